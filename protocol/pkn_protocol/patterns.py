@@ -9,6 +9,7 @@ from typing import cast
 
 class _LazyPattern:
     def __init__(self, pattern: str, flags: int) -> None:
+        self.pattern = pattern
         self._compile = partial(re.compile, pattern, flags)
 
     def __getattr__(self, name: str) -> object:

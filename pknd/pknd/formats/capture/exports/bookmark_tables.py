@@ -10,6 +10,7 @@ from collections.abc import Generator, Iterator, Mapping
 from itertools import islice
 from pathlib import Path
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.bookmarks import TO_READ_TAG, Bookmark, write_bookmarks
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.netscape import MAX_BOOKMARK_FILE_BYTES, read_export_text
@@ -20,7 +21,7 @@ from pknd.formats.capture.parsed_content import CaptureError
 _TO_READ_FOLDER_NAMES = frozenset({"unread", "new", "later"})
 _BUILT_IN_FOLDERS = frozenset({"", "archive", "unsorted", "feed"})
 _MAX_LINES_ABOVE_TABLE = 10
-_LINE_END = re.compile(r"\r\n?|\n")
+_LINE_END = lazy_pattern(r"\r\n?|\n")
 
 
 def csv_header_regex(*names: str) -> str:
@@ -28,7 +29,7 @@ def csv_header_regex(*names: str) -> str:
     return r"(?i)\A" + "".join(rf'(?=(?:[^\r\n]*[,;\t])?[ "]*{name}[ "]*(?![^,;\t\r\n]))' for name in names)
 
 
-_HEADER_ROW = re.compile(csv_header_regex("title", "url"))
+_HEADER_ROW = lazy_pattern(csv_header_regex("title", "url"))
 
 
 def table_candidates(text: str) -> Iterator[str]:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import posixpath
-import re
 from collections.abc import Callable, Sequence
 from dataclasses import field
 from datetime import UTC, datetime, timedelta
@@ -17,6 +16,7 @@ from typing import IO
 
 from pkn_protocol import amounts
 from pkn_protocol.control.work import FailedFile, IgnoredFile
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import dataclass, value_class
 from pkn_system import system
 from pknd.formats.capture.exports.team_index import TeamIndex
@@ -32,8 +32,8 @@ _MAX_NAME_BYTES = 180
 """Maximum length of a file name. It leaves room for a number and a suffix within the usual 255 bytes."""
 _BYTES_BETWEEN_DISK_CHECKS = 64 * 1024 * 1024
 """Bytes written between two checks of the free disk space."""
-_UNSAFE_NAME_CHARS = re.compile(r"[\x00-\x1f\x7f/\\]+")
-_UNSAFE_HREF_CHARS = re.compile(r"[\s%()<>#?\"'\[\]]")
+_UNSAFE_NAME_CHARS = lazy_pattern(r"[\x00-\x1f\x7f/\\]+")
+_UNSAFE_HREF_CHARS = lazy_pattern(r"[\s%()<>#?\"'\[\]]")
 _MAX_TITLE_CHARS = 80
 _BEGINNING_CHARS = 500
 """Number of characters from the start of a note that its `NoteSummary` keeps."""

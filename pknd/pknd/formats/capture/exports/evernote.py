@@ -20,6 +20,7 @@ from typing import IO
 from xml.parsers import expat
 
 from pkn_protocol.media_types import suffix_for
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.conversion import ConversionOutput, Note, make_import_key, relative_href
 from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.parsed_content import CaptureError
@@ -30,7 +31,7 @@ _READ_CHUNK_BYTES = 256 * 1024
 _MAX_CONTENT_CHARS = 64 * 1024 * 1024
 _MAX_FIELD_CHARS = 64 * 1024
 _ATTACHMENTS_FOLDER = "attachments"
-_NOTE_LINK_PATTERN = re.compile(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
+_NOTE_LINK_PATTERN = lazy_pattern(r"evernote:///view/|https?://(?:www|app)\.evernote\.com/shard/[^/]+/nl/")
 _ERROR_RECOVERY_TAG_PATTERN = re.compile(rb"<(?:/?note|content|created|tag|resource|task)>")
 _MAX_XML_ERRORS = 1000
 """Maximum number of XML errors to skip in one file.

@@ -9,6 +9,7 @@ from pathlib import Path
 from zipfile import ZipFile
 
 from pkn_protocol.file_formats import note_suffixes
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.bookmark_tables import table_candidates
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.layouts import find_unpacked_export, zip_tree
@@ -44,8 +45,8 @@ _TRUNCATED_EXPORT_ZIP_PATTERN = re.compile(
     rf"PK\x03\x04.{{26}}[^\0-\x1f]{{0,300}}?(?:{_EXPORT_FILE_NAMES_PATTERN}|\.md)".encode(), re.DOTALL
 )
 """Regex that finds a file name typical of an export in the raw bytes of a truncated zip."""
-_OPML_START_PATTERN = re.compile(XML_PROLOG + r"<opml[\s>]", re.DOTALL | re.IGNORECASE)
-_MARKDOWN_NOTE_PATTERN = re.compile(r"(?!.*readme).*\.md", re.IGNORECASE)
+_OPML_START_PATTERN = lazy_pattern(XML_PROLOG + r"<opml[\s>]", re.DOTALL | re.IGNORECASE)
+_MARKDOWN_NOTE_PATTERN = lazy_pattern(r"(?!.*readme).*\.md", re.IGNORECASE)
 _TEXT_PATTERNS = signs_of(TextPattern)
 _TABLE_PATTERNS = [(program, sign) for program, sign in _TEXT_PATTERNS if sign.is_table]
 _ARCHIVE_PATTERNS = signs_of(ArchivePattern)

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path, PurePosixPath
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.conversion import (
     MAX_ENTRIES,
     TRASHED_ENTRIES,
@@ -25,8 +26,8 @@ from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import markdown_of_html, parsed_html
 from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words
 
-_ENTRY_ID_PATTERN = re.compile(r"[0-9a-f]{32}")
-_INTERNAL_LINK_PATTERN = re.compile(r":/([0-9a-f]{32})(#[^\s)\"']*)?")
+_ENTRY_ID_PATTERN = lazy_pattern(r"[0-9a-f]{32}")
+_INTERNAL_LINK_PATTERN = lazy_pattern(r":/([0-9a-f]{32})(#[^\s)\"']*)?")
 _MAX_TEXT_BYTES = 64 * 1024 * 1024
 _COPY_CHUNK_BYTES = 1024 * 1024
 _MAX_NOTEBOOK_DEPTH = 32

@@ -16,6 +16,7 @@ from pathlib import Path
 from posixpath import basename, dirname, splitext
 from typing import IO
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.conversion import (
     ORPHAN_FILES,
     TRASHED_ENTRIES,
@@ -30,7 +31,7 @@ from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import HEAD_BYTES, copy_entry, read_entry_head, visible_files
 from pknd.formats.capture.parsed_content import CaptureError
 
-GOOGLE_KEEP_NOTE = re.compile(
+GOOGLE_KEEP_NOTE = lazy_pattern(
     r'\s*\{(?=.*?"isTrashed"\s*:).*?"(?:isPinned|userEditedTimestampUsec)"\s*:', re.DOTALL
 )
 _READ_BYTES = 1024 * 1024

@@ -14,6 +14,7 @@ from pathlib import Path
 from zipfile import ZipFile
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, NOTE_SUFFIXES
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.exports.programs import signs_of
@@ -43,7 +44,7 @@ _OWN_NOTES_MARKER_FILES = (".obsidian", MANIFEST_NAME)
 Such a folder is not treated as an export, even if its pages once came from one.
 """
 _LAYOUTS = signs_of(ExportLayout)
-_ANY_MARKER_FILE_PATTERN = re.compile(
+_ANY_MARKER_FILE_PATTERN = lazy_pattern(
     "|".join(sorted({layout.markers[0][0].partition("/")[0] for _, layout in _LAYOUTS}))
 )
 

@@ -7,6 +7,7 @@ from collections.abc import Generator, Iterator
 from itertools import zip_longest
 from pathlib import Path
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.exports.bookmarks import TO_READ_TAG, Bookmark, write_bookmarks
 from pknd.formats.capture.exports.conversion import ConversionOutput
@@ -15,14 +16,14 @@ from pknd.formats.capture.syntax.entities import unescape_whole_entities
 
 MAX_BOOKMARK_FILE_BYTES = 256 * 1024 * 1024
 """Maximum size of a bookmark file, enough for about 500,000 bookmarks with their icons."""
-_STRUCTURE_TAG_PATTERN = re.compile(
+_STRUCTURE_TAG_PATTERN = lazy_pattern(
     r"<(/?)(a|h1|h3|dl|dt|dd|li|ul)(?=[\s/>])"
     r"((?>[^>\"']++|\"[^\"]{0,500000}+\"|'[^'>]{0,4000}+'|[\"'])*+)>",
     re.IGNORECASE,
 )
-_HTML_ATTRIBUTE_PATTERN = re.compile(r"([\w-]+)\s*=\s*(?:\"([^\"]*)\"|'([^']*)'|([^\s\"'>]+))")
-_ANY_HTML_TAG_PATTERN = re.compile(r"<[^<>]{0,2000}>")
-_LINKDING_NOTES_PATTERN = re.compile(r"\[linkding-notes\](.*?)\[/linkding-notes\]", re.DOTALL)
+_HTML_ATTRIBUTE_PATTERN = lazy_pattern(r"([\w-]+)\s*=\s*(?:\"([^\"]*)\"|'([^']*)'|([^\s\"'>]+))")
+_ANY_HTML_TAG_PATTERN = lazy_pattern(r"<[^<>]{0,2000}>")
+_LINKDING_NOTES_PATTERN = lazy_pattern(r"\[linkding-notes\](.*?)\[/linkding-notes\]", re.DOTALL)
 _BUILT_IN_FOLDERS = frozenset(
     {
         *("bookmarks", "bookmarks bar", "bookmarks toolbar", "bookmarks menu", "bookmarksmenu"),

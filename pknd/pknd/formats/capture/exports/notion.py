@@ -19,6 +19,7 @@ from unicodedata import normalize
 from urllib.parse import unquote
 from zipfile import ZipFile, ZipInfo
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.conversion import ConversionOutput, make_import_key, relative_href
 from pknd.formats.capture.exports.notion_html import convert_html_page
 from pknd.formats.capture.exports.notion_markup import (
@@ -35,12 +36,12 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.html_documents import escape_document_text
 
-_WRAPPER_FOLDER_PATTERN = re.compile(
+_WRAPPER_FOLDER_PATTERN = lazy_pattern(
     r"(?:[0-9a-f-]{36}_)?Export(?:Block)?-[0-9a-f-]{36}(?:-Part-\d+)?|Private & Shared", re.IGNORECASE
 )
-_LINK_TARGET_PATTERN = re.compile(r"\]\(<?([^()\s<>]*(?:\([^()\s]*\)[^()\s<>]*)*)>?\)")
-_PAGE_URL = re.compile(r"https?://(?:[\w-]+\.)?notion\.(?:so|site|com)/\S*?([0-9a-f]{32})(?:[?#]\S*)?$")
-_PROPERTY_VALUE_PATTERN = re.compile(r"(?m)\| ([^|\n]{1,100}) \|$")
+_LINK_TARGET_PATTERN = lazy_pattern(r"\]\(<?([^()\s<>]*(?:\([^()\s]*\)[^()\s<>]*)*)>?\)")
+_PAGE_URL = lazy_pattern(r"https?://(?:[\w-]+\.)?notion\.(?:so|site|com)/\S*?([0-9a-f]{32})(?:[?#]\S*)?$")
+_PROPERTY_VALUE_PATTERN = lazy_pattern(r"(?m)\| ([^|\n]{1,100}) \|$")
 _MAX_TABLE_BYTES = 4 * 1024 * 1024
 """Maximum number of bytes read from a database's CSV file, to build the page that shows it as a table."""
 _MAX_ROWS, _MAX_TABLE_CHARS = 1000, 200_000
@@ -51,13 +52,13 @@ _PRIVATE_ROW_OMISSION = OmissionKind(
 _PRIVATE_ROW_LINK_OMISSION = OmissionKind(
     "link to a private row", "links to private rows", "shown without the row's title"
 )
-_MARKDOWN_LINK = re.compile(r"\[(?:\\.|[^\[\]\\\n]|\[[^\[\]\n]*\]){0,2000}" + _LINK_TARGET_PATTERN.pattern)
-_NOTION_ID_PATTERN = re.compile("[0-9a-f]{32}")
+_MARKDOWN_LINK = lazy_pattern(r"\[(?:\\.|[^\[\]\\\n]|\[[^\[\]\n]*\]){0,2000}" + _LINK_TARGET_PATTERN.pattern)
+_NOTION_ID_PATTERN = lazy_pattern("[0-9a-f]{32}")
 _TRUNCATED_TABLE_OMISSION = OmissionKind(
     "long database", "long databases", "shown with the first rows; the CSV file has all"
 )
 _PAGE_SUFFIXES = (".md", ".html")
-_NESTED_ZIP_NAME_PATTERN = re.compile(
+_NESTED_ZIP_NAME_PATTERN = lazy_pattern(
     r"(?:ExportBlock-[^/]+|Export-[^/]+-Part-\d+|Export-[0-9a-f-]{36})\.zip$"
 )
 

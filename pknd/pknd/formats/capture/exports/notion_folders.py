@@ -7,11 +7,11 @@ conversion would have kept it private or hidden a part of it.
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterator
 from pathlib import Path
 from unicodedata import normalize
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_system import system
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.notion import find_private_files
@@ -20,7 +20,7 @@ from pknd.formats.capture.files.clutter import name_behind_placeholder
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import CaptureError
 
-NOTION_FILE_NAME = re.compile(r"(?P<title>.*) (?P<id>[0-9a-f]{32})(?:_all)?\.(?P<suffix>md|html|csv)")
+NOTION_FILE_NAME = lazy_pattern(r"(?P<title>.*) (?P<id>[0-9a-f]{32})(?:_all)?\.(?P<suffix>md|html|csv)")
 """The name of a page or a database."""
 _MAX_WRAPPER_FOLDERS = 2
 """Folders without pages between those with pages, such as `Private & Shared`."""

@@ -7,22 +7,22 @@ A page's properties become a table. Relations (properties that point at other pa
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from urllib.parse import unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.fields.front_matter import parse_leading_properties, read_front_matter
 from pknd.formats.capture.syntax.code import find_code
 from pknd.formats.capture.syntax.html_markdown import escape_markdown
 
-NOTION_ID = re.compile(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
+NOTION_ID = lazy_pattern(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
 InternalLinkTest = Callable[[str], bool]
 """Function that tells whether a link target is a file in the export."""
-_RELATION_ADDRESS = re.compile(r" \((\S{0,2000}?[0-9a-f]{32}(?:\.(?:md|csv|html)|\?[\w=&]*)?)\)(?:, |$)")
+_RELATION_ADDRESS = lazy_pattern(r" \((\S{0,2000}?[0-9a-f]{32}(?:\.(?:md|csv|html)|\?[\w=&]*)?)\)(?:, |$)")
 """Regex for the address in a relation (a property that points at other pages): `Title (address)`."""
-_PROPERTY_LINE = re.compile(r"(?![-+*>#|] |\d+\. |[!\[<`*\s])([^:]{1,60}): (.*)")
-_CALLOUT_ICON = re.compile(r"<img [^<>]*> *|([^\w\s\0-\u203b]+|ℹ\ufe0f?)(?: +|$)")
-_ASIDE_TAG = re.compile(rf"(?m)^( *)(?:</aside> *$|<aside> *(\n *)(?:{_CALLOUT_ICON.pattern})?)")
+_PROPERTY_LINE = lazy_pattern(r"(?![-+*>#|] |\d+\. |[!\[<`*\s])([^:]{1,60}): (.*)")
+_CALLOUT_ICON = lazy_pattern(r"<img [^<>]*> *|([^\w\s\0-\u203b]+|ℹ\ufe0f?)(?: +|$)")
+_ASIDE_TAG = lazy_pattern(rf"(?m)^( *)(?:</aside> *$|<aside> *(\n *)(?:{_CALLOUT_ICON.pattern})?)")
 _MAX_CALLOUT_DEPTH = 20
 """Maximum nesting depth of callouts. A limit is needed because each level adds a prefix to every line."""
 _MAX_PROPERTIES = 500

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Generator
 from pathlib import Path
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.conversion import (
     ORPHAN_FILES,
     TRASHED_ENTRIES,
@@ -20,7 +20,7 @@ from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import visible_files
 from pknd.formats.capture.fields.dates import parse_date
 
-_NOTE_LINK = re.compile(r"simplenote://note/([\w-]+)")
+_NOTE_LINK = lazy_pattern(r"simplenote://note/([\w-]+)")
 
 
 def convert_simplenote(path: Path, out: ConversionOutput) -> Generator[int, None, None]:

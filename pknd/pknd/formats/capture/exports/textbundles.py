@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import re
 import zipfile
 from collections import defaultdict
 from collections.abc import Generator, Mapping
 from pathlib import Path, PurePosixPath
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.conversion import TRASHED_ENTRIES, ConversionOutput, Note, make_import_key
 from pknd.formats.capture.exports.json_fields import JsonObject, as_dict, get_text, read_json_object
 from pknd.formats.capture.exports.unpacked import open_export
@@ -16,7 +16,7 @@ from pknd.formats.capture.fields.dates import parse_date
 
 _BUNDLE_SUFFIX = ".textbundle/"
 _ASSETS_FOLDER = "assets/"
-_ASSET_LINK = re.compile(r"(\]\(<?|\]: +|src=\")(?:\./)?assets/")
+_ASSET_LINK = lazy_pattern(r"(\]\(<?|\]: +|src=\")(?:\./)?assets/")
 
 
 def convert_textbundles(path: Path, out: ConversionOutput) -> Generator[int, None, None]:

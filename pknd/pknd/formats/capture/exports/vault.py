@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import re
 import zipfile
 from collections.abc import Generator, Sequence
 from pathlib import Path, PurePosixPath
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, UNREAD_SUFFIXES, note_suffixes
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.conversion import ConversionOutput, make_import_key, to_file_name
 from pknd.formats.capture.exports.zips import (
     copy_entry,
@@ -42,7 +42,7 @@ _NEEDED_HIDDEN_NAMES = (
         MANIFEST_NAME,
     ),
 )
-_COUNTER_OR_DATE_SUFFIX = re.compile(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")
+_COUNTER_OR_DATE_SUFFIX = lazy_pattern(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")
 
 
 def is_notes_archive(names: Sequence[str]) -> bool:

@@ -8,6 +8,7 @@ import threading
 from collections.abc import Iterator
 from typing import IO
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, Element
 
@@ -16,7 +17,7 @@ _MAX_ENTRY_BYTES = 32 * 1024 * 1024
 """Maximum size of one XML entry, such as a page. A whole entry is held in memory."""
 _MAX_ENTRY_TAGS = 1_000_000
 """Maximum number of tags in one XML entry, such as a page. A whole entry is held in memory."""
-_XML_DECLARATION = re.compile(r"\s*(?:<\?xml[^>]*>)?")
+_XML_DECLARATION = lazy_pattern(r"\s*(?:<\?xml[^>]*>)?")
 _DECLARED_ENCODING = re.compile(
     rb"""\s*<\?xml[^>]*encoding=["'](iso-8859-\d\d?|windows-125\d)["']""", re.IGNORECASE
 )

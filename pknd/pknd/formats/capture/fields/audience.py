@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.steps import Notice, NoticeCode
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.parsing import Field, Value, flatten_strings, strip_separators
 
@@ -18,7 +19,7 @@ PRIVATE = "private"
 _AUDIENCES = (PRIVATE, "trusted", "public")
 
 # Field names are compared without spaces, hyphens, underscores and dots, and without these prefixes.
-_IGNORED_FIELD_NAME_PREFIX = re.compile(r"^(?:hugo|dg|jekyll|export|is|page|post(?=status))")
+_IGNORED_FIELD_NAME_PREFIX = lazy_pattern(r"^(?:hugo|dg|jekyll|export|is|page|post(?=status))")
 # Any of these fields makes a text private unless its value is in `_FALSE_WORDS`. `draft.of` is TiddlyWiki's.
 _PRIVATE_FIELDS = frozenset(
     {

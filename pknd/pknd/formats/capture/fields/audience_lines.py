@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Sequence
 from itertools import islice, takewhile
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.fields.audience import (
     AUDIENCE_FIELD,
     PRIVATE,
@@ -26,13 +27,13 @@ from pknd.formats.capture.fields.parsing import FIELD_KEY, Field, Value, normali
 # Similarity at which a name counts as a typo. Ignoring `audiance` as an unknown field would publish the text.
 _MIN_TYPO_SIMILARITY = 0.8
 # A front matter fence with typographic dashes, extra characters or a language name.
-_MALFORMED_FENCE = re.compile(r"(?:[-–—―−]{2,}|—|\+{2,}).*")
-_AUDIENCE_WORD = re.compile(
+_MALFORMED_FENCE = lazy_pattern(r"(?:[-–—―−]{2,}|—|\+{2,}).*")
+_AUDIENCE_WORD = lazy_pattern(
     r"[\s\"'“”„‘’\[({]*(?:private|trusted|public)[\s\"'“”‘’\])},;.]*(?:#.*)?$", re.IGNORECASE
 )
 _AUDIENCE_WORD_FRAGMENTS = ("aud", "dience")
-_CONFLICT_MARK = re.compile(r"(?:<{7,}|={7,}|\|{7,}|>{7,})(?: .*)?")
-_LIST_ENTRY = re.compile(r"\s*-\s+(\S+)\s*")
+_CONFLICT_MARK = lazy_pattern(r"(?:<{7,}|={7,}|\|{7,}|>{7,})(?: .*)?")
+_LIST_ENTRY = lazy_pattern(r"\s*-\s+(\S+)\s*")
 _MAX_CONFLICT_MARKS = 64
 
 _LineFinder = Callable[..., int | None]

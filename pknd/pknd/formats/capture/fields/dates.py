@@ -6,8 +6,10 @@ import datetime
 import re
 from email.utils import parsedate_to_datetime
 
+from pkn_protocol.patterns import lazy_pattern
+
 _DAY_MS = 86_400_000
-_YEAR_FIRST_DATE = re.compile(
+_YEAR_FIRST_DATE = lazy_pattern(
     r"""[\[<(\s"']*
     (?P<year>\d{4})(?P<mark>[-/._]?)(?P<month>\d{1,2})(?P=mark)(?P<day>\d{1,2})
     (?:[T\s_,]*(?:[^\W\d]{2,9}\.?[,\s]+)?       # the day of the week, as Org has it
@@ -17,9 +19,9 @@ _YEAR_FIRST_DATE = re.compile(
     re.VERBOSE | re.IGNORECASE,
 )
 # As in 2024年3月5日 and 2024년 3월 5일.
-_CJK_DATE_UNITS = re.compile(r"(?<=\d)[年月년월]\s?|(?<=\d)[日일]")
-_DOTTED_DATE = re.compile(r"(\d{1,2})\.\s?(\d{1,2})\.\s?(\d{4})(?!\d)")
-_SLASHED_DATE = re.compile(r"(?:[^\W\d]{2,10},?\s+)?(\d{1,2})[/-](\d{1,2})[/-](\d{4})(?!\d)")
+_CJK_DATE_UNITS = lazy_pattern(r"(?<=\d)[年月년월]\s?|(?<=\d)[日일]")
+_DOTTED_DATE = lazy_pattern(r"(\d{1,2})\.\s?(\d{1,2})\.\s?(\d{4})(?!\d)")
+_SLASHED_DATE = lazy_pattern(r"(?:[^\W\d]{2,10},?\s+)?(\d{1,2})[/-](\d{1,2})[/-](\d{4})(?!\d)")
 # Beginnings of the names in English, German, Dutch, Scandinavian and Romance languages, and Russian.
 _MONTH_PREFIXES = (
     ("jan", "jän", "ene", "gen", "янв"),
@@ -35,17 +37,17 @@ _MONTH_PREFIXES = (
     ("nov", "ноя"),
     ("dec", "dez", "déc", "dic", "des", "дек"),
 )
-_MONTH_NAME_DATE = re.compile(
+_MONTH_NAME_DATE = lazy_pattern(
     r"(?:[^\d\s,]{2,13}[,\s]+)?(?:(?P<month>[^\W\d]{3,10})\.?\s+(?P<day>\d{1,2})(?:st|nd|rd|th)?"
     r"|(?P<day2>\d{1,2})(?:st|nd|rd|th|er|\.|\sde)?[\s-]+(?P<month2>[^\W\d]{3,10})(?:\.|\sde)?)"
     r",?[\s-]+(?P<year>\d{4})(?!\d)",
     re.IGNORECASE,
 )
-_MAIL_TIME_ZONE_OFFSET = re.compile(r"(?:GMT|UTC)?([+-]\d\d):?(\d\d)")
+_MAIL_TIME_ZONE_OFFSET = lazy_pattern(r"(?:GMT|UTC)?([+-]\d\d):?(\d\d)")
 # Seconds and milliseconds since 1970, from 2001 on: Dendron, Joplin, Firefox.
-_UNIX_TIMESTAMP = re.compile(r"1\d{9}(?:\d{3})?")
+_UNIX_TIMESTAMP = lazy_pattern(r"1\d{9}(?:\d{3})?")
 # Jekyll's posts, daily notes, and the identifiers of Zettlr and others.
-_FILE_NAME_DATE = re.compile(
+_FILE_NAME_DATE = lazy_pattern(
     r"(?:^|(?<=[\s._(-]))((?:19|20)\d\d)([-_.]?)([01]\d)\2([0-3]\d)(?:(?:[T_-]?\d{4}(?:\d\d)?)?(?!\d)|$)"
 )
 

@@ -10,6 +10,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.audience import (
     AUDIENCE_FIELD,
@@ -42,13 +43,13 @@ from pknd.formats.capture.fields.parsing import (
     strip_separators,
 )
 
-_PROPERTY_LINE = re.compile(
+_PROPERTY_LINE = lazy_pattern(
     r"[ \t]*(?:[-*][ \t]+)?[*_]{0,3}+([^\W\d_][\w /.-]{0,40}?)[*_]{0,3}::"
     r"(?:[ \t]+([^\n]*?))?[ \t\r]*(?:\n|\Z)"
 )
-_KEY_VALUE_LINE = re.compile(r"([^\W\d][\w.-]*(?: [\w-]+){0,2}):(?:[ \t]+([^\n]*?))?[ \t\r]*(?:\n|\Z)")
+_KEY_VALUE_LINE = lazy_pattern(r"([^\W\d][\w.-]*(?: [\w-]+){0,2}):(?:[ \t]+([^\n]*?))?[ \t\r]*(?:\n|\Z)")
 # Blank lines, the title, and lines like a fence are passed over.
-_LINES_BEFORE_PROPERTIES = re.compile(r"(?>[ \t\r]*\n|#[ \t][^\n]*(?:\n|\Z)|[-–—―−+=]{1,20}[ \t\r]*\n)*+")
+_LINES_BEFORE_PROPERTIES = lazy_pattern(r"(?>[ \t\r]*\n|#[ \t][^\n]*(?:\n|\Z)|[-–—―−+=]{1,20}[ \t\r]*\n)*+")
 # A paragraph counts as fields only if it has one of these names. Others, such as `Note:`, occur in prose.
 _COMMON_FIELD_NAMES = frozenset(
     {"title", "date", "created", "createdtime", "creationdate", "tags", "tag", "keywords", "category"}
@@ -67,8 +68,8 @@ REMARKS_SEPARATOR = "\n\n<!-- What follows was said about this text. It is no pa
 """Separator between an item's text and its comments, in a file that `pkn export` writes."""
 # `key:: value` lines after front matter must begin within this many characters.
 _MAX_PROPERTIES_OFFSET = 1024
-_CLOSING_FENCE = re.compile(r"^(?:---|\+\+\+|\.\.\.)[ \t\r]*$", re.MULTILINE)
-_JSON_PAIR = re.compile(r"""["']([^"'\n]{1,40})["']\s*:\s*["']?([^"',}\n]{1,40})""")
+_CLOSING_FENCE = lazy_pattern(r"^(?:---|\+\+\+|\.\.\.)[ \t\r]*$", re.MULTILINE)
+_JSON_PAIR = lazy_pattern(r"""["']([^"'\n]{1,40})["']\s*:\s*["']?([^"',}\n]{1,40})""")
 _BLANK_CHARS = "\ufeff\u200b \t\r\n"
 
 

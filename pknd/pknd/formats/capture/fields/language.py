@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import LANG_BYTES
 from pkn_protocol.text.languages import LANGUAGES, primary
 
 # RFC 5646, 2.1: a language of two or three letters, then subtags. Registered languages of more letters, and
 # private or grandfathered tags, are not in use for texts.
-_LANGUAGE_TAG = re.compile(r"[A-Za-z]{2,3}(?:-[A-Za-z0-9]{2,8}){0,6}", re.ASCII)
+_LANGUAGE_TAG = lazy_pattern(r"[A-Za-z]{2,3}(?:-[A-Za-z0-9]{2,8}){0,6}", re.ASCII)
 LANGUAGE_HINT = "a tag such as en or pt-BR"
 
 

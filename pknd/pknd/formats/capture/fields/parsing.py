@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import datetime
 import json
-import re
 import tomllib
 import unicodedata
 from collections.abc import Iterator, Sequence
@@ -16,24 +15,25 @@ from typing import NamedTuple, TypeAlias
 import yaml
 
 from pkn_protocol.caches import word_cache
+from pkn_protocol.patterns import lazy_pattern
 
 Value: TypeAlias = "str | list[Value] | dict[str, Value] | None"
 """Value of a field or setting: a string, nested lists and dicts of strings, or None."""
-FIELD_KEY = re.compile(
+FIELD_KEY = lazy_pattern(
     r"[\s>*+-]*[\"'“”„‘’]?(?P<key>[^\W\d][\w.-]*(?: [\w-]+){0,2})[\"'“”‘’]?\s*[:=：](?P<space>\s|$)?"
 )
 # With libyaml where PyYAML has it: ten times as fast.
 _YamlLoader: type[yaml.SafeLoader] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _YAML_NULL_TAG = "tag:yaml.org,2002:null"
 # A line at the left edge that begins a field.
-_FIELD_LINE = re.compile(
+_FIELD_LINE = lazy_pattern(
     r"[\"']?(?P<key>[^\W\d][\w. /-]*?)[\"']?[ \t]*(?::(?=\s|$)|[:=：])[ \t]*(?P<value>.*)"
 )
-_LIST_ITEM = re.compile(r"[ \t]*-[ \t]+(.+)")
-_NAME_SEPARATORS = re.compile(r"[\s._-]+")
+_LIST_ITEM = lazy_pattern(r"[ \t]*-[ \t]+(.+)")
+_NAME_SEPARATORS = lazy_pattern(r"[\s._-]+")
 # Fields in which people write a # without quotes.
 _FIELDS_WITH_HASHTAGS = frozenset({"title", "tags", "tag", "keywords", "aliases", "alias"})
-_HASHTAG_START = re.compile(r"\s*#[^\s#]")
+_HASHTAG_START = lazy_pattern(r"\s*#[^\s#]")
 # Limits on a value's depth and number of parts. YAML aliases can make any number of both.
 _MAX_NESTING_DEPTH = 16
 _MAX_FLATTEN_STEPS = 2048

@@ -7,6 +7,8 @@ import unicodedata
 from collections.abc import Set as AbstractSet
 from fnmatch import fnmatchcase
 
+from pkn_protocol.patterns import lazy_pattern
+
 MAILBOX_FOLDER = "pkn-mailbox"
 """Name of the folder of a team's mailbox (encrypted files on a shared drive). It is never imported.
 
@@ -44,7 +46,7 @@ _CLUTTER_FOLDERS = {
     "lost+found": "trash",
     "System Volume Information": "system data",
 }
-_TRASH_FOLDER_NAME = re.compile(r"\.Trash-[0-9]+")
+_TRASH_FOLDER_NAME = lazy_pattern(r"\.Trash-[0-9]+")
 
 _BUILD_FOLDERS = {
     "target": ("Cargo.toml", "pom.xml", "build.sbt"),
@@ -133,14 +135,14 @@ PLACEHOLDER_REASON = "a placeholder for a file in the cloud"
 _CLOUD_PLACEHOLDER_SUFFIXES = (".icloud", ".nextcloud", ".owncloud", ".rsls", ".cloudf")
 _VIM_WRITE_TEST_FILE = "4913"
 """Name of the file that Vim creates to test whether it can write in a folder."""
-_BACKUP_NAME = re.compile(
+_BACKUP_NAME = lazy_pattern(
     r"(?:~|\.(?:sw[nop]|bak\d*|bkp|wbk|xlk|autosave|kate-swp)|___jb_(?:old|tmp|bak)___"
     r"|\.[a-z]\w{0,7}\.(?:orig|rej|old|backup|asd|save(?:\.\d+)?))$|^#.*#$"
     r"|\((?:autosaved|autorecovered|automatisch (?:gespeichert|wiederhergestellt)|autoguardado"
     r"|(?:enregistré|récupéré|récupération) automatique(?:ment)?|recuperado autom[aá]ticamente)\)"
 )
-_TEMPORARY_NAME = re.compile(r"\.(?:tmp|temp|crswap|tmp\.\d[\d.]*|sb-[0-9a-f]{8}-\w{6})$")
-_CONFLICT_COPY_MARK = re.compile(
+_TEMPORARY_NAME = lazy_pattern(r"\.(?:tmp|temp|crswap|tmp\.\d[\d.]*|sb-[0-9a-f]{8}-\w{6})$")
+_CONFLICT_COPY_MARK = lazy_pattern(
     r"""\.sync-conflict-\d{8}-\d{6}                         # Syncthing
     | _conflict-(?:[^/]*-)?\d{8}-\d{6}                      # ownCloud
     | \(sfconflict\ [^()]*\)                                # Seafile
@@ -154,21 +156,21 @@ _CONFLICT_COPY_MARK = re.compile(
     re.VERBOSE,
 )
 # Dropbox, Nextcloud and others add a remark in brackets, in the user's language.
-_BRACKETED_REMARK = re.compile(r"\((?:[^()]|\([^()]*\))*\)")
-_CONFLICT_WORD = re.compile(
+_BRACKETED_REMARK = lazy_pattern(r"\((?:[^()]|\([^()]*\))*\)")
+_CONFLICT_WORD = lazy_pattern(
     "confli[ct]|konfli[kc]|конфл[иі]кт|ristiriit|ütköz|çakış|bercanggah|bentrok|xung đột|διένεξ"
     "|競合|コンフリクト|冲突|衝突|충돌|ขัดแย้ง|تعارض|התנגש"
 )
-_WORD_FOR_COPY = re.compile(
+_WORD_FOR_COPY = lazy_pattern(
     r"c[oòó]p(?:y\b|i[ae])|k[oó]p[iy]|коп[иі]|exempla|salinan|másolat|bản sao|αντίγραφ"
     "|コピー|副本|複本|사본|สำเนา|نسخة|עותק"
 )
-_CONFLICT_COPY_TIMESTAMP = re.compile(
+_CONFLICT_COPY_TIMESTAMP = lazy_pattern(
     r"\d{4}-\d\d-\d\d[ _t-]\d\d[-.:]?\d\d|^\(conflict(?:ed)?[ _](?:on[ _])?\d{4}-\d\d-\d\d"
 )
-_MERGE_TOOL_COPY = re.compile(r"[._](?:BACKUP|BASE|LOCAL|REMOTE)[._](?!(?:19|20)\d\d)\d{3,7}\.\w+$")
+_MERGE_TOOL_COPY = lazy_pattern(r"[._](?:BACKUP|BASE|LOCAL|REMOTE)[._](?!(?:19|20)\d\d)\d{3,7}\.\w+$")
 CONFLICT_COPY_REASON = "a copy from a sync conflict"
-_HIDDEN_TEMPORARY_NAME = re.compile(r"\.goutputstream-\w+|\..+\.\w+\.[A-Za-z0-9]{6}")  # GNOME, rsync
+_HIDDEN_TEMPORARY_NAME = lazy_pattern(r"\.goutputstream-\w+|\..+\.\w+\.[A-Za-z0-9]{6}")  # GNOME, rsync
 
 
 def folder_clutter_reason(name: str, sibling_names: AbstractSet[str]) -> str | None:

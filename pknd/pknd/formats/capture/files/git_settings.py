@@ -12,15 +12,16 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.files.rule_files import read_rule_file
 
 _MAX_CONFIG_FILES = 50
 """Limit on the settings files that are read for one repository. It ends a loop of includes."""
-_CONFIG_LINE = re.compile(
+_CONFIG_LINE = lazy_pattern(
     r'\s*(?:\[\s*(?P<section>[\w.-]+)(?>"[^"]*"|[^\]"])*+\])?\s*'
     r'(?:(?P<key>[\w-]+)\s*=(?P<value>(?>"(?>[^"\\]|\\.)*+"|\\.|[^"#;\\])*+))?'
 )
-_QUOTE_OR_ESCAPE = re.compile(r'"|\\(.)')
+_QUOTE_OR_ESCAPE = lazy_pattern(r'"|\\(.)')
 
 
 class _ExcludesSetting(NamedTuple):

@@ -12,19 +12,20 @@ from pathlib import Path
 
 import yaml
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.formats.capture.files.rule_files import read_rule_file
 from pknd.formats.capture.files.unreadable import check_downloaded, read_error
 
-_SCRIPT_TOKEN = re.compile(
+_SCRIPT_TOKEN = lazy_pattern(
     r"""//[^\n]*|/\*.*?(?:\*/|\Z)|("(?>[^"\\\n]|\\.)*+"|'(?>[^'\\\n]|\\.)*+'|`[^`]*+`|[\w$]+|\S)""", re.DOTALL
 )
-_EDN_TOKEN = re.compile(r""";[^\n]*|("(?>[^"\\]|\\.)*+"|[^\s,;"()\[\]{}]+|[^\s,])""", re.DOTALL)
+_EDN_TOKEN = lazy_pattern(r""";[^\n]*|("(?>[^"\\]|\\.)*+"|[^\s,;"()\[\]{}]+|[^\s,])""", re.DOTALL)
 _OPENING_BRACKETS = ("{", "[", "(")
 _CLOSING_BRACKETS = ("}", "]", ")")
 _STATEMENT_STARTS = ("const", "let", "var", "export", "import", "function")
-_GLOB_CHAR = re.compile(r"[^\w/ ]")
+_GLOB_CHAR = lazy_pattern(r"[^\w/ ]")
 _QUARTZ_CONTENT_FOLDER = "content"
 
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import configparser
 import os
 import plistlib
-import re
 from dataclasses import replace
 from pathlib import Path
 from typing import IO
 from urllib.parse import unquote
 
 from pkn_protocol.file_formats import suffix_of, text_format
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
 from pkn_protocol.text.encodings import decode_non_utf8
 from pknd.formats.capture.fields.audience import PRIVATE, determine_audience
@@ -48,7 +48,7 @@ from pknd.formats.capture.syntax.links import links_of
 
 _SHORTCUT_SECTION = "InternetShortcut"
 _SHORTCUT_URL_KEY = "URL"
-_NOTION_ID = re.compile(r" [0-9a-f]{32}$")
+_NOTION_ID = lazy_pattern(r" [0-9a-f]{32}$")
 # Folders that site generators do not publish, such as Jekyll's drafts.
 _PRIVATE_FOLDERS = frozenset({"_drafts", "_private"})
 # Front matter that matters stands within the first bytes.

@@ -6,11 +6,11 @@ pkn does not render these files. It needs their contents only to keep a private 
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.fields.front_matter import FrontMatter
 from pknd.formats.capture.syntax.links import possible_links
 
@@ -18,7 +18,7 @@ CANVAS_SUFFIXES = (".canvas", ".excalidraw", ".edn")
 """Suffixes of Obsidian's canvases, Excalidraw's own files and Logseq's whiteboards."""
 MARKDOWN_DRAWING_SUFFIX = ".excalidraw.md"
 _DRAWING_FIELDS = ("excalidraw-plugin", "tldraw-file")
-_STRING = re.compile(r'(?P<file_key>"(?:file|background)"\s*:\s*|:src\s+)?(?P<string>"(?>[^"\\]|\\.)*+")')
+_STRING = lazy_pattern(r'(?P<file_key>"(?:file|background)"\s*:\s*|:src\s+)?(?P<string>"(?>[^"\\]|\\.)*+")')
 _RENDERING_SUFFIXES = tuple(f"{theme}.{kind}" for theme in ("", ".light", ".dark") for kind in ("svg", "png"))
 """Endings of the pictures that Obsidian's Excalidraw plugin saves beside a drawing."""
 

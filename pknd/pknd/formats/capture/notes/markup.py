@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.fields.audience import affects_audience
 from pknd.formats.capture.fields.front_matter import FrontMatter
 from pknd.formats.capture.fields.parsing import Field, normalise_key
@@ -13,36 +14,36 @@ from pknd.formats.capture.syntax.headings import plain_title
 
 # Fields stand in the first lines.
 _MAX_HEADER_CHARS = 16 * 1024
-_BLANK_LINE = re.compile(r"[ \t\r]*(?:\n|\Z)")
+_BLANK_LINE = lazy_pattern(r"[ \t\r]*(?:\n|\Z)")
 
-_ORG_FIELD = re.compile(r"[ \t]*(?:#\+([\w-]+)|:([\w-]+)):[ \t]*([^\n]*?)[ \t\r]*(?:\n|\Z)")
+_ORG_FIELD = lazy_pattern(r"[ \t]*(?:#\+([\w-]+)|:([\w-]+)):[ \t]*([^\n]*?)[ \t\r]*(?:\n|\Z)")
 # Org-roam's users list the notes that one belongs to.
-_ORG_TAG_LIST = re.compile(r"-[ \t]+(tags)[ \t]+::[ \t]*([^\n]*)(?:\n|\Z)")
-_ORG_COMMENT = re.compile(r"[ \t]*#(?: [^\n]*)?(?:\n|\Z)")
-_ORG_HEADING = re.compile(r"^\*[ \t]+([^\n]*)", re.MULTILINE)
-_ORG_HEADING_METADATA = re.compile(
+_ORG_TAG_LIST = lazy_pattern(r"-[ \t]+(tags)[ \t]+::[ \t]*([^\n]*)(?:\n|\Z)")
+_ORG_COMMENT = lazy_pattern(r"[ \t]*#(?: [^\n]*)?(?:\n|\Z)")
+_ORG_HEADING = lazy_pattern(r"^\*[ \t]+([^\n]*)", re.MULTILINE)
+_ORG_HEADING_METADATA = lazy_pattern(
     r"^(?:TODO|NEXT|DONE|WAITING|CANCELLED)\s+|\[#[A-Z]\]\s*|\s+(?P<tags>:[\w@#%:]+:)\s*$"
 )
-_ORG_LINK = re.compile(r"\[\[[^\]]*\]\[([^\]]*)\]\]")
+_ORG_LINK = lazy_pattern(r"\[\[[^\]]*\]\[([^\]]*)\]\]")
 
-_ADOC_FIELD = re.compile(r":(!?)([\w][\w-]*)(!?):(?:[ \t]+([^\n]*?))?[ \t\r]*(?:\n|\Z)")
-_ADOC_TITLE = re.compile(r"[=#][ \t]+([^\n]*)(?:\n|\Z)")
-_ADOC_COMMENT = re.compile(
+_ADOC_FIELD = lazy_pattern(r":(!?)([\w][\w-]*)(!?):(?:[ \t]+([^\n]*?))?[ \t\r]*(?:\n|\Z)")
+_ADOC_TITLE = lazy_pattern(r"[=#][ \t]+([^\n]*)(?:\n|\Z)")
+_ADOC_COMMENT = lazy_pattern(
     r"//(?!//)[^\n]*(?:\n|\Z)|(/{4,})[ \t]*\n.*?\n\1[ \t]*(?:\n|\Z)|\[[^\]\n]*\][ \t]*\n", re.DOTALL
 )
-_ADOC_AUTHOR = re.compile(r"[^\W\d][^\n]*(?:\n|\Z)")
-_ADOC_REVISION = re.compile(r"(?:v?[\d.]+,[ \t]*)?(\d{4}-\d\d-\d\d)\b[^\n]*(?:\n|\Z)")
+_ADOC_AUTHOR = lazy_pattern(r"[^\W\d][^\n]*(?:\n|\Z)")
+_ADOC_REVISION = lazy_pattern(r"(?:v?[\d.]+,[ \t]*)?(\d{4}-\d\d-\d\d)\b[^\n]*(?:\n|\Z)")
 
-_RST_FIELD = re.compile(r":([^:\n]+):[ \t]+([^\n]*?)[ \t\r]*(?:\n|\Z)")
+_RST_FIELD = lazy_pattern(r":([^:\n]+):[ \t]+([^\n]*?)[ \t\r]*(?:\n|\Z)")
 # Nikola writes its fields as comments; other comments and directives are passed over, with what is indented.
-_RST_COMMENT = re.compile(
+_RST_COMMENT = lazy_pattern(
     r"\.\.(?:[ \t]+(?:([\w-]+):(?!:)[ \t]*)?([^\n]*?))?[ \t\r]*(?:\n|\Z)(?:[ \t]+\S[^\n]*(?:\n|\Z))*"
 )
-_RST_TITLE = re.compile(
+_RST_TITLE = lazy_pattern(
     r"(?:([!-/:-@\[-`{-~])\1+[ \t\r]*\n)?[ \t]*(?P<title>\S[^\n]*)\n"
     r"([!-/:-@\[-`{-~])\3+[ \t\r]*(?:\n|\Z)"
 )
-_RST_ROLE = re.compile(r":[\w:-]+:`([^`<]*?)(?:\s*<[^`]*>)?`")
+_RST_ROLE = lazy_pattern(r":[\w:-]+:`([^`<]*?)(?:\s*<[^`]*>)?`")
 
 
 def parse_markup_header(syntax: str, front_matter: FrontMatter) -> tuple[FrontMatter, str]:

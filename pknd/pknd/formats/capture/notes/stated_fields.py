@@ -6,10 +6,10 @@ It warns the user about invalid values meant for pkn.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import URL_BYTES
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.audience import PRIVATE, StatedAudience, affects_audience, determine_audience
@@ -30,7 +30,7 @@ _DATE_FIELDS = (
 _DATE_FIELDS_THAT_WARN = frozenset({"dated", "date", "created"})
 _ALIAS_FIELDS = ("aliases", "alias", "roamaliases", "roamalias")
 _LANGUAGE_FIELDS = ("lang", "language", "locale")
-_COMMAS = re.compile("[,;，、；]")
+_COMMAS = lazy_pattern("[,;，、；]")
 _SINGLE_VALUE_FIELDS = frozenset({*_TITLE_FIELDS, "dated", "date", "lang", "kind", "url"})
 _MAX_QUOTED_CHARS = 40
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.fields.parsing import Value, flatten_strings, strip_separators
 from pknd.formats.capture.fields.tags import BadTag, clean_tag
 from pknd.formats.capture.syntax.headings import is_placeholder
@@ -16,9 +17,9 @@ _TAG_LIST_FIELDS = frozenset(
 )
 # A field of these names holds one tag, which may have several words.
 _SINGLE_TAG_FIELDS = frozenset({"tag", "keyword", "category", "label"})
-_WIKI_LINK_TAG = re.compile(r"#?\[\[([^\]]+)\]\]")
-_COMMAS = re.compile(r"[,;，、；]")
-_ORG_TAGS = re.compile(r":?[^\s:]+(?::[^\s:]+)*:")
+_WIKI_LINK_TAG = lazy_pattern(r"#?\[\[([^\]]+)\]\]")
+_COMMAS = lazy_pattern(r"[,;，、；]")
+_ORG_TAGS = lazy_pattern(r":?[^\s:]+(?::[^\s:]+)*:")
 
 
 def tags_in_field(name: str, value: Value) -> Iterator[str]:

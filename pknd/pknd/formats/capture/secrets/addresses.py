@@ -5,18 +5,19 @@ from __future__ import annotations
 import re
 from urllib.parse import urlsplit
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.base.network_scopes import NetworkScope, scope_of_host
 
 IN_PRIVATE_NETWORK = "the address is in a private network"
-_PASSWORD_PARAMETER = re.compile(r"(?:^|[?&;])(?:password|passwd|passcode|pwd)=[^&]", re.IGNORECASE)
-_TOKEN_PARAMETER = re.compile(
+_PASSWORD_PARAMETER = lazy_pattern(r"(?:^|[?&;])(?:password|passwd|passcode|pwd)=[^&]", re.IGNORECASE)
+_TOKEN_PARAMETER = lazy_pattern(
     r"(?:^|[?&;])(?:[\w.-]{0,32}(?:token|secret|key|signature|credential|session|sess(?:ion)?_?id)"
     r"|auth|sig|sid|jwt|code|otp|ticket|invite)=([^&;]{8,})",
     re.IGNORECASE,
 )
-_TOKEN_CANDIDATE = re.compile(r"[A-Za-z0-9_-]{20,}")
-_CASE_OR_DIGIT_TRANSITION = re.compile(r"(?<=[a-z])[A-Z0-9]|(?<=[A-Z])[A-Z0-9](?=[a-z])|(?<=[0-9])[A-Za-z]")
-_ACCESS_LINK_PATH = re.compile(
+_TOKEN_CANDIDATE = lazy_pattern(r"[A-Za-z0-9_-]{20,}")
+_CASE_OR_DIGIT_TRANSITION = lazy_pattern(r"(?<=[a-z])[A-Z0-9]|(?<=[A-Z])[A-Z0-9](?=[a-z])|(?<=[0-9])[A-Za-z]")
+_ACCESS_LINK_PATH = lazy_pattern(
     r"/(?:s|share|invite|reset|token|private|confirm|verify|unsubscribe)[/-](?=[a-z-]*[A-Z0-9])"
     r"(?:[A-Za-z0-9]{15,}|[0-9a-f-]{36})"
 )

@@ -13,6 +13,7 @@ from functools import cache
 from mnemonic import Mnemonic
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pkn_protocol.patterns import lazy_pattern
 
 HEAD_BYTES = 4096
 MAX_SCANNED_BYTES = 256 * 1024
@@ -106,22 +107,22 @@ def _decode_text(data: bytes) -> str:
 
 
 _MIN_PROSE_WORDS = 4
-_ARMOURED_BLOCK = re.compile(
+_ARMOURED_BLOCK = lazy_pattern(
     r"-----? ?BEGIN ([A-Z0-9 ]+?) ?-----?(.*?)(?:-----? ?END \1 ?-----?|\Z)",
     re.DOTALL,
 )
-_KEY_WITH_KNOWN_PREFIX = re.compile(
+_KEY_WITH_KNOWN_PREFIX = lazy_pattern(
     r"AGE-SECRET-KEY-[0-9A-Z-]{20,}"
     r"|\b(?:gh[pousr]_|github_pat_|glpat-|xox[abprs]-|pypi-|npm_|hf_|sk-|sk_live_|AKIA|AIza)[\w-]{16,}"
 )
 # Lines that stand beside a key in its own file: RFC 1421 and 4716, openssl, age, minisign.
-_KEY_METADATA_LINE = re.compile(
+_KEY_METADATA_LINE = lazy_pattern(
     r"[ \t#]*(?:Bag Attributes|Key Attributes|localKeyID|friendlyName|Microsoft [\w ]+|Proc-Type|DEK-Info"
     r"|Comment|Version|subject|issuer|created|public key|Private-Key)\b.*|[ \t]*(?:```|~~~).*",
     re.IGNORECASE,
 )
-_WORD = re.compile(r"[^\W\d_]{2,}")
-_MINISIGN_HEADER = re.compile(r"untrusted comment: .*secret key")
+_WORD = lazy_pattern(r"[^\W\d_]{2,}")
+_MINISIGN_HEADER = lazy_pattern(r"untrusted comment: .*secret key")
 
 
 def _find_secret_in_note(head: bytes, read_all: Callable[[], bytes]) -> str | None:
@@ -161,10 +162,10 @@ _MIN_KEY_CHARS = 16
 """Minimum length of a real key. A shorter one is a placeholder, such as an ellipsis."""
 
 
-_BASE64_KEY = re.compile(r"[A-Za-z0-9+/]{43}=")
+_BASE64_KEY = lazy_pattern(r"[A-Za-z0-9+/]{43}=")
 """Pattern for 32 bytes in base64, the key format of WireGuard and other programs."""
-_ONE_TIME_PASSWORD = re.compile(r"otpauth(?:-migration)?://\S+")
-_ADDRESS_WITH_PASSWORD = re.compile(r"https?://[^\s:/@]+:[^\s/@]+@\S+")
+_ONE_TIME_PASSWORD = lazy_pattern(r"otpauth(?:-migration)?://\S+")
+_ADDRESS_WITH_PASSWORD = lazy_pattern(r"https?://[^\s:/@]+:[^\s/@]+@\S+")
 _SEED_WORD_COUNTS = frozenset({12, 15, 18, 21, 24})
 _MAX_SEED_CHARS = 400
 
@@ -265,15 +266,15 @@ def _find_secret_in_json(text: str) -> str | None:
     return next(reasons, None)
 
 
-_SETTING_LINE = re.compile(r"""(?:export |set |- )?\s*["']?([\w./@-]+)["']?\s*([:=])(.*)""")
-_NON_SETTING_CONFIG_LINE = re.compile(r"[#;!].*|\[.*\]|---|[{}\]],?|<.*>|-\s+\S+|")
-_NPM_CREDENTIAL = re.compile(r"^//[^\s:]+:_(?:authToken|password|auth)\s*=\s*[^\s$]", re.MULTILINE)
-_PASSWORD_SETTING_NAME = re.compile(
+_SETTING_LINE = lazy_pattern(r"""(?:export |set |- )?\s*["']?([\w./@-]+)["']?\s*([:=])(.*)""")
+_NON_SETTING_CONFIG_LINE = lazy_pattern(r"[#;!].*|\[.*\]|---|[{}\]],?|<.*>|-\s+\S+|")
+_NPM_CREDENTIAL = lazy_pattern(r"^//[^\s:]+:_(?:authToken|password|auth)\s*=\s*[^\s$]", re.MULTILINE)
+_PASSWORD_SETTING_NAME = lazy_pattern(
     r"(?:password|passwd|passphrase|pwd|secret|token|client-key-data|_key|_pass"
     r"|(?:api|private|access|secret|encryption|preshared)-?key|(?:^|[_./-])(?:pass|auth))$",
     re.IGNORECASE,
 )
-_PLACEHOLDER_VALUE = re.compile(
+_PLACEHOLDER_VALUE = lazy_pattern(
     r"[<$%{].*|.*\s.*|x+|\*+|\.+|(?:your|change|replace|insert)[-_]?.*|example.*|null|none|true|false|yes|no|",
     re.IGNORECASE,
 )

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Set as AbstractSet
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_system import system
 from pknd.formats.capture.secrets.contents import (
     BROWSER_DATA,
@@ -45,7 +45,7 @@ _SECRET_SUFFIXES = {
     "wallet": WALLET,
 }
 _TEMPLATE_SUFFIXES = (".example", ".sample", ".template", ".dist")
-_ETHEREUM_KEYSTORE_NAME = re.compile(r"utc--.+--[0-9a-f]{40}(?:\.json)?")
+_ETHEREUM_KEYSTORE_NAME = lazy_pattern(r"utc--.+--[0-9a-f]{40}(?:\.json)?")
 
 _SECRET_FOLDERS = {
     **dict.fromkeys((".ssh", ".gnupg", "private-keys-v1.d"), "private keys"),

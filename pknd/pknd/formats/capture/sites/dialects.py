@@ -10,6 +10,7 @@ import re
 from collections.abc import Sequence
 from textwrap import dedent, indent
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.sites.generators import Generator
 from pknd.formats.capture.sites.source_page import (
     SourcePage,
@@ -22,28 +23,32 @@ from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans
 from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.capture.syntax.extensions import COLON_CALLOUT
 
-_MKDOCS_BLOCK_START = re.compile(
+_MKDOCS_BLOCK_START = lazy_pattern(
     r'(?P<mark>!!!|\?\?\?\+?) *(?P<kind>[\w-]+)(?:[\w -]*"(?P<title>.*)"|(?: inline(?: end)?)?(?P<bare>.*))'
     r'|===[!+]{0,2} +"(?P<tab>.*)"'
 )
-_GITBOOK_HINT_START = re.compile(r"""\{% *hint(?: +style=["'](\w+)["'])?[^%]*%\}(.*)""")
-_GITBOOK_HINT_END = re.compile(r"\{% *endhint *%\}$")
-_CALLOUT_CLASS = re.compile(r"\{:? ?\.(?:is-(info|success|warning|danger)|(note|tip|warning|important)) ?\}$")
-_BLOCK_START = re.compile(r"\s*(?:$|#+ |[-*+] |\d+[.)] |\0)")
+_GITBOOK_HINT_START = lazy_pattern(r"""\{% *hint(?: +style=["'](\w+)["'])?[^%]*%\}(.*)""")
+_GITBOOK_HINT_END = lazy_pattern(r"\{% *endhint *%\}$")
+_CALLOUT_CLASS = lazy_pattern(
+    r"\{:? ?\.(?:is-(info|success|warning|danger)|(note|tip|warning|important)) ?\}$"
+)
+_BLOCK_START = lazy_pattern(r"\s*(?:$|#+ |[-*+] |\d+[.)] |\0)")
 _ATTRIBUTE_LIST = r"""\{:? ?(?>(?:\.[\w-]+|(?!id=)[\w-]+=(?:"[^"\n{}]*"|[\w%]+)) ?){1,12}\}"""
-_CSS_CLASS_LINE = re.compile(rf"^[ \t>]*+(?=\{{:? ?\.){_ATTRIBUTE_LIST}[ \t]*(?:\n|\Z)", re.MULTILINE)
-_CSS_CLASS_AFTER_ELEMENT = re.compile(
+_CSS_CLASS_LINE = lazy_pattern(rf"^[ \t>]*+(?=\{{:? ?\.){_ATTRIBUTE_LIST}[ \t]*(?:\n|\Z)", re.MULTILINE)
+_CSS_CLASS_AFTER_ELEMENT = lazy_pattern(
     rf"(\]\([^()\n]{{0,999}}\)|[*\0]){_ATTRIBUTE_LIST}|^(#+ .*) {_ATTRIBUTE_LIST} *$", re.MULTILINE
 )
-_TRAILING_CSS_CLASS = re.compile(rf" ?(?=\{{\.){_ATTRIBUTE_LIST} *$", re.MULTILINE)
-_TAB_SET_HEADING = re.compile(r"^#+ .*\{\.tabset\} *$", re.MULTILINE)
-_SIZED_PICTURE = re.compile(r"!\[([^\[\]\n]{0,400})\]\(((?>[^()\n]|\([^()\n]*\)){1,999}?) =(\d*%?)x\d*%? *\)")
-_FIGURE = re.compile(
+_TRAILING_CSS_CLASS = lazy_pattern(rf" ?(?=\{{\.){_ATTRIBUTE_LIST} *$", re.MULTILINE)
+_TAB_SET_HEADING = lazy_pattern(r"^#+ .*\{\.tabset\} *$", re.MULTILINE)
+_SIZED_PICTURE = lazy_pattern(
+    r"!\[([^\[\]\n]{0,400})\]\(((?>[^()\n]|\([^()\n]*\)){1,999}?) =(\d*%?)x\d*%? *\)"
+)
+_FIGURE = lazy_pattern(
     r'^<figure><img src="([^"\n]+)" alt="([^"\n]*)"(?: width="(\d+)")?>'
     r"<figcaption>(?:<p>([^<>\n\0]*)</p>)?</figcaption></figure>$",
     re.MULTILINE,
 )
-_HEADING_WITHOUT_SPACE = re.compile(r"^#{1,6}(?=[^\W\d]|\*\*)", re.MULTILINE)
+_HEADING_WITHOUT_SPACE = lazy_pattern(r"^#{1,6}(?=[^\W\d]|\*\*)", re.MULTILINE)
 _MAX_DEPTH = 8
 """Limit on the nesting of blocks, since each level of nesting reads its lines again.
 

@@ -9,6 +9,7 @@ from dataclasses import field, replace
 from enum import Enum, auto
 from pathlib import Path
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.parsing import Value
 from pknd.formats.capture.files.clutter import cloud_placeholder_names
@@ -30,12 +31,12 @@ SCRIPT_SUFFIXES = (".js", ".ts", ".mjs", ".cjs", ".json")
 WIKI_LAYOUT_FILES = frozenset({"_sidebar.md", "_footer.md", "_header.md"})
 _DOCUSAURUS_CONFIG_NAMES = tuple(f"docusaurus.config{suffix}" for suffix in SCRIPT_SUFFIXES)
 _SIDEBAR_CONFIG_NAMES = tuple(f"sidebars{suffix}" for suffix in SCRIPT_SUFFIXES)
-_SPHINX_SETTING = re.compile(r"^(?:extensions|project|html_theme|master_doc|root_doc)\s*=", re.MULTILINE)
-_GITHUB_WIKI_REMOTE_URL = re.compile(r"github\.com[:/]([\w.-]+/[\w.-]+)\.wiki(?:\.git)?\s")
-_WIKI_JS_FIELDS = re.compile(r"---\ntitle:.*\ndescription:.*\npublished: \w+\ndate: \S+Z\ntags:")
+_SPHINX_SETTING = lazy_pattern(r"^(?:extensions|project|html_theme|master_doc|root_doc)\s*=", re.MULTILINE)
+_GITHUB_WIKI_REMOTE_URL = lazy_pattern(r"github\.com[:/]([\w.-]+/[\w.-]+)\.wiki(?:\.git)?\s")
+_WIKI_JS_FIELDS = lazy_pattern(r"---\ntitle:.*\ndescription:.*\npublished: \w+\ndate: \S+Z\ntags:")
 _SAMPLED_PAGE_COUNT = 3
 _SAMPLED_BYTES_PER_PAGE = 2048
-_DOCS_PATH_SETTING = re.compile(r"""\bdocs["']?\s*:\s*\{[^{}]{0,2000}?\bpath["']?\s*:\s*["']([^"'\n]+)""")
+_DOCS_PATH_SETTING = lazy_pattern(r"""\bdocs["']?\s*:\s*\{[^{}]{0,2000}?\bpath["']?\s*:\s*["']([^"'\n]+)""")
 
 
 class Generator(Enum):

@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 from urllib.parse import unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.sites.generators import Generator
 from pknd.formats.capture.sites.myst import link_to_label
@@ -37,13 +38,13 @@ REMOTE_PICTURE_OMISSION = OmissionKind(
     "save them and add them to the pages",
 )
 PICTURE_SUFFIXES = (".png", ".jpg", ".jpeg", ".gif", ".webp", ".avif", ".bmp", ".svg")
-_WIKI_LINK = re.compile(r"(?<![!\\])\[\[([^\[\]\n]{1,1000})\]\](?![(\[])")
-_BARE_URL = re.compile(
+_WIKI_LINK = lazy_pattern(r"(?<![!\\])\[\[([^\[\]\n]{1,1000})\]\](?![(\[])")
+_BARE_URL = lazy_pattern(
     r"(?<![^\s(*_])(?<!\]\()(?<!\]: )<?(https?://[^\s<>\[\]()\0|*]*[^\s<>\[\]()\0|*_.,;:!?'\"])>?"
 )
-_INLINE_LINK = re.compile(r"""(?<!!)\[([^\[\]\n]{0,200})\]\(([^()\s]{1,400})( "mention")?\)""")
-_WEB_PICTURE = re.compile(r"""(?:!\[[^\[\]\n]{0,400}\]\(<?|<img\s[^<>]{0,400}?src=["']?)https?://""")
-_SCHEME = re.compile(r"(?!pathname:)[a-zA-Z][\w+.-]*:|//|\{")
+_INLINE_LINK = lazy_pattern(r"""(?<!!)\[([^\[\]\n]{0,200})\]\(([^()\s]{1,400})( "mention")?\)""")
+_WEB_PICTURE = lazy_pattern(r"""(?:!\[[^\[\]\n]{0,400}\]\(<?|<img\s[^<>]{0,400}?src=["']?)https?://""")
+_SCHEME = lazy_pattern(r"(?!pathname:)[a-zA-Z][\w+.-]*:|//|\{")
 
 
 def convert_wiki_links(text: str, page: SourcePage) -> str:

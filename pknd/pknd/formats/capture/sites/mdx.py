@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from textwrap import dedent, indent
 from typing import NamedTuple
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.sites.site import MARKDOWN_SUFFIXES
 from pknd.formats.capture.sites.source_page import (
     COMPONENT_OMISSION,
@@ -24,20 +25,20 @@ from pknd.formats.capture.sites.source_page import (
 )
 from pknd.formats.capture.syntax.entities import unescape_whole_entities
 
-_IMPORT_STATEMENT = re.compile(
+_IMPORT_STATEMENT = lazy_pattern(
     r"""^import\s+(?:([\w$]*+)[\w$\s{},*]{0,999}?from\s*)?["']([^"'\n]+)["'];?[ \t]*(?:\n|\Z)""", re.MULTILINE
 )
-_EXPORT_STATEMENT_START = re.compile(r"^export (?:const|let|var|function|default|\{)", re.MULTILINE)
-_EXPORT_STATEMENT_END = re.compile(r"\n\n(?=[^\s})\]])|\Z")
+_EXPORT_STATEMENT_START = lazy_pattern(r"^export (?:const|let|var|function|default|\{)", re.MULTILINE)
+_EXPORT_STATEMENT_END = lazy_pattern(r"\n\n(?=[^\s})\]])|\Z")
 _WRAPPER_FENCE_LANGUAGE = "mdx-code-block"
 _BALANCED_BRACES = r"\{(?>[^{}]++|\{(?>[^{}]++|\{[^{}]*+\})*+\})*+\}"
-_ATTRIBUTE = re.compile(rf"""([\w:-]+)(?:\s*=\s*("[^"]*"|'[^']*'|{_BALANCED_BRACES}))?""")
-_TAG = re.compile(
+_ATTRIBUTE = lazy_pattern(rf"""([\w:-]+)(?:\s*=\s*("[^"]*"|'[^']*'|{_BALANCED_BRACES}))?""")
+_TAG = lazy_pattern(
     rf"""<(/?)([A-Za-z][\w.]*)((?:\s(?>[^<>"'{{}}]++|"[^"]*+"|'[^']*+'|{_BALANCED_BRACES}){{0,99}}+)?/?)>"""
 )
-_STRING_IN_EXPRESSION = re.compile(r"""["'`]([^\n]*?)["'`]\s*(?:\)|\}$)""")
-_TAB_VALUES_OBJECT = re.compile(r"""\{[^{}]*\}""")
-_VARIABLE_EXPRESSION = re.compile(r"\{(?:props|frontMatter|siteConfig)\.[\w.]+\}")
+_STRING_IN_EXPRESSION = lazy_pattern(r"""["'`]([^\n]*?)["'`]\s*(?:\)|\}$)""")
+_TAB_VALUES_OBJECT = lazy_pattern(r"""\{[^{}]*\}""")
+_VARIABLE_EXPRESSION = lazy_pattern(r"\{(?:props|frontMatter|siteConfig)\.[\w.]+\}")
 _CONTAINER_COMPONENTS = (
     "Tabs",
     "BrowserOnly",

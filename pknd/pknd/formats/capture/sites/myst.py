@@ -8,6 +8,7 @@ import re
 from collections.abc import Mapping, Sequence
 from textwrap import dedent, indent
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.sites.navigation import TITLED_TARGET, toctree_pages
 from pknd.formats.capture.sites.source_page import (
     COMPONENT_OMISSION,
@@ -66,21 +67,21 @@ _CONTAINER_DIRECTIVES = (
 _DROPPED_DIRECTIVES = ("contents", "tableofcontents", "index", "meta")
 """Directives that are dropped, since pkn shows an outline and the page tree beside each page."""
 _BLOCK_DIRECTIVES = (*_CALLOUT_DIRECTIVES, *_CODE_DIRECTIVES, *_TITLED_DIRECTIVES, *_CONTAINER_DIRECTIVES)
-_MYST_SYNTAX = re.compile(
+_MYST_SYNTAX = lazy_pattern(
     r"^\([\w:. -]+\)=$|\{(?:doc|ref|numref|term|download|abbr|kbd|guilabel|math|sub|sup)\}`"
     rf"|^[ \t]*(?:```+|:::+) ?\{{(?:{'|'.join(_BLOCK_DIRECTIVES)}"
     r"|admonition|dropdown|toctree|figure|image|list-table|include|math)\}",
     re.MULTILINE,
 )
-_DIRECTIVE = re.compile(r"([ \t]*)(`{3,}|~{3,}|:{3,}) *\{([a-z][\w:-]*)\}(.*)")
-_DIRECTIVE_OPTION_LINE = re.compile(r":([\w-]+):(?: +(.*))?")
-_MASKED_INLINE_ROLE = re.compile(rf"{ROLE_PATTERN}(\0[0-9]+\0)")
+_DIRECTIVE = lazy_pattern(r"([ \t]*)(`{3,}|~{3,}|:{3,}) *\{([a-z][\w:-]*)\}(.*)")
+_DIRECTIVE_OPTION_LINE = lazy_pattern(r":([\w-]+):(?: +(.*))?")
+_MASKED_INLINE_ROLE = lazy_pattern(rf"{ROLE_PATTERN}(\0[0-9]+\0)")
 """Pattern for a MyST role such as {ref}`intro`, after its quoted part was swapped for a placeholder."""
-_ANCHOR_LABEL_LINES = re.compile(
+_ANCHOR_LABEL_LINES = lazy_pattern(
     r"((?:^[ \t]*\([^()\n]{1,200}\)=[ \t]*(?:\n+|\Z))+)(# [^\n]*\n?)?", re.MULTILINE
 )
-_COMMENT = re.compile(r"^ {0,3}%(?!%)[^\n]*\n?", re.MULTILINE)
-_BLOCK_SEPARATOR_LINE = re.compile(r"^(?:\+\+\+|\^\^\^)(?: [^\n]*)?$", re.MULTILINE)
+_COMMENT = lazy_pattern(r"^ {0,3}%(?!%)[^\n]*\n?", re.MULTILINE)
+_BLOCK_SEPARATOR_LINE = lazy_pattern(r"^(?:\+\+\+|\^\^\^)(?: [^\n]*)?$", re.MULTILINE)
 _HTML_TAG_BY_ROLE = {
     "kbd": "kbd",
     "sub": "sub",

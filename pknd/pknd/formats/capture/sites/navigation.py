@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.fields.parsing import Value
 from pknd.formats.capture.sites.generators import Generator
@@ -38,18 +39,18 @@ _NAV_LIST_FILES = (".pages", ".pages.yml", ".nav.yml")
 FOLDER_ORDER_FILES = frozenset({*CATEGORY_FILES, *_NAV_LIST_FILES, ".order"})
 """Names of files that set the page order or the title of their folder."""
 POSITION_FIELDS = ("sidebar_position", "nav_order")
-TITLED_TARGET = re.compile(r"(.*?)\s*<([^<>]+)>", re.DOTALL)
+TITLED_TARGET = lazy_pattern(r"(.*?)\s*<([^<>]+)>", re.DOTALL)
 """Pattern for Sphinx's link syntax `Link text <target>`."""
-_TOCTREE = re.compile(
+_TOCTREE = lazy_pattern(
     r"^[ \t]*(?:```+|:::+|~~~+) *\{toctree\}(.*?)^[ \t]*(?:```|:::|~~~|\Z)"
     r"|^\.\. toctree::[^\n]*\n((?>[ \t][^\n]*\n?|\n)*+)",
     re.MULTILINE | re.DOTALL,
 )
-_SIDEBAR_LINK = re.compile(
+_SIDEBAR_LINK = lazy_pattern(
     r"\[\[([^\[\]\n]{1,999})\]\]|\]\(<?((?>[^()\s<>]|\([^()\s]*\)){1,999})|href=[\"']([^\"'\n]{1,999})"
 )
-_SIDEBAR_LINE_PREFIX = re.compile(r"( *)(?:(#{1,6}) |([-*+] |[0-9]+[.)] |<li>))?")
-_WIKI_ADDRESS = re.compile(r"(https?://[\w./-]{1,200}?)/wiki/")
+_SIDEBAR_LINE_PREFIX = lazy_pattern(r"( *)(?:(#{1,6}) |([-*+] |[0-9]+[.)] |<li>))?")
+_WIKI_ADDRESS = lazy_pattern(r"(https?://[\w./-]{1,200}?)/wiki/")
 _MAX_LABEL_CHARS = 60
 """Maximum length of a section title in a sidebar. A longer line is treated as prose."""
 _MAX_DEPTH = 40

@@ -7,19 +7,20 @@ import os
 import re
 from pathlib import Path
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.sites.generators import WIKI_LAYOUT_FILES, Generator, SiteLayout
 from pknd.formats.capture.sites.navigation import FOLDER_ORDER_FILES
 from pknd.formats.capture.sites.site import MARKDOWN_SUFFIXES
 from pknd.formats.capture.sites.sources import first_existing_path, list_folder_names, read_site_file
 
-_BUILD_CONFIG_FILE_NAME = re.compile(
+_BUILD_CONFIG_FILE_NAME = lazy_pattern(
     r"package(?:-lock)?\.json|npm-shrinkwrap\.json|pnpm-(?:lock|workspace)\.yaml|bun\.lockb?|[tj]sconfig\.json"
     r"|(?:yarn|poetry|uv|Gemfile|Pipfile)\.lock|Gemfile|Pipfile|pyproject\.toml|go\.(?:mod|sum)"
     r"|[\w-]+\.config\.[cm]?[jt]s|(?:book|hugo|netlify|vercel|renovate|docfx)\.(?:json|toml|yaml)"
     r"|(?:_config|mkdocs)\.ya?ml|_redirects|_headers|CODEOWNERS|CNAME|robots\.txt|favicon\.ico"
 )
 """Pattern for file names that only tools use, whichever generator builds the site."""
-_BUILD_SCRIPT_FILE_NAME = re.compile(
+_BUILD_SCRIPT_FILE_NAME = lazy_pattern(
     r"(?i:build|deploy|lint|gulpfile|gruntfile|noxfile)\.(?:[cm]?[jt]s|sh|py|rb|bat|ps1)|tox\.ini"
     r"|(?:Make|Brew|Rake|Docker|Jenkins|Proc|[Jj]ust)file|docker-compose\.ya?ml"
 )
@@ -56,7 +57,7 @@ _THEME_FOLDERS_BY_MARKERS = {
     ("hugo.toml", "hugo.yaml", "archetypes/default.md"): ("layouts", "themes", "archetypes"),
 }
 """Map from the files that identify a site's root folder to the names of the theme folders inside it."""
-_SITE_ASSET_PATH = re.compile(
+_SITE_ASSET_PATH = lazy_pattern(
     r"(?:404|search)\.html|(?:redirects|search|manifest)\.json|(?:feed|sitemap)\.xml|robots\.txt"
     r"|admin/(?:index\.html|config\.yml)|scripts?/[^.]+|(?:.*/)?favicon.*(?<!\.md)"
     r"|(?:_\w+|assets|static|css|js|fonts)/.*\.(?:[cm]?js|s?css|sass|less|map|woff2?|ttf|eot)"

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.fields.parsing import Value
 
-_TOKEN = re.compile(
+_TOKEN = lazy_pattern(
     r"""//[^\n]*|/\*.*?(?:\*/|\Z)"""
     r"""|("(?>[^"\\\n]|\\.)*+"|'(?>[^'\\\n]|\\.)*+'|`[^`]*+`|\.\.\.|[\w$]+|\S)""",
     re.DOTALL,

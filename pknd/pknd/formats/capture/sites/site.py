@@ -14,6 +14,7 @@ from typing import NamedTuple
 from urllib.parse import quote, unquote
 
 from pkn_protocol.file_formats import note_suffixes
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.folder import HiddenFiles, walk
 from pknd.formats.capture.files.ignore_rules import IgnoreRules, rules_from_settings
@@ -24,17 +25,17 @@ from pknd.formats.capture.syntax.headings import leading_heading, plain_title
 
 MARKDOWN_SUFFIXES = note_suffixes("markdown")
 PAGE_SUFFIXES = (*MARKDOWN_SUFFIXES, ".rst")
-NUMBER_PREFIX = re.compile(r"(?<![^/])(\d+)\s*[-_.]+\s*(?=[^\d/])")
+NUMBER_PREFIX = lazy_pattern(r"(?<![^/])(\d+)\s*[-_.]+\s*(?=[^\d/])")
 """Number prefix of a file name, as in `01-intro`. Docusaurus sorts by it, and omits it from ids and URLs."""
-_PAGE_SUFFIX = re.compile(r"\.(?:mdx?|markdown|rst|ipynb|html?)$")
-_INDEX_PAGE_NAME = re.compile(r"(?:^|/)(?:index|readme)$")
-_LABEL_DEFINITION = re.compile(
+_PAGE_SUFFIX = lazy_pattern(r"\.(?:mdx?|markdown|rst|ipynb|html?)$")
+_INDEX_PAGE_NAME = lazy_pattern(r"(?:^|/)(?:index|readme)$")
+_LABEL_DEFINITION = lazy_pattern(
     r"^[ \t]*(?:\(([^()\n]{1,200})\)=|:(?:name|label): +(\S+)|\.\. _([^:\n]{1,200}):)[ \t]*$"
     r"(?=(?:\s{1,9}\([^()\n]*\)=){0,9}\s{1,9}#+ ([^\n]*))?",
     re.MULTILINE,
 )
-_GITHUB_WIKI = re.compile(r"github\.com/([^/]+/[^/]+)/wiki")
-_SCHEME_AND_WWW_PREFIX = re.compile(r"(?:https?:)?//(?:www\.)?", re.IGNORECASE)
+_GITHUB_WIKI = lazy_pattern(r"github\.com/([^/]+/[^/]+)/wiki")
+_SCHEME_AND_WWW_PREFIX = lazy_pattern(r"(?:https?:)?//(?:www\.)?", re.IGNORECASE)
 _MAX_SAME_NAME_PAGES = 50
 """Limit on the candidates when a link is resolved by file name alone.
 

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.sites.site import Site, relative_href
 from pknd.formats.capture.syntax.blocks import Stretch, StretchKind
@@ -25,12 +26,12 @@ COMPONENT_OMISSION = OmissionKind(
 COMMENT_OMISSION = OmissionKind("template comment", "template comments", "left out, as on the site")
 
 ROLE_PATTERN = r"\{([a-z][\w:+-]{0,40})\}"
-_TRAILING_MYST_ROLE = re.compile(rf"{ROLE_PATTERN}\Z")
-_CODE_ELEMENT_DELIMITERS = re.compile(r"<(?:pre|code)[\s>]"), re.compile(r"</(?:pre|code)>")
-_RAW_BLOCK_DELIMITERS = re.compile(r"\{%-?\s*raw\s*-?%\}"), re.compile(r"\{%-?\s*endraw\s*-?%\}")
-_TAG_START = re.compile(r"(?m)^([ \t>]*+)<")
+_TRAILING_MYST_ROLE = lazy_pattern(rf"{ROLE_PATTERN}\Z")
+_CODE_ELEMENT_DELIMITERS = lazy_pattern(r"<(?:pre|code)[\s>]"), lazy_pattern(r"</(?:pre|code)>")
+_RAW_BLOCK_DELIMITERS = lazy_pattern(r"\{%-?\s*raw\s*-?%\}"), lazy_pattern(r"\{%-?\s*endraw\s*-?%\}")
+_TAG_START = lazy_pattern(r"(?m)^([ \t>]*+)<")
 _SITE_TAG_PREFIXES = ("<", "{%", "{{<", "{{%", "///", ":::")
-_TAG_OR_INDENTED_FENCE = re.compile(
+_TAG_OR_INDENTED_FENCE = lazy_pattern(
     r"\n(?:[ \t>\ufeff]*+<|\{%|\{\{[<%]|///|:::|(?=[ >]{4}|[ >]*\t)[ \t>*+\d.)-]*+(?:```|~~~|:::|\$\$))"
 )
 """Pattern for lines on which a site generator and pkn's renderer may disagree about what is code.
@@ -38,14 +39,14 @@ _TAG_OR_INDENTED_FENCE = re.compile(
 Such a line starts with an HTML or template tag, or is a code fence so deeply indented that the renderer may
 not see a fence.
 """
-_UNINDENTED_LINE = re.compile(r"(?m)^\S")
-_MASK_PLACEHOLDER = re.compile("\0(-?[0-9]+)\0")
+_UNINDENTED_LINE = lazy_pattern(r"(?m)^\S")
+_MASK_PLACEHOLDER = lazy_pattern("\0(-?[0-9]+)\0")
 """Pattern for the numbered placeholders that `SourcePage.mask` puts in place of protected text.
 
 A negative number stands for a blank line in a code block. That placeholder is indented like the block's
 fence.
 """
-_MARKDOWN_SPECIAL_CHARS = re.compile(r"([\\\[\]*_<`|])")
+_MARKDOWN_SPECIAL_CHARS = lazy_pattern(r"([\\\[\]*_<`|])")
 
 
 @dataclass(slots=True)

@@ -7,6 +7,7 @@ from functools import partial
 from textwrap import indent
 from urllib.parse import unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.sites.source_page import (
     TEMPLATE_OMISSION,
     SourcePage,
@@ -29,22 +30,22 @@ _COMMENT_DELIMITERS = [
         (r"\{::comment\}", r"\{:/(?:comment)?\}"),  # kramdown
     )
 ]
-_TEMPLATE_TAG = re.compile(r"\{%-?\s*([\w-]+)((?>[^%{]|%(?!\})|\{(?!%)){0,2000}+)%\}")
-_LINK_TAG_WITH_CAPTION = re.compile(
+_TEMPLATE_TAG = lazy_pattern(r"\{%-?\s*([\w-]+)((?>[^%{]|%(?!\})|\{(?!%)){0,2000}+)%\}")
+_LINK_TAG_WITH_CAPTION = lazy_pattern(
     r"\{% *(embed|file|content-ref) ((?>[^%\n]|%(?!\})){0,2000}+)%\}((?>[^{]|\{(?!%))*+)\{% *end\1 *%\}"
 )
-_ATTRIBUTE = re.compile(r"""([\w-]+)=(?:"([^"]*)"|'([^']*)')""")
+_ATTRIBUTE = lazy_pattern(r"""([\w-]+)=(?:"([^"]*)"|'([^']*)')""")
 _LAYOUT_TAGS = ("tabs", "tab", "stepper", "step", "columns", "column", "code", "updates", "update")
 _SUPPORTED_TAGS = ("hint", "endhint", "link", "post_url")
-_PLACEHOLDER = re.compile(
+_PLACEHOLDER = lazy_pattern(
     r"\{\{(?<![$\\]..)(?!\s*site\.(?:base)?url)[<%-]?\s*/?([^\s{}|(>%]{1,60})[^{}]{0,400}\}\}"
 )
-_SNIPPET_INCLUDE = re.compile(r"""^([ \t]*)-+8<-+ +["']([^"'\n]+)["'][ \t]*$""", re.MULTILINE)
-_TRIPLE_SLASH_LINE = re.compile(
+_SNIPPET_INCLUDE = lazy_pattern(r"""^([ \t]*)-+8<-+ +["']([^"'\n]+)["'][ \t]*$""", re.MULTILINE)
+_TRIPLE_SLASH_LINE = lazy_pattern(
     r"^([ \t]*)/{3,}(?: *([\w-]+)(?: *\| *(.*))?)?[ \t]*$(?:\n\1 {4}\w+: .*)*", re.MULTILINE
 )
-_KEYBOARD_KEYS = re.compile(r"(?<![\w+])\+\+([a-z0-9-]+(?:\+[a-z0-9-]+)*)\+\+(?![\w+])")
-_TOC_MARKER = re.compile(r"^(?:\[TOC\]|\[\[_TOC_\]\]|\[\[_TOSP_\]\])[ \t]*$", re.MULTILINE)
+_KEYBOARD_KEYS = lazy_pattern(r"(?<![\w+])\+\+([a-z0-9-]+(?:\+[a-z0-9-]+)*)\+\+(?![\w+])")
+_TOC_MARKER = lazy_pattern(r"^(?:\[TOC\]|\[\[_TOC_\]\]|\[\[_TOSP_\]\])[ \t]*$", re.MULTILINE)
 
 
 def remove_template_comments(text: str, page: SourcePage) -> str:

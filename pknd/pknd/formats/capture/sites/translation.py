@@ -6,6 +6,7 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.unsaved_fields import DROPPED_PROPERTY
 from pknd.formats.capture.parsed_content import ParsedContent
@@ -28,8 +29,8 @@ _GENERATOR_SYNTAX_HINTS = ("{", ")=", "@site/", "@theme/", "8<")
 In a plain folder, a `.md` file is converted only if it contains one of these strings. That check is skipped
 if the user has given the site's former URL.
 """
-_BLANK_LINES = re.compile(r"\n(?:[ \t]*\n){2,}")
-_LEADING_HEADING = re.compile(r"\s*#+ [^\r\n]*")
+_BLANK_LINES = lazy_pattern(r"\n(?:[ \t]*\n){2,}")
+_LEADING_HEADING = lazy_pattern(r"\s*#+ [^\r\n]*")
 _ADDRESS_FIELDS = ("id", "slug")
 """Fields by which links and menus find a page."""
 _LINE_ENDS = "\r\n"

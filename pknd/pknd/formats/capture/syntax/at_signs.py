@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from itertools import islice
 
 from pkn_protocol.patterns import lazy_pattern
@@ -23,7 +22,7 @@ NAME_END = rf"(?<=\S)(?![^\W_{SPACELESS_SCRIPTS}]|[-_./@]\w)"
 With it, `@Anna` is not found in `@Annabel` or in the package name `@anna/ui`.
 """
 _AT_SIGN_REGEX = lazy_pattern(AT_SIGN)
-_URL = re.compile(r"(?:://|\]\(|\bmailto:|\w\.\w++/)[^\s)>`]*")
+_URL = lazy_pattern(r"(?:://|\]\(|\bmailto:|\w\.\w++/)[^\s)>`]*")
 
 
 def find_at_signs(text: str) -> list[int]:

@@ -51,22 +51,22 @@ _BLOCK_OPENING = lazy_pattern(
     rf"|(?P<tab>(?:{extensions.CONTENT_TAB.pattern}|{extensions.MARKDOWN_ELEMENT.pattern})$)"
     r"|(?P<html><)|(?P<callout>:::|\{% *(?:end)?hint)|(?P<formula>\$\$)|(?P<description>[:~] )"
 )
-_HEADING_UNDERLINE = re.compile(r"=+|-+")
-_TABLE_DELIMITER_ROW = re.compile(r"(?!- |-$)\|?+ *+:?-++:? *+(?>\| *:?-+:? *)*+\|?")
-_CELL_SEPARATOR = re.compile(r"\|(?<!\\\|)")
-_LINK_DEFINITION = re.compile(
+_HEADING_UNDERLINE = lazy_pattern(r"=+|-+")
+_TABLE_DELIMITER_ROW = lazy_pattern(r"(?!- |-$)\|?+ *+:?-++:? *+(?>\| *:?-+:? *)*+\|?")
+_CELL_SEPARATOR = lazy_pattern(r"\|(?<!\\\|)")
+_LINK_DEFINITION = lazy_pattern(
     r"""\[(?>[^\[\]\\]|\\.){1,999}+\]:\s*+(?:<[^<>]*>|[^\s<]\S*+)"""
     r"""(?:\s+(?:"(?>[^"\\]|\\.)*+"|'(?>[^'\\]|\\.)*+'|\([^()]*\)))?$""",
     re.MULTILINE,
 )
-_RAW_HTML_START = re.compile(r"<(?:script|pre|style|textarea)(?=[\s>]|$)", re.IGNORECASE)
-_RAW_HTML_END = re.compile(r"</(?:script|pre|style|textarea)>", re.IGNORECASE)
-_COMMENT_END = re.compile("-->")
-_HTML_DECLARATION_END = re.compile(">")
-_BLANK_LINE = re.compile("^$")
-_FORMULA_END = re.compile(r"\$\$(?: *\([^)$]+\))?$")
-_DIAGRAM_END = re.compile(r"^ *:{3,}$")
-_FRONT_MATTER_END = {"---": re.compile(r"^(?: {0,3}-{3,}|\.\.\.)$"), "+++": re.compile(r"^\+\+\+$")}
+_RAW_HTML_START = lazy_pattern(r"<(?:script|pre|style|textarea)(?=[\s>]|$)", re.IGNORECASE)
+_RAW_HTML_END = lazy_pattern(r"</(?:script|pre|style|textarea)>", re.IGNORECASE)
+_COMMENT_END = lazy_pattern("-->")
+_HTML_DECLARATION_END = lazy_pattern(">")
+_BLANK_LINE = lazy_pattern("^$")
+_FORMULA_END = lazy_pattern(r"\$\$(?: *\([^)$]+\))?$")
+_DIAGRAM_END = lazy_pattern(r"^ *:{3,}$")
+_FRONT_MATTER_END = {"---": lazy_pattern(r"^(?: {0,3}-{3,}|\.\.\.)$"), "+++": lazy_pattern(r"^\+\+\+$")}
 _MAX_DEPTH = 60
 """Limit on the nesting of containers, such as list items and quotations.
 

@@ -28,24 +28,24 @@ CODE_KINDS = (
 )
 CODE_MARKS = ("`", "~~~", "$", ":::")
 _POSSIBLE_CODE_MARKS = (*CODE_MARKS, "    ", "\t")
-_INLINE_SPECIAL_CHAR = re.compile(r"[\\`$<\[\]]")
-_PLAIN_PROSE = re.compile(r"(?>[^\\`$<\[\]]++|\[[^\\`$<\[\]]*+\])*+")
+_INLINE_SPECIAL_CHAR = lazy_pattern(r"[\\`$<\[\]]")
+_PLAIN_PROSE = lazy_pattern(r"(?>[^\\`$<\[\]]++|\[[^\\`$<\[\]]*+\])*+")
 """Pattern for prose that needs no scan, because its only markup is simple links. Most prose matches it."""
-_BACKTICKS = re.compile("`+")
-_AUTOLINK = re.compile(r"<[a-zA-Z][a-zA-Z0-9+.-]{1,31}:[^<>\0- ]*+>")
-_LINK_TARGET = re.compile(
+_BACKTICKS = lazy_pattern("`+")
+_AUTOLINK = lazy_pattern(r"<[a-zA-Z][a-zA-Z0-9+.-]{1,31}:[^<>\0- ]*+>")
+_LINK_TARGET = lazy_pattern(
     r"""\(\s*+(?:<[^<>\n]*+>|(?>[^\s()\\]++|\\.|\([^\s()]*+\)){0,99}+)(?:\s++(?:"[^"]*+"|'[^']*+'))?\s*+\)"""
 )
-_FORMULA = re.compile(
+_FORMULA = lazy_pattern(
     r"(?<!\d)(?:\$\$(?>[^$\\]++|\\.|\$(?!\$))++\$\$|\$(?!\s)(?>[^$\\]++|\\.)++(?<!\s)\$)(?!\d)", re.DOTALL
 )
 # Code in HTML, Org, Jekyll and Hugo: a sign to look for first, its beginning and its end.
 _SectionDelimiters = list[tuple[str, re.Pattern[str], re.Pattern[str]]]
 _NON_MARKDOWN_CODE_SECTIONS: _SectionDelimiters = [
-    ("</", re.compile(r"(?i)<(?:script|style)[\s>]"), re.compile(r"(?i)</(?:script|style)\s*>")),
-    ("#+", re.compile(r"(?i)#\+begin_(?:src|example)\b"), re.compile(r"(?i)#\+end_(?:src|example)\b")),
-    ("{%", re.compile(r"\{%-?\s*highlight\b"), re.compile(r"\{%-?\s*endhighlight\b")),
-    ("{{", re.compile(r"\{\{[<%]\s*highlight\b"), re.compile(r"\{\{[<%]\s*/\s*highlight\b")),
+    ("</", lazy_pattern(r"(?i)<(?:script|style)[\s>]"), lazy_pattern(r"(?i)</(?:script|style)\s*>")),
+    ("#+", lazy_pattern(r"(?i)#\+begin_(?:src|example)\b"), lazy_pattern(r"(?i)#\+end_(?:src|example)\b")),
+    ("{%", lazy_pattern(r"\{%-?\s*highlight\b"), lazy_pattern(r"\{%-?\s*endhighlight\b")),
+    ("{{", lazy_pattern(r"\{\{[<%]\s*highlight\b"), lazy_pattern(r"\{\{[<%]\s*/\s*highlight\b")),
 ]
 _HTML_CODE_ELEMENTS: _SectionDelimiters = [
     ("</", re.compile(rf"(?i)<{name}[\s>]"), re.compile(rf"(?i)</{name}\s*>")) for name in ("pre", "code")

@@ -44,24 +44,24 @@ _COMMENT_OR_CODE_TOKEN = lazy_pattern(
     rf"|(?P<html><!--)|(?P<percents>{_PERCENT_DELIMITER}))",
     re.MULTILINE | re.IGNORECASE,
 )
-_HTML_TOKEN = re.compile(
+_HTML_TOKEN = lazy_pattern(
     r"(?P<comment><!--(?:>|->|.*?(?:--!?>|\Z)))"
     r"|<(script|style|textarea|title|xmp)(?=[\s>]).*?(?:</\2|\Z)"
     r"""|<[a-z](?>[^>=]++|=\s*+(?:"[^"]*+"?|'[^']*+'?)?)*+""",
     re.IGNORECASE | re.DOTALL,
 )
-_LINE_MARGIN = re.compile(_INDENT_AND_BULLETS)
+_LINE_MARGIN = lazy_pattern(_INDENT_AND_BULLETS)
 _BLANK_LINE = r"\n[ \t\r>]*(?=\n)"
 # A span of code ends with its paragraph, and these lines begin another block.
 _BLOCK_END = rf"{_BLANK_LINE}|\n[ \t>]*(?:{_BULLET}|#+ |<!--|%%|```|~~~)"
-_LINE_END = re.compile(r"[ \t\r]*(?:\n|\Z)")
+_LINE_END = lazy_pattern(r"[ \t\r]*(?:\n|\Z)")
 # "100%%" and "%d%%" are percent signs of format strings.
-_FORMAT_STRING_PREFIX = re.compile(r"(?:\d|%(?:\(\w+\))?[\d.]*[dfgis])\Z")
+_FORMAT_STRING_PREFIX = lazy_pattern(r"(?:\d|%(?:\(\w+\))?[\d.]*[dfgis])\Z")
 # `for %%i in (*) do echo %%~ni` is a loop of a Windows batch file.
-_BATCH_LOOP_START = re.compile(r"""\bfor(?: +/\w(?: +(?:"[^"\n]*"|[^\s"/]\S*))?){0,2} +\Z""", re.IGNORECASE)
-_BATCH_LOOP_VARIABLE = re.compile(r"%%[a-z] +in +\(", re.IGNORECASE)
+_BATCH_LOOP_START = lazy_pattern(r"""\bfor(?: +/\w(?: +(?:"[^"\n]*"|[^\s"/]\S*))?){0,2} +\Z""", re.IGNORECASE)
+_BATCH_LOOP_VARIABLE = lazy_pattern(r"%%[a-z] +in +\(", re.IGNORECASE)
 _PERCENTS_NOT_BATCH_VARIABLE = r"(?i)%%(?!(?:~[a-z]*)?[a-z](?![a-z]))"
-_LONE_CARRIAGE_RETURN = re.compile(r"\r(?!\n)")
+_LONE_CARRIAGE_RETURN = lazy_pattern(r"\r(?!\n)")
 _MAX_SCAN_PASSES = 8
 """Work limit for finding the ends of comments, in passes over the text. Texts from peers may be hostile."""
 _LOOKBEHIND_CHARS = 80

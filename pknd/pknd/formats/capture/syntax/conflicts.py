@@ -5,14 +5,15 @@ from __future__ import annotations
 import re
 from collections import Counter
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.code import without_code
 
 _OPENING_MARK = r"^<{7,}(?: .*)?\r?$"
 _MIDDLE_MARK = r"^={7,}\r?$"
 _CLOSING_MARK = r"^>{7,}(?: .*)?\r?$"
-_OPENING_OR_CLOSING_MARK = re.compile(f"{_OPENING_MARK}|{_CLOSING_MARK}", re.MULTILINE)
+_OPENING_OR_CLOSING_MARK = lazy_pattern(f"{_OPENING_MARK}|{_CLOSING_MARK}", re.MULTILINE)
 _MARKS_IN_ORDER = [re.compile(mark, re.MULTILINE) for mark in (_OPENING_MARK, _MIDDLE_MARK, _CLOSING_MARK)]
-_JUJUTSU_MARK = re.compile(r"^<{7,} conflict \d+ of \d+", re.MULTILINE | re.IGNORECASE)
+_JUJUTSU_MARK = lazy_pattern(r"^<{7,} conflict \d+ of \d+", re.MULTILINE | re.IGNORECASE)
 
 
 def has_conflict_marks(text: str, *, is_note: bool = True) -> bool:

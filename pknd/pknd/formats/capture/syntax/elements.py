@@ -26,7 +26,7 @@ _MARKUP_START = lazy_pattern(
     rf"|/?(?:{_PLACEHOLDER_LIKE_TAG_NAMES}|{_UNAMBIGUOUS_TAG_NAMES})(?=[\s>]|/>|$))",
     re.IGNORECASE | re.ASCII,
 )
-BLOCK_TAG = re.compile(
+BLOCK_TAG = lazy_pattern(
     "</?(?:address|article|aside|base|blockquote|body|caption|center|col|colgroup|dd|details|dialog|dir"
     "|div|dl|dt|fieldset|figcaption|figure|footer|form|frame|h1|h2|h3|h4|h5|h6|head|header|hr|html"
     "|iframe|legend|li|link|main|menu|nav|ol|optgroup|option|p|param|section|summary|table|tbody|td"
@@ -35,11 +35,11 @@ BLOCK_TAG = re.compile(
     re.IGNORECASE,
 )
 """Tag that begins an HTML block in CommonMark, whatever follows on its line."""
-TAG = re.compile(
+TAG = lazy_pattern(
     r"""<[a-zA-Z][\w-]*+(?>\s++[a-zA-Z_:][\w:.-]*+(?:\s*+=\s*+(?:[^"'=<>`\s]++|'[^']*+'|"[^"]*+"))?)*+\s*+/?>"""
     r"|</[a-zA-Z][\w-]*+\s*+>"
 )
-_END_TAG = re.compile(rf"</({_PLACEHOLDER_LIKE_TAG_NAMES})\s*>", re.IGNORECASE | re.ASCII)
+_END_TAG = lazy_pattern(rf"</({_PLACEHOLDER_LIKE_TAG_NAMES})\s*>", re.IGNORECASE | re.ASCII)
 
 
 def closed_elements(text: str) -> frozenset[str]:

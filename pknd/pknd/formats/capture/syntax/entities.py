@@ -6,8 +6,10 @@ import html
 import re
 from html.entities import html5
 
-_OVERLONG_NUMERIC_ENTITY = re.compile(r"&#[0-9]{99,};?")
-_WHOLE_ENTITY = re.compile(r"&(#[0-9]{1,32}|#[xX][0-9a-fA-F]{1,32}|[0-9A-Za-z]{1,32});")
+from pkn_protocol.patterns import lazy_pattern
+
+_OVERLONG_NUMERIC_ENTITY = lazy_pattern(r"&#[0-9]{99,};?")
+_WHOLE_ENTITY = lazy_pattern(r"&(#[0-9]{1,32}|#[xX][0-9a-fA-F]{1,32}|[0-9A-Za-z]{1,32});")
 
 
 def unescape(text: str) -> str:

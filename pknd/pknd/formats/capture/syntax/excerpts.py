@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 
 EXCERPT_CHARS = 280
@@ -14,15 +15,15 @@ _CHARS_READ_PER_ATTEMPT = (1024, 8192)
 The second try is needed if a text begins with badges or long URLs, which leave few visible words.
 """
 _SYNTAX_ALLOWANCE_CHARS = 100
-_BRACKETED_TEXT = re.compile(r"\[([^\[\]]+)\]")
-_LINK_DEFINITION = re.compile(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
-_LEFTOVER_MARKDOWN_SYNTAX = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
+_BRACKETED_TEXT = lazy_pattern(r"\[([^\[\]]+)\]")
+_LINK_DEFINITION = lazy_pattern(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
+_LEFTOVER_MARKDOWN_SYNTAX = lazy_pattern(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
 _LEFTOVER_SYNTAX_CHARS = "][*`<#"
 """Characters for a quick test before the search with `_LEFTOVER_MARKDOWN_SYNTAX`, which is ten times slower.
 
 Every match of that pattern contains one of these characters.
 """
-_BLOCK_MARKS_IN_EXCERPT = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
+_BLOCK_MARKS_IN_EXCERPT = lazy_pattern(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
 """Pattern for the syntax of headings, callouts, fences and tables in a one-line excerpt.
 
 The excerpt's lines were joined, so this syntax no longer stands at the start of a line.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.blocks import Stretch, StretchKind, with_line_feeds
 from pknd.formats.capture.syntax.code import CODE_KINDS, find_code, find_non_prose, without_code
 from pknd.formats.capture.syntax.comments import without_comments
@@ -16,24 +17,24 @@ _TAG_CHAR = (
     r"[^\s!-,.:-@\[-^`{-~\x7f-\xa1\xa7\xab\xb6\xb7\xbb\xbf\u2000-\u200b\u200e-\u206f"
     r"\u3000-\u303f\uff01-\uff0f\uff1a-\uff20\uff3b-\uff40\uff5b-\uff65]"
 )
-_HASHTAG = re.compile(rf"#(?<!\S#)(?:\[\[([^\]\n]{{1,100}})\]\]|(?![-/])((?>{_TAG_CHAR}|\.(?=[a-z]))++))")
+_HASHTAG = lazy_pattern(rf"#(?<!\S#)(?:\[\[([^\]\n]{{1,100}})\]\]|(?![-/])((?>{_TAG_CHAR}|\.(?=[a-z]))++))")
 # Quick test before the full search. A pattern with a literal first character is fast.
-_POSSIBLE_HASHTAG = re.compile(r"#(?<![^\s\ufeff]#)[^\s#]")
-_LINK_OR_ANCHOR = re.compile(
+_POSSIBLE_HASHTAG = lazy_pattern(r"#(?<![^\s\ufeff]#)[^\s#]")
+_LINK_OR_ANCHOR = lazy_pattern(
     r'(?<!#)\[\[[^\[\]\n]++\]\]|\]\([^()\n]*+\)|\{:? (?:[\w-]+="[^"\n]*" )?#[^{}\n]*+\}'
 )
-_HASH_AFTER_MARKUP = re.compile(r"#(?<=[*>|]#)")
+_HASH_AFTER_MARKUP = lazy_pattern(r"#(?<=[*>|]#)")
 # A line outside lists and quotations, and the blank lines between it and an indented one.
-_PROSE_BEFORE_INDENTED_CODE = re.compile(
+_PROSE_BEFORE_INDENTED_CODE = lazy_pattern(
     r"^(?!\d+[.)]\s|[-*+]\s|\[\^)[^\s:!?=<>].*+\n(?:[ \t]*+\n)++(?= {4}|\t)", re.MULTILINE
 )
-_FENCE = re.compile("`{3,}|~{3,}")
+_FENCE = lazy_pattern("`{3,}|~{3,}")
 # #a1b2c3, #fff, #efefef, #abcdef; not #add or #facade.
-_HEX_COLOUR = re.compile(
+_HEX_COLOUR = lazy_pattern(
     r"(?=[a-f]*\d)(?:[\da-f]{3,4}|[\da-f]{6}|[\da-f]{8})|([a-f])\1{2,7}|([a-f]{2})\2{2}|[b-df]{3,8}|abcdef",
     re.IGNORECASE,
 )
-_NUMBER = re.compile(r"[\d/_-]+")
+_NUMBER = lazy_pattern(r"[\d/_-]+")
 
 
 def hashtags(body: str) -> list[str]:

@@ -22,7 +22,7 @@ _PREAMBLE_LINE = lazy_pattern(
     )*+(?:\n|\Z)""",
     re.VERBOSE | re.DOTALL,
 )
-_HEADING = re.compile(
+_HEADING = lazy_pattern(
     r"""[ ]{0,3}(?:
       (?P<marks>\#{1,6})[ \t]+(?P<atx>[^\n]*)
     | <h(?P<level>[1-6])\b[^>]*>(?P<html>.*?)</h[1-6]>
@@ -32,12 +32,12 @@ _HEADING = re.compile(
 )
 # A title stands in the first lines, or the text has none.
 _TITLE_SEARCH_CHARS = 4096
-_CONFLICT_START = re.compile(r"^<{7}\r?$", re.MULTILINE)
-_CLOSING_HASHES = re.compile(r"(?:^|[ \t]+)#+[ \t]*$")
-_WORD = re.compile(r"[^\W\d_]+")
-_DATE = re.compile(r"\d{4}[-_.]?\d\d")
+_CONFLICT_START = lazy_pattern(r"^<{7}\r?$", re.MULTILINE)
+_CLOSING_HASHES = lazy_pattern(r"(?:^|[ \t]+)#+[ \t]*$")
+_WORD = lazy_pattern(r"[^\W\d_]+")
+_DATE = lazy_pattern(r"\d{4}[-_.]?\d\d")
 _CONTENTS_HEADINGS = ("contents", "table of contents", "toc")
-_PLACEHOLDER = re.compile(r"\{\{(.*?)\}\}|<%.*?%>|\$\{.*?\}|\{%.*?%\}")
+_PLACEHOLDER = lazy_pattern(r"\{\{(.*?)\}\}|<%.*?%>|\$\{.*?\}|\{%.*?%\}")
 
 
 def title_heading(body: str) -> str:

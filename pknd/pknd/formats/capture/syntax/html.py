@@ -16,7 +16,7 @@ from pknd.formats.capture.syntax.transcripts import read_transcript
 _MAX_READ_CHARS = 256 * 1024
 # The rest of a start tag; a ">" within a quoted value does not end it.
 _ATTRIBUTES = r"""(?>[^>=]++|=\s*+(?:"[^"]*+(?:"|\Z)|'[^']*+(?:'|\Z)|(?!["'])))*+(?:>|\Z)"""
-_INVISIBLE_MARKUP = re.compile(
+_INVISIBLE_MARKUP = lazy_pattern(
     # Comments, then elements that no reader sees. `annotation` is the source of a formula.
     r"<!--(?:>|->|.*?(?:--!?>|\Z))"
     r"|<(script|style|template|noscript|iframe|noframes|noembed|annotation)(?=[\s/>])"
@@ -24,7 +24,7 @@ _INVISIBLE_MARKUP = re.compile(
     + r"(?:(?<=/>)|[^<]*+(?><(?!/\1[\s/>])[^<]*+)*+(?:</[^>]*+>|\Z))",
     re.IGNORECASE | re.DOTALL,
 )
-_TITLE = re.compile(
+_TITLE = lazy_pattern(
     r"<title(?=[\s/>])" + _ATTRIBUTES + r"(?:(?<=/>)|([^<]*+(?><(?!/title[\s/>])[^<]*+)*+)(?:</[^>]*+>|\Z))",
     re.IGNORECASE,
 )
@@ -35,13 +35,13 @@ _INLINE_TAG = lazy_pattern(
     + _ATTRIBUTES,
     re.IGNORECASE,
 )
-_TAG = re.compile(r"</?[a-z]" + _ATTRIBUTES + r"|<[!?/][^>]*+(?:>|\Z)", re.IGNORECASE)
-_NAMED_TAG = re.compile(r"<(/?)([a-z][^\s/>]*+)(" + _ATTRIBUTES + ")", re.IGNORECASE)
-_ATTRIBUTE = re.compile(r"""([^\s/>=]++)(?:\s*+=\s*+("[^"]*+"?|'[^']*+'?|[^\s>]*+))?""")
-_HIDING_STYLE = re.compile(
+_TAG = lazy_pattern(r"</?[a-z]" + _ATTRIBUTES + r"|<[!?/][^>]*+(?:>|\Z)", re.IGNORECASE)
+_NAMED_TAG = lazy_pattern(r"<(/?)([a-z][^\s/>]*+)(" + _ATTRIBUTES + ")", re.IGNORECASE)
+_ATTRIBUTE = lazy_pattern(r"""([^\s/>=]++)(?:\s*+=\s*+("[^"]*+"?|'[^']*+'?|[^\s>]*+))?""")
+_HIDING_STYLE = lazy_pattern(
     r"(?<![\w-])(?:display\s*+:\s*+none|visibility\s*+:\s*+hidden|mso-hide\s*+:\s*+all)", re.I
 )
-_POSSIBLY_HIDING_WORD = re.compile("hid|none", re.IGNORECASE)
+_POSSIBLY_HIDING_WORD = lazy_pattern("hid|none", re.IGNORECASE)
 _VOID_ELEMENTS = frozenset(
     {"area", "base", "br", "col", "embed", "hr", "img", "input", "link", "meta", "source", "wbr"}
 )
@@ -55,8 +55,8 @@ _IMPLICIT_CLOSERS_BY_TAG = {
     **{name: {"dt", "dd"} for name in ("dt", "dd")},
 }
 """Map from each element that needs no end tag to the start tags that implicitly close the element."""
-_LINE_ENDS = re.compile(r"\s*\n\s*")
-_SPACES = re.compile(r"[^\S\n]+")
+_LINE_ENDS = lazy_pattern(r"\s*\n\s*")
+_SPACES = lazy_pattern(r"[^\S\n]+")
 
 
 def visible_text(source: str) -> str:

@@ -11,6 +11,7 @@ import html
 import re
 from urllib.parse import unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.html import visible_text
 from pknd.formats.capture.syntax.html_emphasis import PLACEHOLDERS, resolve_emphasis
 from pknd.formats.capture.syntax.html_markdown import (
@@ -35,19 +36,19 @@ from pknd.formats.capture.syntax.html_markdown import (
     wrap_text,
 )
 
-_MARKDOWN_EXTENSION_SYNTAX = re.compile(
+_MARKDOWN_EXTENSION_SYNTAX = lazy_pattern(
     r"(?<![^ ])#(?=[^\s\d])|\$(?!\s)|(?<=%)%|(?<==)=|(?<=\{)[{%#]|\^(?=[\w-]+\s*$)"
 )
 """Pattern for characters that start hashtags, formulas, hidden comments, highlights, templates or anchors."""
-_PLAIN_TEXT = re.compile(r" ?(?>[a-zA-Z0-9.,:;()?!/-]++ ?)*+")
-_EXTENSION_BLOCK_START = re.compile(r"^(?=:[ :]|!!!|\?\?\?|\|)", re.MULTILINE)
-_CODE_LANGUAGE_CLASS = re.compile(r"(?:language-|lang-|highlight-source-|brush: *)([\w#+-]{1,30})")
+_PLAIN_TEXT = lazy_pattern(r" ?(?>[a-zA-Z0-9.,:;()?!/-]++ ?)*+")
+_EXTENSION_BLOCK_START = lazy_pattern(r"^(?=:[ :]|!!!|\?\?\?|\|)", re.MULTILINE)
+_CODE_LANGUAGE_CLASS = lazy_pattern(r"(?:language-|lang-|highlight-source-|brush: *)([\w#+-]{1,30})")
 _TAGS_KEPT_AS_HTML = ("sub", "sup", "u", "ins", "mark")
-_CHECKBOX = re.compile(r"(?:- )?\[([x ])\]\s+")
-_STRIKETHROUGH_STYLE = re.compile(r"text-decoration[\w-]*:[^;]*line-through")
-_HIDING_STYLE = re.compile(r"display: *none|visibility: *hidden|mso-hide: *all", re.IGNORECASE)
+_CHECKBOX = lazy_pattern(r"(?:- )?\[([x ])\]\s+")
+_STRIKETHROUGH_STYLE = lazy_pattern(r"text-decoration[\w-]*:[^;]*line-through")
+_HIDING_STYLE = lazy_pattern(r"display: *none|visibility: *hidden|mso-hide: *all", re.IGNORECASE)
 _CELL_BULLETS = {"- [x] ": "☑ ", "- [ ] ": "☐ ", "- ": "• "}
-_CELL_LIST_ITEM = re.compile(r"^( *)(- (?:\[[x ]\] )?|(?=\d+\. ))", re.MULTILINE)
+_CELL_LIST_ITEM = lazy_pattern(r"^( *)(- (?:\[[x ]\] )?|(?=\d+\. ))", re.MULTILINE)
 
 
 def markdown_of_document(source: str | Element, replace: ReplaceHook = lambda _: None) -> str:

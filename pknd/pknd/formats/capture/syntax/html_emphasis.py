@@ -7,13 +7,13 @@ tag such as `<strong>`.
 
 from __future__ import annotations
 
-import re
+from pkn_protocol.patterns import lazy_pattern
 
 PLACEHOLDERS = {"**": ("\x01", "\x02"), "*": ("\x03", "\x04"), "~~": ("\x05", "\x06")}
 _EMPHASIS_BY_OPENING_CHAR = {"\x01": ("**", "strong"), "\x03": ("*", "em"), "\x05": ("~~", "del")}
 _CLOSING_PLACEHOLDER_CHARS = "\x02\x04\x06"
-_ANY_PLACEHOLDER = re.compile("[\x01-\x06]")
-_ADJACENT_EMPHASIS = re.compile("\x02( *)\x01|\x04( *)\x03|\x06( *)\x05")
+_ANY_PLACEHOLDER = lazy_pattern("[\x01-\x06]")
+_ADJACENT_EMPHASIS = lazy_pattern("\x02( *)\x01|\x04( *)\x03|\x06( *)\x05")
 
 
 def resolve_emphasis(text: str) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
 from typing import Any
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.html import visible_text
 
@@ -29,20 +30,20 @@ EMPHASIS_MARKERS = {
     **dict.fromkeys(("i", "em", "cite"), "*"),
     **dict.fromkeys(("s", "del", "strike"), "~~"),
 }
-_ENTITY = re.compile(r"&(?!(?:amp|lt|gt|quot|apos);)(\w{2,32});")
-_DOCTYPE = re.compile(r"<!DOCTYPE[^>\[]{0,1000}(?:\[.*?\]\s*)?>", re.DOTALL | re.IGNORECASE)
-_LIKELY_MARKDOWN_SYNTAX = re.compile(
+_ENTITY = lazy_pattern(r"&(?!(?:amp|lt|gt|quot|apos);)(\w{2,32});")
+_DOCTYPE = lazy_pattern(r"<!DOCTYPE[^>\[]{0,1000}(?:\[.*?\]\s*)?>", re.DOTALL | re.IGNORECASE)
+_LIKELY_MARKDOWN_SYNTAX = lazy_pattern(
     r"`|\*(?=\S)|<(?=[a-zA-Z/!?])|\[(?=\[|[^\[\]]{0,200}\]\()|(?<!\w)_(?=\w)|(?<=\w)_(?!\w)"
 )
-_POSSIBLE_MARKDOWN_SYNTAX = re.compile(r"[\\`*_\[\]<]|~(?=~)|&(?=#?\w+;)")
-_BLOCK_START = re.compile(r"^(?:(?=>|(?:#{1,6}|[-=]+|\+)(?:\s|$))|\d{1,9}(?=[.)](?:\s|$)))", re.MULTILINE)
+_POSSIBLE_MARKDOWN_SYNTAX = lazy_pattern(r"[\\`*_\[\]<]|~(?=~)|&(?=#?\w+;)")
+_BLOCK_START = lazy_pattern(r"^(?:(?=>|(?:#{1,6}|[-=]+|\+)(?:\s|$))|\d{1,9}(?=[.)](?:\s|$)))", re.MULTILINE)
 _MAX_CELL_MERGE_COLUMNS = 64
 """Limit on the table columns in which merged cells are tracked."""
-CONTROL_CHARS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
+CONTROL_CHARS = lazy_pattern("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 """Pattern for control characters that lxml accepts when it parses, but rejects in newly assigned text."""
 _SYNTAX_CHARS = "`*<[_"
-_SPACES = re.compile(r"[ \t\r\n\f\u00a0]+")
-_HORIZONTAL_RULE = re.compile(r"[-=_*]{2,}")
+_SPACES = lazy_pattern(r"[ \t\r\n\f\u00a0]+")
+_HORIZONTAL_RULE = lazy_pattern(r"[-=_*]{2,}")
 _CHECKED_BOX_PREFIX = "[x] "
 _UNCHECKED_BOX_PREFIX = "[ ] "
 _LINE_BREAK = "  \n"

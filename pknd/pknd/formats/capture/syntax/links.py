@@ -26,27 +26,27 @@ from pknd.formats.capture.syntax.extensions import LINK_DESTINATION
 _MAX_TARGET_CHARS = 1000
 """Limit on a link's target, longer than any path that people write."""
 # The target of [shown](target "title"): brackets in it are paired.
-_INLINE_TARGET = re.compile(
+_INLINE_TARGET = lazy_pattern(
     rf"\]\(\s*+(?:<([^<>\n]{{1,{_MAX_TARGET_CHARS}}}+)>"
     rf"|((?>[^()\\\n]|\\.|\((?>[^()\n]|\([^()\n]{{0,99}}+\)){{0,{_MAX_TARGET_CHARS}}}+\)){{1,{_MAX_TARGET_CHARS}}}+)"
     r'(?:\n[\s>]{0,99}+(?:"[^"]{0,999}+" *)?)?\))'
 )
 # A title or the size of a picture, which may follow a target.
-_TRAILING_TITLE = re.compile(r"""(?<!\s)\s++(?:"[^"]*"|'[^']*'|\([^()]*\)|=\d*%?x\d*%?)\s*$""")
-_PICTURE_SIZE = re.compile(r" +=\d*%?x\d*%?(?= *\))")
-_LINK_DEFINITION = re.compile(
+_TRAILING_TITLE = lazy_pattern(r"""(?<!\s)\s++(?:"[^"]*"|'[^']*'|\([^()]*\)|=\d*%?x\d*%?)\s*$""")
+_PICTURE_SIZE = lazy_pattern(r" +=\d*%?x\d*%?(?= *\))")
+_LINK_DEFINITION = lazy_pattern(
     rf"^[ \t>*+:\d.)-]{{0,80}}+\[(?!\^)((?>[^\[\]\\\n]|\\.){{1,{_MAX_TARGET_CHARS}}}+)\]:"
     r"[ \t]*+(?:\n[ \t>]*+)?(?:<([^<>\n]+)>|(\S+))",
     re.MULTILINE,
 )
-_REFERENCE_LABEL = re.compile(rf"\[([^\[\]]{{1,{_MAX_TARGET_CHARS}}}+)\](?!\([^\s()]*+\)|\[[^\]])")
-_WIKI_LINK = re.compile(rf"\[\[([^\[\]\n]{{1,{_MAX_TARGET_CHARS}}}+)\](?:\]|\[)")
-_PKN_LINK = re.compile(r"\bpkn:(bafyrei[a-z2-7]{52})\b")
-_LINKING_ELEMENT = re.compile(
+_REFERENCE_LABEL = lazy_pattern(rf"\[([^\[\]]{{1,{_MAX_TARGET_CHARS}}}+)\](?!\([^\s()]*+\)|\[[^\]])")
+_WIKI_LINK = lazy_pattern(rf"\[\[([^\[\]\n]{{1,{_MAX_TARGET_CHARS}}}+)\](?:\]|\[)")
+_PKN_LINK = lazy_pattern(r"\bpkn:(bafyrei[a-z2-7]{52})\b")
+_LINKING_ELEMENT = lazy_pattern(
     rf"<(?:a|img|video|audio|source|embed|iframe|object|track)\s([^<>]{{1,{2 * _MAX_TARGET_CHARS}}}+)>",
     re.IGNORECASE,
 )
-_URL_ATTRIBUTE = re.compile(
+_URL_ATTRIBUTE = lazy_pattern(
     r"""\b(?:href|src|data|poster)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s"'>]+))""", re.IGNORECASE
 )
 # Jekyll's and Hugo's ways to name a web page or a picture of the site.
@@ -57,15 +57,15 @@ _TEMPLATE_LINK = lazy_pattern(
     r"""|\{\{\s*["']([^"'\n]{1,400})["']\s*\|\s*(?:relative_url|absolute_url|prepend)"""
 )
 
-_SITE_URL_VARIABLE_PREFIX = re.compile(r"^(?:\{\{-?\s*site\.(?:base)?url\s*-?\}\})+")
-_FILE_WITH_SPACES = re.compile(r"(?=.* )[^<>:]+\.[a-zA-Z]\w{1,7}(?:#[^<>]*)?")
+_SITE_URL_VARIABLE_PREFIX = lazy_pattern(r"^(?:\{\{-?\s*site\.(?:base)?url\s*-?\}\})+")
+_FILE_WITH_SPACES = lazy_pattern(r"(?=.* )[^<>:]+\.[a-zA-Z]\w{1,7}(?:#[^<>]*)?")
 
 _POSSIBLE_LINK_MARKS = ("](", "[[", "]:", "pkn:", "/items/", "{%", "{{", "<")
 _TEMPLATE_OPENERS = ("{{", "{%")
 # The fields at the beginning of a text, and pictures and documents that they name.
 _MAX_FRONT_MATTER_CHARS = 64 * 1024
-_FRONT_MATTER = re.compile(r"\ufeff?\s*(---|\+\+\+)[ \t]*\n(.*?)\n(?:\1|\.\.\.)[ \t]*(?:\n|$)", re.DOTALL)
-_FIELD_WITH_FILE_PATH = re.compile(
+_FRONT_MATTER = lazy_pattern(r"\ufeff?\s*(---|\+\+\+)[ \t]*\n(.*?)\n(?:\1|\.\.\.)[ \t]*(?:\n|$)", re.DOTALL)
+_FIELD_WITH_FILE_PATH = lazy_pattern(
     r"""^[ \t]*(?:-[ \t]+)?(?:[\w-]+[ \t]*[:=][ \t]*|(?<=- ))["']?([^"'\s\[\]{}][^"'\n\[\]{}]{0,400}"""
     r"""\.(?:png|jpe?g|gif|webp|svg|avif|heic|bmp|tiff?|pdf|mp[34]|mov|webm|docx?|xlsx?|csv))["']?[ \t]*$""",
     re.IGNORECASE | re.MULTILINE,

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Callable
 from itertools import islice
 from unicodedata import normalize
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.html_documents import is_hidden
 from pknd.formats.capture.syntax.html_markdown import INVISIBLE_ELEMENTS, Element, tag_name
 
 _MEDIA_ELEMENTS = ("video", "audio")
 """Media elements. Their text is only a fallback, which a browser shows if it cannot play the media."""
-_WORD = re.compile(r"[^\W\d_]+|\d+")
+_WORD = lazy_pattern(r"[^\W\d_]+|\d+")
 _MAX_SEARCHED_CHARS = 100_000_000
 """Limit on the total characters that one comparison searches. A search of this size takes under a second."""
 _MAX_TEXT_CHARS = 4_000_000

@@ -8,6 +8,7 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeAlias
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.blocks import Stretch, StretchKind
 from pknd.formats.capture.syntax.code import find_inline_code, find_non_prose
 from pknd.formats.capture.syntax.entities import unescape
@@ -24,49 +25,49 @@ _SEPARATING_TAGS = (
     "aside|audio|blockquote|br|center|dd|details|div|dl|dt|figcaption|figure|h[1-6]|hr|iframe|img|li|ol|p"
     "|path|picture|pre|section|source|summary|svg|table|tbody|td|th|thead|tr|ul|video"
 )
-_INLINE_TAG_PATTERN = re.compile(rf"</?(?:{_INLINE_TAGS})(?:\s[^<>]*)?/?>")
-_LINK_DEFINITION = re.compile(r"""^ *\[[^\[\]^\n]+\]: *\S+(?: +["'(].*)?\r?$""", re.MULTILINE)
+_INLINE_TAG_PATTERN = lazy_pattern(rf"</?(?:{_INLINE_TAGS})(?:\s[^<>]*)?/?>")
+_LINK_DEFINITION = lazy_pattern(r"""^ *\[[^\[\]^\n]+\]: *\S+(?: +["'(].*)?\r?$""", re.MULTILINE)
 _BLOCK_RULES: Sequence[_RewriteRule] = (
     # A passage begins inside of a link.
-    ("](", re.compile(r"\A([^\[\]\n]*)\]\([^()\s]*\)"), r"\1"),
-    (">", re.compile(r"^[ \t]*>[> \t]*(?:\[![\w-]+\][+-]? *)?", re.MULTILINE), ""),
+    ("](", lazy_pattern(r"\A([^\[\]\n]*)\]\([^()\s]*\)"), r"\1"),
+    (">", lazy_pattern(r"^[ \t]*>[> \t]*(?:\[![\w-]+\][+-]? *)?", re.MULTILINE), ""),
     # Lines of marks alone: fences, rules, underlines of headings, the lines below the heads of tables.
-    ("", re.compile(r"^[ \t]*(?:(?:```|~~~|:::)[^\n`]*|[-=*_|:+][-=*_|:+ \t]{2,})\r?$", re.MULTILINE), ""),
+    ("", lazy_pattern(r"^[ \t]*(?:(?:```|~~~|:::)[^\n`]*|[-=*_|:+][-=*_|:+ \t]{2,})\r?$", re.MULTILINE), ""),
     ("]:", _LINK_DEFINITION, ""),
-    ("!!!", re.compile(r'^ *!!! +\w+(?: +"(.*)")?', re.MULTILINE), r"\1"),
-    ("#", re.compile(r"^[ \t]*#{1,6}[ \t]+|[ \t]#+$", re.MULTILINE), ""),
-    ("", re.compile(r"^[ \t]*[-*+][ \t]+(?:\[[ xX]\][ \t]+)?", re.MULTILINE), ""),
+    ("!!!", lazy_pattern(r'^ *!!! +\w+(?: +"(.*)")?', re.MULTILINE), r"\1"),
+    ("#", lazy_pattern(r"^[ \t]*#{1,6}[ \t]+|[ \t]#+$", re.MULTILINE), ""),
+    ("", lazy_pattern(r"^[ \t]*[-*+][ \t]+(?:\[[ xX]\][ \t]+)?", re.MULTILINE), ""),
 )
 _PICTURE_RULES: Sequence[_RewriteRule] = (
-    ("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_LINK_TEXT}\]{_LINK_TARGET}"), ""),
+    ("![", lazy_pattern(rf"!\[\[[^\[\]]*\]\]|!\[{_LINK_TEXT}\]{_LINK_TARGET}"), ""),
 )
 _INLINE_RULES: Sequence[_RewriteRule] = (
-    ("<!--", re.compile(r"<!--(?:(?!<!--).)*?-->", re.DOTALL), ""),
-    ("<s", re.compile(r"<(script|style)\b[^<>]*>(?:(?!<\1).)*?</\1>", re.DOTALL), ""),
+    ("<!--", lazy_pattern(r"<!--(?:(?!<!--).)*?-->", re.DOTALL), ""),
+    ("<s", lazy_pattern(r"<(script|style)\b[^<>]*>(?:(?!<\1).)*?</\1>", re.DOTALL), ""),
     # Anchors and footnotes.
-    ("{", re.compile(r"\{ ?[#:.][^{}\n]*\}(?=[ \t]*\r?$)", re.MULTILINE), ""),
-    ("^", re.compile(r"(?<!\S)\^[\w-]+(?=[ \t]*\r?$)|\[\^[\w-]+\]:?", re.MULTILINE), ""),
+    ("{", lazy_pattern(r"\{ ?[#:.][^{}\n]*\}(?=[ \t]*\r?$)", re.MULTILINE), ""),
+    ("^", lazy_pattern(r"(?<!\S)\^[\w-]+(?=[ \t]*\r?$)|\[\^[\w-]+\]:?", re.MULTILINE), ""),
     # Links and pictures keep their words.
-    ("![", re.compile(rf"!\[{_LINK_TEXT}\]{_LINK_TARGET}"), r"\1"),
-    ("](", re.compile(rf"\[{_LINK_TEXT}\]{_LINK_TARGET}"), r"\1"),
-    ("[[", re.compile(r"!?\[\[(?:[^\[\]|\n]*\||#)?([^\[\]\n]+)\]\]"), r"\1"),
-    ("][", re.compile(r"!?\[(?<![A-Za-z0-9_]\[)([^\[\]]+)\]\[[^\[\]\n]*\]"), r"\1"),
-    ("<", re.compile(r"<((?:https?://|mailto:|[\w.+-]+@)[^<>\s]+)>"), r"\1"),
+    ("![", lazy_pattern(rf"!\[{_LINK_TEXT}\]{_LINK_TARGET}"), r"\1"),
+    ("](", lazy_pattern(rf"\[{_LINK_TEXT}\]{_LINK_TARGET}"), r"\1"),
+    ("[[", lazy_pattern(r"!?\[\[(?:[^\[\]|\n]*\||#)?([^\[\]\n]+)\]\]"), r"\1"),
+    ("][", lazy_pattern(r"!?\[(?<![A-Za-z0-9_]\[)([^\[\]]+)\]\[[^\[\]\n]*\]"), r"\1"),
+    ("<", lazy_pattern(r"<((?:https?://|mailto:|[\w.+-]+@)[^<>\s]+)>"), r"\1"),
     ("</", _INLINE_TAG_PATTERN, ""),
-    ("<", re.compile(rf"</?(?:{_SEPARATING_TAGS})(?:\s[^<>]*)?/?>"), " "),
-    ("**", re.compile(r"\*\*(?=[^\s*]|\*\w)(.{1,500}?)(?<=\S)\*\*(?!\*)", re.DOTALL), r"\1"),
-    ("__", re.compile(r"(?<!\w)__(?=\S)(.{1,500}?)(?<=\S)__(?!\w|\.\w|\()"), r"\1"),
-    ("*", re.compile(r"\*(?<![\w*]\*)(?=\S)([^*]+)(?<=\S)\*(?![\w*])"), r"\1"),
-    ("_", re.compile(r"_(?<!\w_)(?=\S)([^_]+)(?<=\S)_(?!\w)"), r"\1"),
-    ("~~", re.compile(r"~~(?=\S)([^~\n]+)(?<=\S)~~"), r"\1"),
-    ("==", re.compile(r"(?<![\w=])==(?=\S)([^=\n]+)(?<=\S)=="), r"\1"),
+    ("<", lazy_pattern(rf"</?(?:{_SEPARATING_TAGS})(?:\s[^<>]*)?/?>"), " "),
+    ("**", lazy_pattern(r"\*\*(?=[^\s*]|\*\w)(.{1,500}?)(?<=\S)\*\*(?!\*)", re.DOTALL), r"\1"),
+    ("__", lazy_pattern(r"(?<!\w)__(?=\S)(.{1,500}?)(?<=\S)__(?!\w|\.\w|\()"), r"\1"),
+    ("*", lazy_pattern(r"\*(?<![\w*]\*)(?=\S)([^*]+)(?<=\S)\*(?![\w*])"), r"\1"),
+    ("_", lazy_pattern(r"_(?<!\w_)(?=\S)([^_]+)(?<=\S)_(?!\w)"), r"\1"),
+    ("~~", lazy_pattern(r"~~(?=\S)([^~\n]+)(?<=\S)~~"), r"\1"),
+    ("==", lazy_pattern(r"(?<![\w=])==(?=\S)([^=\n]+)(?<=\S)=="), r"\1"),
 )
 _AMBIGUOUS_SYNTAX_RULES: Sequence[_RewriteRule] = (
-    ("*", re.compile(r"\*(?=\S)([^*\n]+)(?<=\S)\*"), r"\1"),
-    ("\\", re.compile(r"\\(?=\r?\n)"), ""),
-    ("<wbr", re.compile(r"<wbr ?/?>"), ""),
-    ("|", re.compile(r"(?<=\s)\|(?=\s)"), " "),
-    ("[", re.compile(r"\[(?<![\w\]]\[)([^\[\]\n]+)\](?!\w)"), r"\1"),
+    ("*", lazy_pattern(r"\*(?=\S)([^*\n]+)(?<=\S)\*"), r"\1"),
+    ("\\", lazy_pattern(r"\\(?=\r?\n)"), ""),
+    ("<wbr", lazy_pattern(r"<wbr ?/?>"), ""),
+    ("|", lazy_pattern(r"(?<=\s)\|(?=\s)"), " "),
+    ("[", lazy_pattern(r"\[(?<![\w\]]\[)([^\[\]\n]+)\](?!\w)"), r"\1"),
 )
 """Rules that strip characters that could be either syntax or plain text, such as a `|` between spaces.
 
@@ -74,17 +75,17 @@ These rules apply to text for searching. They do not apply to excerpts.
 """
 _SEARCH_TEXT_REWRITE_RULES: Sequence[_RewriteRule] = (
     # A picture in the web is shown as a link with its words.
-    ("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_LINK_TEXT}\](?!\(https?:){_LINK_TARGET}"), " "),
-    ("[x] ", re.compile(r"(?<=[-*+] )\[x\] "), ""),
+    ("![", lazy_pattern(rf"!\[\[[^\[\]]*\]\]|!\[{_LINK_TEXT}\](?!\(https?:){_LINK_TARGET}"), " "),
+    ("[x] ", lazy_pattern(r"(?<=[-*+] )\[x\] "), ""),
     *_INLINE_RULES,
     *_AMBIGUOUS_SYNTAX_RULES,
     # Leftover markup whose other half is in another passage, or that stands inside a word.
-    ("](", re.compile(rf"\]{_LINK_TARGET}"), ""),
+    ("](", lazy_pattern(rf"\]{_LINK_TARGET}"), ""),
     ("<", _INLINE_TAG_PATTERN, ""),
-    ("", re.compile(r"[\[\]*]"), ""),
+    ("", lazy_pattern(r"[\[\]*]"), ""),
 )
-_FENCE_WITH_LANGUAGE = re.compile(r"```\w[^`\n]*+$", re.MULTILINE)
-_WORD_CHANGING_MARKUP = re.compile(
+_FENCE_WITH_LANGUAGE = lazy_pattern(r"```\w[^`\n]*+$", re.MULTILINE)
+_WORD_CHANGING_MARKUP = lazy_pattern(
     r"[\]\[<&*`~=\\{](?:(?<=\])[(\[\]\w]|(?<=\[)(?:\^|x\])|(?<=&)#?\w{1,30};|(?<=\{) ?[#:.]"
     r"|(?<=\w[\[*`])[*`]{0,2}\w|(?<=\w[~=])[~=]\w|(?<=\w\\)[-_.#+]"
     rf"|(?<=<)(?:[!/]|(?:{_INLINE_TAGS}|{_SEPARATING_TAGS}|wbr)[\s/>]))"
@@ -93,7 +94,7 @@ _WORD_CHANGING_MARKUP = re.compile(
 
 Such markup either contains words, as a link's target does, or splits a word.
 """
-_ESCAPED_CHAR = re.compile(r"\\([!-/:-@\[-`{-~])")
+_ESCAPED_CHAR = lazy_pattern(r"\\([!-/:-@\[-`{-~])")
 _SYNTAX_CHARS = "!#*+-:<=>[\\]^_`{|~"
 _MASK_CHARS = "".join(chr(0xFDD0 + number) for number in range(len(_SYNTAX_CHARS)))
 """Temporary substitutes for syntax characters that are escaped or in code, and so must not be stripped.
@@ -101,20 +102,20 @@ _MASK_CHARS = "".join(chr(0xFDD0 + number) for number in range(len(_SYNTAX_CHARS
 The substitutes are Unicode noncharacters.
 """
 _SYNTAX_TO_MASK_TABLE = str.maketrans(_SYNTAX_CHARS, _MASK_CHARS)
-_POSSIBLE_MARKDOWN_SYNTAX = re.compile(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
+_POSSIBLE_MARKDOWN_SYNTAX = lazy_pattern(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
 """Quick test for any Markdown syntax. Most titles and passages have none."""
-_LITERAL_TEXT = re.compile(
+_LITERAL_TEXT = lazy_pattern(
     r"\\(?P<escaped>[!-/:-@\[-`{}~])|<code>(?P<element>[^<]*)</code>|(?P<entity>&#?\w{1,30};)"
 )
 _LITERAL_TEXT_OPENERS = ("\\", "<code>", "&")
 _PLACEHOLDER_DELIMITER = "\0"
 """Delimiter of the numbered placeholder that protects code while syntax is stripped."""
-_PLACEHOLDER = re.compile(f"{_PLACEHOLDER_DELIMITER}([0-9]+){_PLACEHOLDER_DELIMITER}")
-_TABLE_ROW = re.compile(r"^[ \t]*\|.*", re.MULTILINE)
+_PLACEHOLDER = lazy_pattern(f"{_PLACEHOLDER_DELIMITER}([0-9]+){_PLACEHOLDER_DELIMITER}")
+_TABLE_ROW = lazy_pattern(r"^[ \t]*\|.*", re.MULTILINE)
 
-_BLOCK_SYNTAX_HINT = re.compile(r"\n(?![^\W\d_]|`[^`]|\[)|[\r|]|\]:")
+_BLOCK_SYNTAX_HINT = lazy_pattern(r"\n(?![^\W\d_]|`[^`]|\[)|[\r|]|\]:")
 """Quick test for block syntax. Most passages are lines of one paragraph, and need no scan for blocks."""
-_CONFLICT_MARK = re.compile(r"^(?:<{7}|={7}|>{7})\r?$", re.MULTILINE)
+_CONFLICT_MARK = lazy_pattern(r"^(?:<{7}|={7}|>{7})\r?$", re.MULTILINE)
 
 
 def without_conflict_marks(text: str) -> str:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from bisect import bisect_right
 from collections.abc import Iterable
 from urllib.parse import unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.entities import unescape
 
-_ENCODED_CHAR = re.compile(
+_ENCODED_CHAR = lazy_pattern(
     r"&#?\w{1,30};|%[0-7][0-9a-fA-F]|%[c-fC-F][0-9a-fA-F](?:%[89abAB][0-9a-fA-F]){1,3}"
     r"|[\xad\u200b\u200e\u200f\u2060\ufeff]"
 )

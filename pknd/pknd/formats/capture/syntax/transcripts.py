@@ -10,13 +10,13 @@ GPL.
 
 from __future__ import annotations
 
-import re
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from pkn_protocol.caches import word_cache
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.passages import UNSPACED_RANGES
 from pknd.formats.capture.syntax.entities import unescape
 
@@ -37,8 +37,8 @@ _CACHE_SIZE = 16
 Parsing the transcript of a one-hour recording takes about 20 ms.
 """
 _CUE_TIMESTAMP = r"(?:(\d{1,4}):)?(\d{1,3}):(\d{1,2})(?:[.,:]\d{1,9})?"
-_CUE_TIME_RANGE = re.compile(rf"{_CUE_TIMESTAMP}[ \t]{{0,9}}--?>[ \t]{{0,9}}{_CUE_TIMESTAMP}")
-_TRANSCRIPT_START = re.compile(
+_CUE_TIME_RANGE = lazy_pattern(rf"{_CUE_TIMESTAMP}[ \t]{{0,9}}--?>[ \t]{{0,9}}{_CUE_TIMESTAMP}")
+_TRANSCRIPT_START = lazy_pattern(
     rf"\ufeff?\s{{0,99}}(?:WEBVTT\b|(?:\d{{1,9}}\s{{1,9}}|(?=[\d:]{{3,11}}[.,]\d)){_CUE_TIME_RANGE.pattern})"
 )
 """Pattern for the start of a transcript: `WEBVTT`, or the time range of the first subtitle.
@@ -46,26 +46,26 @@ _TRANSCRIPT_START = re.compile(
 If no subtitle number precedes the time range, the start time must have a fraction of a second. This rules out
 an agenda that begins with "9:00 -> 10:00".
 """
-_NON_CUE_BLOCK = re.compile(r"(?:NOTE|STYLE|REGION)(?:\s|\Z)")
-_VOICE_TAG = re.compile(r"<v(?:\.[^\s<>]{0,99})?[ \t]([^<>]{1,200})>")
-_TAG = re.compile(
+_NON_CUE_BLOCK = lazy_pattern(r"(?:NOTE|STYLE|REGION)(?:\s|\Z)")
+_VOICE_TAG = lazy_pattern(r"<v(?:\.[^\s<>]{0,99})?[ \t]([^<>]{1,200})>")
+_TAG = lazy_pattern(
     r"</?(?:[biucv]|ruby|rt|lang|font|span|\d[\d:.]{4,20})(?:[ .][^<>]{0,200})?>|\{\\[^{}]{0,99}\}"
 )
-_LINE_BREAK = re.compile(r"<br ?/?>|\\N")
-_STRICT_SPEAKER_LABEL = re.compile(r"(?:>>|-)? ?\[?([^\W\d][^:,!?\[\]]{0,39})\]?: (?=\S)")
-_SPEAKER_LABEL = re.compile(r"(?>>>|-|) ?([^\s:\[][^:]{0,79}): (?=\S)")
+_LINE_BREAK = lazy_pattern(r"<br ?/?>|\\N")
+_STRICT_SPEAKER_LABEL = lazy_pattern(r"(?:>>|-)? ?\[?([^\W\d][^:,!?\[\]]{0,39})\]?: (?=\S)")
+_SPEAKER_LABEL = lazy_pattern(r"(?>>>|-|) ?([^\s:\[][^:]{0,79}): (?=\S)")
 """Lenient pattern for a speaker's name before a colon at the start of a line.
 
 It accepts any display name of a meeting's guest, such as "Costa, Bruno (he/him)" or a phone number.
 """
 _MIN_SPEAKER_LABEL_FRACTION = 0.8
-_BREAK_IN_UNSPACED_TEXT = re.compile(rf"(?<=[{UNSPACED_RANGES}])\n(?=[{UNSPACED_RANGES}])")
+_BREAK_IN_UNSPACED_TEXT = lazy_pattern(rf"(?<=[{UNSPACED_RANGES}])\n(?=[{UNSPACED_RANGES}])")
 _MAX_NAME_WORDS = 4
 _MIN_SPEAKER_TURNS = 3
 _MAX_REPEATED_LINES = 4
 """Limit on the lines that a subtitle may repeat from the previous subtitle, as scrolling captions do."""
-_SENTENCE_END = re.compile(r"""[.!?…。！？]["'”»)\]]?\Z""")
-_EXCERPT_MARKUP = re.compile(
+_SENTENCE_END = lazy_pattern(r"""[.!?…。！？]["'”»)\]]?\Z""")
+_EXCERPT_MARKUP = lazy_pattern(
     rf"\A.*?(?={_CUE_TIME_RANGE.pattern})|<[^<>]*>?"
     rf"|(?:(?<!\S)\d+ )?{_CUE_TIMESTAMP}(?: ?--?> ?{_CUE_TIMESTAMP}(?: [a-z]+:\S+)*|[^a-z]*…\Z)"
 )

@@ -13,6 +13,7 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from zipfile import ZipFile, ZipInfo
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.confluence.elements import add_child, rewrite_element
 from pknd.formats.capture.exports.confluence.entities import OTHER_CLASS, EntityIndex, Fields
 from pknd.formats.capture.exports.confluence.links import LinkTargets, record_anchors
@@ -94,18 +95,18 @@ _PRIVACY_REASONS = {
     _MAYBE_RESTRICTED_PAGE_OMISSION: "it may have been restricted in Confluence",
     _DRAFT_OMISSION: "it was a draft in Confluence",
 }
-_INTERNAL_FILE_PATTERN = re.compile(
+_INTERNAL_FILE_PATTERN = lazy_pattern(
     r"(?:exportDescriptor\.properties|AO_\w+\.csv)(?:\.gz)?|(?:plugin-data|config|attachments|whiteboards)/.*"
 )
 """Regex for Confluence's internal files, which are skipped silently.
 
 Any other file that belongs to no page is reported to the user.
 """
-_TABLE_FILE_PATTERN = re.compile(r"[a-z_-]+\.csv(?:\.gz)?")
-_MARKUP_TAG_PATTERN = re.compile(r"</?\w[^<>]*>")
-_LINK_TARGET_PATTERN = re.compile(r'(?:href|ri:filename)="([^"]*)"')
+_TABLE_FILE_PATTERN = lazy_pattern(r"[a-z_-]+\.csv(?:\.gz)?")
+_MARKUP_TAG_PATTERN = lazy_pattern(r"</?\w[^<>]*>")
+_LINK_TARGET_PATTERN = lazy_pattern(r'(?:href|ri:filename)="([^"]*)"')
 _DUMP_SUFFIXES = (".xml", ".csv", ".csv.gz")
-_ATTACHMENT_PATH_PATTERN = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
+_ATTACHMENT_PATH_PATTERN = lazy_pattern(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
 
 
 def convert_confluence_xml(path: Path, out: ConversionOutput) -> Generator[int, None, None]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import posixpath
-import re
 from collections import Counter
 from collections.abc import Generator
 from datetime import UTC, datetime
@@ -11,6 +10,7 @@ from pathlib import Path
 from urllib.parse import unquote
 from zipfile import ZipFile, ZipInfo
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.exports.confluence.elements import (
     CALLOUTS,
@@ -38,13 +38,13 @@ from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, Element, parsed_html
 
-_PAGE_FILE_PATTERN = re.compile(r"(?:.*_)?(\d+)\.html?")
-_ATTACHMENT_PATH_PATTERN = re.compile(r"attachments/(\d+)/(\d+)(\.[^/]*)?")
-_INTERNAL_FILE_PATTERN = re.compile(r"(?:^|/)(?:index\.html$|images/|styles/|attachments/thumbnails/)")
+_PAGE_FILE_PATTERN = lazy_pattern(r"(?:.*_)?(\d+)\.html?")
+_ATTACHMENT_PATH_PATTERN = lazy_pattern(r"attachments/(\d+)/(\d+)(\.[^/]*)?")
+_INTERNAL_FILE_PATTERN = lazy_pattern(r"(?:^|/)(?:index\.html$|images/|styles/|attachments/thumbnails/)")
 _MISSING_PAGE_OMISSION = OmissionKind(
     "page", "pages", "listed, but not in the export", "export the space again"
 )
-_BYLINE_DATE_PATTERN = re.compile(
+_BYLINE_DATE_PATTERN = lazy_pattern(
     r"\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]* (\d\d?), (\d{4})"
 )
 _MACRO_CONTROL_CLASSES = frozenset(

@@ -12,16 +12,17 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from urllib.parse import parse_qs, unquote, unquote_plus, urlsplit
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.confluence.space import Attachment, ConfluencePage
 from pknd.formats.capture.syntax.html_markdown import HEADINGS, Element
 
-_PAGE_FILE = re.compile(r"(?:[^/]*_)?(\d+)\.html")
-_ATTACHMENT_FILE = re.compile(r"attachments/(?:thumbnails/)?\d+/(\d+)(?:\.[^/]*)?")
-_PAGE_ID_URL = re.compile(r"/spaces/[^/]+/(?:pages|blog)/(?:edit(?:-v2)?/|\d{4}/\d\d/\d\d/)?(\d+)(?:/|$)")
-_PAGE_TITLE_URL = re.compile(r"/display/([^/]+)/(?:\d{4}/\d\d/\d\d/)?([^/]+)/?$")
-_SPACE_HOME_URL = re.compile(r"/(?:display|spaces)/([^/]+)(?:/overview)?/?$")
-_SHORT_URL_PATTERN = re.compile(r"/x/([\w-]{1,11})/?$")
-_DOWNLOAD_URL = re.compile(r"/download/(?:attachments|thumbnails)/(\d+)/([^/]+)$")
+_PAGE_FILE = lazy_pattern(r"(?:[^/]*_)?(\d+)\.html")
+_ATTACHMENT_FILE = lazy_pattern(r"attachments/(?:thumbnails/)?\d+/(\d+)(?:\.[^/]*)?")
+_PAGE_ID_URL = lazy_pattern(r"/spaces/[^/]+/(?:pages|blog)/(?:edit(?:-v2)?/|\d{4}/\d\d/\d\d/)?(\d+)(?:/|$)")
+_PAGE_TITLE_URL = lazy_pattern(r"/display/([^/]+)/(?:\d{4}/\d\d/\d\d/)?([^/]+)/?$")
+_SPACE_HOME_URL = lazy_pattern(r"/(?:display|spaces)/([^/]+)(?:/overview)?/?$")
+_SHORT_URL_PATTERN = lazy_pattern(r"/x/([\w-]{1,11})/?$")
+_DOWNLOAD_URL = lazy_pattern(r"/download/(?:attachments|thumbnails)/(\d+)/([^/]+)$")
 
 
 def normalise_name(name: str) -> str:

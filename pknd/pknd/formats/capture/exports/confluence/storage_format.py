@@ -7,6 +7,7 @@ import re
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote, quote_plus, unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.confluence.elements import (
     CALLOUTS,
     PICTURE_SUFFIXES,
@@ -28,9 +29,9 @@ _RESTRICTED_PASSAGE_OMISSION = OmissionKind(
     "passage for some readers only", "passages for some readers only", "left out", "copy it from the old wiki"
 )
 # The export writes the end of a nested CDATA section as `]] >`.
-_CDATA = re.compile(r"<!\[CDATA\[(.*?)(?:\]\] ?>|\Z)", re.DOTALL)
-_NAMESPACE_PREFIX = re.compile(r"<(/?)(ac|ri|at):")
-_SELF_CLOSING_TAG = re.compile(r"<(?!br|hr|img|col)([\w-]++)((?>[^<>/]++|/(?!>))*+)/>")
+_CDATA = lazy_pattern(r"<!\[CDATA\[(.*?)(?:\]\] ?>|\Z)", re.DOTALL)
+_NAMESPACE_PREFIX = lazy_pattern(r"<(/?)(ac|ri|at):")
+_SELF_CLOSING_TAG = lazy_pattern(r"<(?!br|hr|img|col)([\w-]++)((?>[^<>/]++|/(?!>))*+)/>")
 _CODE_MACROS = ("code", "noformat", "paste-code-macro", "code-block")
 _LAYOUT_MACROS = (
     "section",
@@ -55,7 +56,7 @@ _CONTENT_HIDING_MACROS = (
     "hide",
 )
 _FORMULA_MACROS = ("mathinline", "mathblock", "latex")
-_NON_CONTENT_TAGS = re.compile(
+_NON_CONTENT_TAGS = lazy_pattern(
     r"ac-(?:(?:default-|adf-)?parameter|adf-(?:attribute|fallback)|placeholder|task-(?:id|uuid|status))"
 )
 """Regex for the tags whose text readers never see: settings, and second copies of the content."""

@@ -15,12 +15,13 @@ from collections.abc import Generator, Iterator, Sequence
 from typing import IO
 from zipfile import ZipFile, ZipInfo
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.exports.confluence.entities import OTHER_CLASS, EntityIndex, Fields
 from pknd.formats.capture.exports.confluence.space import MAX_PAGE_BYTES
 from pknd.formats.capture.exports.zips import GZIP_MAGIC, is_zip_bomb
 from pknd.formats.capture.parsed_content import CaptureError
 
-_TABLE_FILE = re.compile(r"(.*/|)([^/]+)\.csv(?:\.gz)?", re.IGNORECASE)
+_TABLE_FILE = lazy_pattern(r"(.*/|)([^/]+)\.csv(?:\.gz)?", re.IGNORECASE)
 _CLASS_BY_CONTENT_TYPE = {
     kind.upper(): kind for kind in ("Page", "BlogPost", "Folder", "Draft", "Comment", "Attachment")
 }
@@ -62,7 +63,7 @@ _OBJECT_TABLES = (
 The first required column has the object's id.
 """
 _RESTRICTION_TABLES = ("content_perm_set", "content_permissions")
-_ALL_USERS_GROUP_PATTERN = re.compile(r"(?:all.licensed|authenticated|anonymous).users", re.IGNORECASE)
+_ALL_USERS_GROUP_PATTERN = lazy_pattern(r"(?:all.licensed|authenticated|anonymous).users", re.IGNORECASE)
 _MAX_ROWS = 10_000_000
 """Maximum number of rows in a table. It is high because each earlier version of a page has its own row."""
 _MAX_COMMAS_PER_ROW = 2_000_000
