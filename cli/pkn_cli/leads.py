@@ -14,7 +14,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.rare_hints import claim_hint
+from pkn_cli.output.rare_hints import claim_notice
 from pkn_cli.output.terminal import can_ask, is_terminal, wording
 from pkn_protocol.control.status import (
     GIVE_LEADS,
@@ -43,7 +43,7 @@ def show_leads_notice(app: App, status: Status | None = None, *, may_ask: bool =
         app.client.call(SET_SETTING.of(GIVE_LEADS), SettingRequest(answer))
         opposite_answer = "false" if answer == "true" else "true"
         app.note(f"to change it: {typed('config set {} {}', GIVE_LEADS, opposite_answer)}")
-    elif claim_hint(app.home, GIVE_LEADS if is_terminal(sys.stderr) else f"{GIVE_LEADS}-piped"):
+    elif claim_notice(app.home, GIVE_LEADS):
         if leads.gives:
             app.note(f"pkn names your friends to others. {GIVE_LEADS_WARNING}")
             app.note(f"to prevent that: {typed('config set {} false', GIVE_LEADS)}")

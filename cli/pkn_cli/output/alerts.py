@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import sys
-
 from pkn_cli.context import App
 from pkn_cli.output.amounts import format_time
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.rare_hints import claim_hint
+from pkn_cli.output.rare_hints import claim_notice
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.status import Status
 
@@ -32,11 +30,8 @@ def note_old_daemon(app: App, status: Status) -> None:
 
 
 def note_defaults(app: App, status: Status) -> None:
-    """Tell the user once about each default setting that the daemon reports.
-
-    If only a script has received a notice so far, it is shown once more on a terminal.
-    """
+    """Tell the user once about each default setting that the daemon reports."""
     for default in status.defaults:
-        if claim_hint(app.home, default.setting + ("" if sys.stderr.isatty() else "-piped")):
+        if claim_notice(app.home, default.setting):
             change_command = typed("config set {} {}", default.setting, default.other_value)
             app.note(f"{default.text}; to prevent that: {change_command}")

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import math
+import sys
 import time
 from contextlib import suppress
 from pathlib import Path
+
+from pkn_cli.output.terminal import is_terminal
 
 WEEK_SECONDS = 7 * 86_400
 
@@ -25,3 +28,8 @@ def claim_hint(home: Path, name: str, interval_s: float = math.inf) -> bool:
     with suppress(OSError):
         stamp_file.touch(mode=0o600)
     return True
+
+
+def claim_notice(home: Path, name: str) -> bool:
+    """Claim a hint that a person must see. If only a script got it, a terminal gets it once more."""
+    return claim_hint(home, name if is_terminal(sys.stderr) else f"{name}-piped")
