@@ -143,7 +143,7 @@ class MissedEdits:
             if file and state_of(db, current_item_id(db, file)).is_attached:
                 _, hash_sign, fragment = file_name(link).partition("#")
                 files[file_name(link)] = cid_text(file) + hash_sign + quote(fragment, safe="%&,:=")
-        erasure_level = level_of(db, self.state, [edit.head]) if self.state.late_versions else 0
+        erasure_level = level_of(db, self.state, [edit.head])
         base = DraftBase(self.state.item, edit.bases, erasure_level, base_content)
         edited_content = replace(edited_content, text=replace_names_with_ids(edited_content.text, files))
         return PrivateDraft(

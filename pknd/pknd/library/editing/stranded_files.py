@@ -35,10 +35,16 @@ def find_stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict
         for linked_id in linked_ids_in(draft.content.text) - linked_ids_in(base_text):
             file = state_of(db, current_item_id(db, linked_id))
             is_own = file.owner == me and len(file.heads) == 1 and is_only_attached(db, file)
-            is_used = linking_items(db, linked_id) or linking_items(db, file.item)
+            is_used = _is_used(db, linked_id, page) or _is_used(db, file.item, page)
             if is_own and not is_used and file.audience != state_of(db, page).audience:
                 stranded_files_by_id[linked_id] = file
     return stranded_files_by_id
+
+
+def _is_used(db: sqlite3.Connection, file: Cid, page: Cid) -> bool:
+    """Tell whether any item links to a file, apart from colleagues' edits that missed the move of `page`."""
+    old_pages = {item for item in state_of(db, page).earlier_items if state_of(db, item).has_move_notice}
+    return not all(is_current and item in old_pages for item, is_current in linking_items(db, file).items())
 
 
 def linked_ids_in(text: str) -> set[Cid]:

@@ -14,7 +14,7 @@ from tests.support.machines import another_machine, join, meet
 from tests.support.recognition import publish, recording
 from tests.support.settling import settle
 from tests.support.sharing import rows
-from tests.support.wiki import CIRCLE, change, drafts, page, unaware_of, wiki
+from tests.support.wiki import CIRCLE, change, drafts, erase, page, unaware_of, wiki
 
 pytestmark = pytest.mark.slow
 TEXT = "# Router\n\nAsk at the desk.\n\nIt is blue.\n\nThe end.\n"
@@ -103,6 +103,44 @@ async def test_both_keep_their_work_whoever_hears_of_the_move_first(tmp_path, fi
             await lists(person.daemon, "Router:public")
             [draft] = await drafts(person)
             assert word in str(draft.text) and "<<<" not in str(draft.text)
+
+
+async def test_a_picture_reaches_the_new_readers_while_a_colleague_keeps_the_old_page_alive(tmp_path):
+    (tmp_path / "plan.svg").write_text(PICTURE)
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as (ann, ben, cy):
+        item = await page(ann, TEXT)
+        await cy.stop()
+        async with unaware_of(change_audience(ann.daemon, item, "public"), [ann, ben], ben):
+            await cy.start()
+            await ben.daemon.library.items.edit(
+                item, EditRequest(append="![](plan.svg)", files_in=str(tmp_path))
+            )
+            await meet(ben, cy)
+            await settle()
+            await change(cy, item, "blue", "red")
+            await settle()
+            await cy.stop()
+        [draft] = await drafts(ben)
+        await ben.daemon.library.items.edit(draft.item, EditRequest(text=draft.text))
+        await settle()
+        [picture] = (await seen(ann.daemon, draft.item)).linked
+        assert (await seen(ann.daemon, picture.id)).audience == "public"
+
+
+async def test_an_erasure_that_the_writer_knew_of_takes_no_words_from_the_draft(tmp_path):
+    async with wiki(tmp_path, "Ann", "Ben") as people:
+        ann, ben = people
+        item = await page(ann, TEXT + "\nWe meet on Friday.\n\nThe PIN is 481516.\n")
+        await erase(ann, "481516")
+
+        async def edit_and_move():
+            await change(ann, item, "Friday", "Monday")
+            await change_audience(ann.daemon, item, "public")
+
+        async with unaware_of(edit_and_move(), people, ben):
+            await change(ben, item, "desk.", "desk.\n\nBackups run each Friday.")
+        [draft] = await drafts(ben)
+        assert "Backups run each Friday." in draft.text and "on Monday" in draft.text
 
 
 async def test_an_edit_that_the_move_has_seen_stays_in_the_history(tmp_path):
