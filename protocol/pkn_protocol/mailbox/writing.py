@@ -166,7 +166,19 @@ def plan_letters(snapshot: MailboxSnapshot) -> list[LetterPlan]:
     return plans
 
 
-def plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
+def plan_for_left_place(snapshot: MailboxSnapshot) -> list[LetterPlan]:
+    """Plan what this device must write in the location that the mailbox has moved away from."""
+    team = snapshot.local_state.team
+    me = snapshot.local_state.me
+    move = team.last_mailbox_move
+    if move and me in team.former and not all(team.log.knows(move, end) for end in team.log.heads_for(me)):
+        # The user may alone know of this removal, and cannot follow the move. Until the team hears of it,
+        # it would undo each new admission.
+        return plan_letters(snapshot)
+    return _plan_move_notices(snapshot)
+
+
+def _plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
     """Plan the notices of a move that an admin has yet to leave in the mailbox's old location.
 
     Only current members can decrypt these notices.

@@ -566,7 +566,7 @@ class Machine:
         self.home.parts |= {name for one in reading.parts_to_fetch(shelf) for name in held[one].parts or ()}
 
     def write_letters(self, shelf: MailboxSnapshot) -> None:
-        for plan in (writing.plan_move_notices if self.is_left else writing.plan_letters)(shelf):
+        for plan in (writing.plan_for_left_place if self.is_left else writing.plan_letters)(shelf):
             log = shelf.log
             if plan.kind is FileKind.NOTICE:
                 log = ChangeLog(log.circle).extended(log.between((), plan.cover.heads))

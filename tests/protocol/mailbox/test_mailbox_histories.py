@@ -8,7 +8,7 @@ import pytest
 
 from pkn_protocol.mailbox import writing
 from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
-from pkn_protocol.teams.changes import Key, Remove
+from pkn_protocol.teams.changes import Add, Key, Remove
 from tests.protocol.mailbox.lives import Life
 from tests.protocol.mailbox.machines import TEAM
 from tests.protocol.mailbox.parcel_lives import ParcelLife
@@ -35,7 +35,7 @@ def test_members_agree_nothing_leaks_erasures_last_and_writing_ends(seeds: Itera
 @pytest.mark.parametrize(
     "seeds",
     [
-        (0, 1),
+        (0, 1, 318),
         pytest.param(range(2, 30), marks=pytest.mark.slow),
         *(pytest.param(range(at, at + 100), marks=pytest.mark.long) for at in range(100, 600, 100)),
     ],
@@ -61,6 +61,25 @@ def test_a_removed_admin_who_strikes_back_never_keeps_the_team(seed: int, one_ha
     life.machines.remove(bruno)
     assert life.calm()
     assert {one.team().admins for one in members} == {frozenset([anna.me] * one_has_heard)}
+
+
+def test_a_member_who_alone_holds_her_removal_after_a_move_can_be_added_again() -> None:
+    life = Life(2, "ABCD")
+    life.calm()
+    anna, bruno, carla, dora = life.machines
+    anna.sign(Remove(bruno.me), Key(b""))
+    anna.meet(dora)
+    life.move(anna)
+    bruno.sign(Remove(carla.me), Key(b""))
+    bruno.meet(carla)
+    assert life.calm()
+    assert carla.me in anna.team().former
+
+    anna.sign(Add(carla.me), Key(b""))
+    anna.write(TEAM)
+    assert life.calm()
+    assert carla.may_write() and carla.home.records == anna.home.records
+    assert carla.team().log.heads == anna.team().log.heads
 
 
 def test_records_that_two_members_posted_at_once_end_in_one_pack() -> None:

@@ -29,8 +29,8 @@ from pkn_protocol.mailbox.writing import (
     PostingPlan,
     TurnTimer,
     plan_deletions,
+    plan_for_left_place,
     plan_letters,
-    plan_move_notices,
     plan_posting,
     plan_update_notice,
     update_void_times,
@@ -100,7 +100,7 @@ class RoundRunner:
         elif is_former_place and saved.move == team.last_mailbox_move:
             await self._wind_down_former_place(local_states, plan_update_notice)
         elif is_former_place:
-            await self._wind_down_former_place(local_states, plan_move_notices)
+            await self._wind_down_former_place(local_states, plan_for_left_place)
         elif not team.mailbox_hint:
             await self._wind_down_former_place(local_states, plan_letters)
         else:

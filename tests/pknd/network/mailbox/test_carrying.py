@@ -16,7 +16,7 @@ from pknd.storage.store.social.disputes import people_refusing_changes
 from tests.support.apart import Apart, alerts, awake, publish_file, visit
 from tests.support.authoring import refused, text_of
 from tests.support.inside import Inside
-from tests.support.machines import another_machine, readable, write
+from tests.support.machines import another_machine, meet, readable, write
 from tests.support.settling import settle
 from tests.support.sharing import comments, rows, type_words
 from tests.support.wiki import CIRCLE, change, page, wiki
@@ -125,6 +125,29 @@ async def test_a_removed_admins_revenge_is_refused_by_a_member_who_has_heard(tmp
         assert await bruno.env.store.read(lambda db: people_refusing_changes(db, circle)) == {
             carla.env.keys.author
         }
+
+
+@pytest.mark.slow
+async def test_a_removal_that_only_the_removed_member_knows_reaches_a_team_that_has_moved(tmp_path):
+    team = Apart(tmp_path, "Anna", "Bruno", "Carla")
+    anna, bruno, carla = await team.found()
+    async with awake(anna) as daemon:
+        await daemon.social.circles.promote(CIRCLE, CircleRequest(("Bruno",)))
+    await visit(bruno, carla)
+    (new := tmp_path / "new").mkdir()
+    async with awake(anna) as daemon:
+        await daemon.social.circles.remove(CIRCLE, CircleRequest(("Bruno",), yes=True))
+        await daemon.network.mailboxes.use(CIRCLE, str(new), hint="New")
+    team.drive.rename(tmp_path / "away")
+    async with awake(bruno) as daemon, awake(carla):
+        await meet(bruno, carla)
+        await daemon.social.circles.remove(CIRCLE, CircleRequest(("Carla",), yes=True))
+    (tmp_path / "away").rename(team.drive)
+
+    await visit(carla, seconds=310)
+    async with awake(anna):
+        await settle(310)
+        assert await names(anna) == {"Anna"}
 
 
 @pytest.mark.long
