@@ -10,14 +10,16 @@ import sqlite3
 from collections.abc import Mapping
 from dataclasses import replace
 
+from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.publishing.attachments import is_only_attached
 from pknd.library.publishing.uploads import linked_file_names
+from pknd.library.versions.item_text import load_full_history
 from pknd.storage.store.private_drafts import DraftCause, private_drafts, put_private_draft
 from pknd.storage.store.records.items.audience_changes import current_item_id
-from pknd.storage.store.records.items.links import linking_items
+from pknd.storage.store.records.items.links import linked_ids, linking_items
 from pknd.storage.store.records.items.states import state_of
 
 
@@ -44,7 +46,15 @@ def find_stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict
 def _is_used(db: sqlite3.Connection, file: Cid, page: Cid) -> bool:
     """Tell whether any item links to a file, apart from colleagues' edits that missed the move of `page`."""
     old_pages = {item for item in state_of(db, page).earlier_items if state_of(db, item).has_move_notice}
-    return not all(is_current and item in old_pages for item, is_current in linking_items(db, file).items())
+    return any(
+        item not in old_pages or _linked_before_move(db, item, file) for item in linking_items(db, file)
+    )
+
+
+def _linked_before_move(db: sqlite3.Connection, old_page: Cid, file: Cid) -> bool:
+    history = load_full_history(db, old_page)
+    seen = history.upto(cid for cid, version in history.versions.items() if is_move_notice(version))
+    return any(file in linked_ids(db, history.versions[cid]) for cid in seen & history.versions.keys())
 
 
 def linked_ids_in(text: str) -> set[Cid]:
