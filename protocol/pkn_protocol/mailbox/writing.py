@@ -168,14 +168,34 @@ def plan_letters(snapshot: MailboxSnapshot) -> list[LetterPlan]:
 
 def plan_for_left_place(snapshot: MailboxSnapshot) -> list[LetterPlan]:
     """Plan what this device must write in the location that the mailbox has moved away from."""
-    team = snapshot.local_state.team
-    me = snapshot.local_state.me
+    return [*_plan_move_notices(snapshot), *_plan_notice_of_own_removal(snapshot)]
+
+
+def _plan_notice_of_own_removal(snapshot: MailboxSnapshot) -> list[LetterPlan]:
+    """Plan the notice that tells the members of the user's removal, if that is concurrent with the move.
+
+    The user may alone hold that removal, which would undo each new admission. The notice has no other heads,
+    since it must not carry a removed admin's late changes.
+    """
+    local_state = snapshot.local_state
+    team = local_state.team
+    log = snapshot.log
     move = team.last_mailbox_move
-    if move and me in team.former and not all(team.log.knows(move, end) for end in team.log.heads_for(me)):
-        # The user may alone know of this removal, and cannot follow the move. Until the team hears of it,
-        # it would undo each new admission.
-        return plan_letters(snapshot)
-    return _plan_move_notices(snapshot)
+    if move is None or local_state.me not in team.former:
+        return []
+    heads = {
+        end for end in log.heads_for(local_state.me) if not (log.knows(move, end) or log.knows(end, move))
+    }
+    digest = derive_key(b"digest", *sorted(heads))
+    if not heads or any(notice.cover.digest == digest for notice in snapshot.own_files(FileKind.NOTICE)):
+        return []
+    keys = [
+        key
+        for person in sorted(team.people | {local_state.me})
+        for key in _recipient_keys(local_state, person)
+    ]
+    cover = local_state.make_cover(heads=heads, digest=digest)
+    return [LetterPlan(FileKind.NOTICE, cover, dict.fromkeys(keys, ()))]
 
 
 def _plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:

@@ -82,6 +82,26 @@ def test_a_member_who_alone_holds_her_removal_after_a_move_can_be_added_again() 
     assert carla.team().log.heads == anna.team().log.heads
 
 
+def test_an_admin_who_is_removed_after_a_move_does_not_strike_back_through_the_old_place() -> None:
+    life = Life(2, "ABCD")
+    life.calm()
+    anna, bruno, carla, dora = life.machines
+    life.move(anna)
+    for machine in (carla, carla, bruno):
+        life.visit(machine, 1)
+    anna.sign(Remove(bruno.me), Key(b""))
+    anna.meet(carla)
+    life.now += HOUR_MS
+    bruno.sign(Remove(anna.me), Key(b""))
+    bruno.meet(carla)
+    old_files = set(life.places[0])
+    life.visit(bruno, 1)
+    assert life.places[0] == old_files
+
+    assert life.calm()
+    assert carla.team().admins == dora.team().admins == {anna.me}
+
+
 def test_records_that_two_members_posted_at_once_end_in_one_pack() -> None:
     life = Life(2)
     anna, bruno = life.machines[:2]
