@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hmac
+import os
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping, MutableMapping, Sequence
 from dataclasses import replace
@@ -326,6 +327,7 @@ class Face:
             "digest": digest,
             "listed": join_with_and,
             "sentence": as_sentence,
+            "relative_to": lambda path, folder: path.removeprefix(f"{folder}{os.sep}"),
             "counted": amounts.count,
             "undelivered_words": undelivered_words,
             "way": link_for_hint,
