@@ -9,6 +9,7 @@ import sys
 from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import pytest
 
@@ -72,6 +73,10 @@ def why_lacking(what: str) -> str | None:
         return why_no_release()
     if what == "posix":
         return "it uses modes, signals, links or names that Windows lacks" if os.name == "nt" else None
+    if what == "birth times":
+        return None if _has_birth_times() else "this volume, or Wine, does not record when a file was made"
+    if what == "change times":
+        return "a file's status on Windows lacks the time of its last change" if os.name == "nt" else None
     if what == "raw names":
         return None if sys.platform == "linux" else "file names must be Unicode here"
     if what == "wine":
@@ -107,3 +112,14 @@ def why_lacking(what: str) -> str | None:
         name = what.removeprefix("collection:")
         return None if is_there(name) else f"{folder_of(name)} is absent (docs/performance.md)"
     raise ValueError(f"a test needs {what!r}, which tests/support/needs.py does not know")
+
+
+def _has_birth_times() -> bool:
+    """Wine 8 gives the time of the last write instead."""
+    with TemporaryDirectory() as folder:
+        file = Path(folder, "probe")
+        file.touch()
+        birth = system.birth_time(file, file.stat())
+        later = file.stat().st_mtime + 60
+        os.utime(file, (later, later))
+        return birth is not None and birth == system.birth_time(file, file.stat())

@@ -121,6 +121,7 @@ async def test_a_picture_reaches_the_new_readers_while_a_colleague_keeps_the_old
             await settle()
             await cy.stop()
         [draft] = await drafts(ben)
+        assert draft.item
         await ben.daemon.library.items.edit(draft.item, EditRequest(text=draft.text))
         await settle()
         [picture] = (await seen(ann.daemon, draft.item)).linked
@@ -140,7 +141,7 @@ async def test_an_erasure_that_the_writer_knew_of_takes_no_words_from_the_draft(
         async with unaware_of(edit_and_move(), people, ben):
             await change(ben, item, "desk.", "desk.\n\nBackups run each Friday.")
         [draft] = await drafts(ben)
-        assert "Backups run each Friday." in draft.text and "on Monday" in draft.text
+        assert "Backups run each Friday." in str(draft.text) and "on Monday" in str(draft.text)
 
 
 async def test_an_edit_that_the_move_has_seen_stays_in_the_history(tmp_path):

@@ -24,6 +24,7 @@ from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.sign_offs import SignRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key, parse_cid
+from pknd.base.disk import replace_file
 from pknd.base.errors import DomainError
 from pknd.library.editing.filing import move_to_folders
 from pknd.library.publishing.gate import Gate
@@ -60,7 +61,7 @@ class Scene:
 
     def file(self, name: str, text: str) -> PublishRequest:
         self.folder.mkdir(exist_ok=True)
-        (self.folder / name).write_text(text, "utf-8")
+        (self.folder / name).write_text(text, "utf-8", newline="\n")
         return PublishRequest(path=str(self.folder / name), audience=self.audience)
 
     async def words(self) -> str:
@@ -339,6 +340,8 @@ async def test_a_kill_at_any_step_of_a_move_leaves_the_page_whole(tmp_path: Path
         homes.append(home := Member("Ann", tmp_path / str(len(homes))))
         shutil.copytree(at.ann.folder / "blocks", home.folder / "blocks")
         shutil.copytree(at.ann.folder / "keys", home.folder / "keys")
+        for key in (home.folder / "keys").iterdir():
+            replace_file(key, key.read_bytes(), private=True)  # A copy on Windows lacks the permissions.
         for name in (DATABASE_NAME, f"{DATABASE_NAME}-wal"):
             shutil.copy(at.ann.folder / name, home.folder)
 

@@ -56,6 +56,7 @@ async def test_an_ignored_file_waits_until_one_step_shares_it(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("birth times")
 async def test_a_file_is_known_by_path_identity_or_content_also_after_a_restart(tmp_path):
     own = {f"{name}.own.md": f"# Own {name}\n" for name in ("moved", "copied", "over")}
     files = {**JOURNAL, **own, "key.md": KEY + "# Key\n", "soup.md": SOUP, "journal/empty.md": "\n"}
@@ -135,6 +136,7 @@ async def test_an_audience_that_an_ignored_file_had_is_no_yes(tmp_path, monkeypa
 
 
 @pytest.mark.slow
+@pytest.mark.needs("birth times")
 async def test_generated_and_large_trees_wait_as_a_whole(tmp_path, monkeypatch):
     monkeypatch.setattr(kept_back_rows, "MAX_FOLDER_ENTRIES", 4)
     large = {f"large/{number}.md": f"# Large {number}\n" for number in range(5)}
@@ -241,6 +243,7 @@ async def test_a_conflict_waits_with_its_picture_and_goes_on_by_itself(tmp_path)
 
 @pytest.mark.slow
 @pytest.mark.parametrize("filler", [0, 1_100_000])
+@pytest.mark.needs("change times")
 async def test_a_change_of_equal_size_and_time_is_noticed(tmp_path, filler):
     async with following(tmp_path, {"lock.bin": b"\x001234" + bytes(filler)}) as garden:
         path = garden.folder / "lock.bin"
@@ -303,7 +306,7 @@ async def test_a_note_from_a_template_goes_out_once_it_is_filled_in(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("is_at_once", [False, True])
+@pytest.mark.parametrize("is_at_once", [False, pytest.param(True, marks=pytest.mark.needs("birth times"))])
 async def test_a_new_note_is_no_version_of_one_that_moved_into_an_ignored_folder(tmp_path, is_at_once):
     async with following(tmp_path, {**JOURNAL, "Untitled.md": "---\nprivate: true\n---\n" + BANK}) as garden:
         await garden.rests()
