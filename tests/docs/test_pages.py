@@ -31,7 +31,7 @@ def is_file_name(name: str) -> bool:
     """Whether it names something in the repository, and not in a home or an address."""
     first, slash, _ = name.partition("/")
     suffix = Path(name).suffix
-    if suffix not in FILES or first == ".git" or name in EXAMPLES:
+    if suffix not in FILES or first in (".git", "build") or name in EXAMPLES:
         return False
     return bool(suffix) or bool(slash and first and any((at / first).is_dir() for at in (ROOT, *PACKAGES)))
 
