@@ -5,6 +5,7 @@ The programs take turns, each with a home of its own. Times are CPU times of the
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -13,12 +14,14 @@ from bench import cpu
 from bench.daemons import ask, client_of, import_folder, pid_of, resident_mib, wait_until_idle
 from bench.documents import notes, questions, write_folder
 from bench.report import Figure, Skipped, median_of
-from bench.sizes import ROUNDS, sized
+from bench.sizes import sized
 from tests.support.harness import Node, running
 from tests.support.released import RELEASES, ReleasedNode, why_no_release
 
 _NOTES = sized(50, 3000, 10_000)
 _QUERIES = sized(5, 100, 200)
+_ROUNDS = sized(1, 6, 9)
+"""The programs differ by less than single rounds do. Each goes first equally often."""
 _VERSIONS = list(RELEASES)[-2:]
 
 Costs = dict[tuple[str, str], float]
@@ -32,13 +35,15 @@ def run() -> Iterator[Figure]:
     asked = questions(documents, _QUERIES)
     own: list[Costs] = []
     released: dict[str, list[Costs]] = {version: [] for version in _VERSIONS}
-    for _ in range(ROUNDS):
+    for number in range(_ROUNDS):
         with TemporaryDirectory(prefix="pkn-bench-") as temporary:
             folder = Path(temporary)
             write_folder(folder / "notes", documents)
-            own.append(_measure(Node("Anna", folder), folder / "notes", asked))
+            turns = deque([(Node("Anna", folder), own)])
             for version, rounds in released.items():
-                node = ReleasedNode("Anna", folder / version, version)
+                turns.append((ReleasedNode("Anna", folder / version, version), rounds))
+            turns.rotate(number)
+            for node, rounds in turns:
                 rounds.append(_measure(node, folder / "notes", asked))
     for name, unit in own[0]:
         samples = [costs[name, unit] for costs in own]
