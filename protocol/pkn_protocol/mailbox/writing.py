@@ -7,7 +7,7 @@ is *void*. The numbers of the rules are those of the specification.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import field, replace
 from typing import TypeVar
 
@@ -149,20 +149,13 @@ def plan_letters(snapshot: MailboxSnapshot) -> list[LetterPlan]:
         ]
         cover = local_state.make_cover(tuple(letter.name for letter in own_letters), digest=digest)
         plans.append(LetterPlan(FileKind.LETTER, cover, keys, records))
-    written_digests = {notice.cover.digest for notice in snapshot.own_files(FileKind.NOTICE)}
     for person in sorted(team.former) if local_state.is_member else ():
         heads = team.log.heads_for(person)
         if _has_recent_change(
             local_state, [head for head in heads if team.log[head].author == local_state.me]
         ):
             digest = derive_key(b"digest", person, *sorted(heads))
-            if digest not in written_digests:
-                cover = local_state.make_cover(heads=heads, digest=digest)
-                plans.append(
-                    LetterPlan(
-                        FileKind.NOTICE, cover, dict.fromkeys(_recipient_keys(local_state, person), ())
-                    )
-                )
+            plans += _plan_notice(snapshot, digest, heads, _recipient_keys(local_state, person))
     return plans
 
 
@@ -186,16 +179,10 @@ def _plan_notice_of_own_removal(snapshot: MailboxSnapshot) -> list[LetterPlan]:
     heads = {
         end for end in log.heads_for(local_state.me) if not (log.knows(move, end) or log.knows(end, move))
     }
-    digest = derive_key(b"digest", *sorted(heads))
-    if not heads or any(notice.cover.digest == digest for notice in snapshot.own_files(FileKind.NOTICE)):
+    if not heads:
         return []
-    keys = [
-        key
-        for person in sorted(team.people | {local_state.me})
-        for key in _recipient_keys(local_state, person)
-    ]
-    cover = local_state.make_cover(heads=heads, digest=digest)
-    return [LetterPlan(FileKind.NOTICE, cover, dict.fromkeys(keys, ()))]
+    keys = _keys_of_people(local_state, team.people | {local_state.me})
+    return _plan_notice(snapshot, derive_key(b"digest", *sorted(heads)), heads, keys)
 
 
 def _plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
@@ -221,15 +208,12 @@ def _plan_move_notices(snapshot: MailboxSnapshot) -> list[LetterPlan]:
         people if any(not log.knows(move, loss.id) for loss, _ in log.acts(Lost)) else set()
     )
     plans = []
-    written_digests = {notice.cover.digest for notice in snapshot.own_files(FileKind.NOTICE)}
     for readers, heads in (
         (members_at_move, {move}),
         ((guests - members_at_move | possibly_misled_people) & people, {move, *log.heads}),
     ):
-        keys = [key for person in sorted(readers) for key in _recipient_keys(local_state, person)]
-        if keys and (digest := derive_key(b"digest", *sorted(heads), *keys)) not in written_digests:
-            cover = local_state.make_cover(heads=heads, digest=digest)
-            plans.append(LetterPlan(FileKind.NOTICE, cover, dict.fromkeys(keys, ())))
+        if keys := _keys_of_people(local_state, readers):
+            plans += _plan_notice(snapshot, derive_key(b"digest", *sorted(heads), *keys), heads, keys)
     return plans
 
 
@@ -242,12 +226,18 @@ def plan_update_notice(snapshot: MailboxSnapshot) -> list[LetterPlan]:
     update = snapshot.local_state.team.mailbox_update
     if update is None or not local_state.is_member or local_state.me not in local_state.team.admins:
         return []
-    keys = [key for person in sorted(local_state.team.people) for key in _recipient_keys(local_state, person)]
-    if (digest := derive_key(b"digest", update, *keys)) in {
-        file.cover.digest for file in snapshot.own_files(FileKind.NOTICE)
-    }:
+    keys = _keys_of_people(local_state, local_state.team.people)
+    return _plan_notice(snapshot, derive_key(b"digest", update, *keys), snapshot.log.heads, keys)
+
+
+def _plan_notice(
+    snapshot: MailboxSnapshot, digest: bytes, heads: Collection[Cid], recipients: Iterable[bytes]
+) -> list[LetterPlan]:
+    """Plan a notice with the changes up to `heads`, unless this device has written one with that digest."""
+    if any(notice.cover.digest == digest for notice in snapshot.own_files(FileKind.NOTICE)):
         return []
-    return [LetterPlan(FileKind.NOTICE, local_state.make_cover(digest=digest), dict.fromkeys(keys, ()))]
+    cover = snapshot.local_state.make_cover(heads=heads, digest=digest)
+    return [LetterPlan(FileKind.NOTICE, cover, dict.fromkeys(recipients, ()))]
 
 
 def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None = None) -> PostingPlan:
@@ -514,6 +504,10 @@ def slot_devices(local_state: MailboxLocalState, person: AuthorId) -> list[Devic
 
 def _recipient_keys(local_state: MailboxLocalState, person: AuthorId) -> list[bytes]:
     return [person, *slot_devices(local_state, person)]
+
+
+def _keys_of_people(local_state: MailboxLocalState, people: Iterable[AuthorId]) -> list[bytes]:
+    return [key for person in sorted(people) for key in _recipient_keys(local_state, person)]
 
 
 def _has_recent_change(local_state: MailboxLocalState, changes: Iterable[Cid]) -> bool:
