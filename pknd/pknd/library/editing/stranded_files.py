@@ -37,7 +37,7 @@ def find_stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict
         for linked_id in linked_ids_in(draft.content.text) - linked_ids_in(base_text):
             file = state_of(db, current_item_id(db, linked_id))
             is_own = file.owner == me and len(file.heads) == 1 and is_only_attached(db, file)
-            is_used = _is_used(db, linked_id, page) or _is_used(db, file.item, page)
+            is_used = any(_is_used(db, file_id, page) for file_id in {linked_id, file.item})
             if is_own and not is_used and file.audience != state_of(db, page).audience:
                 stranded_files_by_id[linked_id] = file
     return stranded_files_by_id
