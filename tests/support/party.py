@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from hashlib import blake2b
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import GREATEST_VERSION, MIN_VERSION, PeerAuthenticated
 from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
@@ -145,8 +146,12 @@ class _Handlers:
     def __init__(self, party: Party) -> None:
         self._party = party
 
-    def refusal_reason(self, peer: PeerAuthenticated) -> str | None:
-        return self._party.refusal
+    def check_peer(self, peer: PeerAuthenticated) -> None:
+        if self._party.refusal is not None:
+            raise ChannelError(CloseCode.BLOCKED, self._party.refusal)
+
+    def on_removal_claimed(self, removal: bytes) -> None:
+        return
 
     def is_near(self, author: AuthorId) -> bool:
         return self._party.near

@@ -159,7 +159,7 @@ class StatusReport(AlertList):
             recovered=await self._social.recovery.recent_recovery(),
             backup=await self._storage.backups.state(),
             reach=self._network.directory.reachability(),
-            removed=(me, self._env.keys.device) in self._people.view.removed_devices,
+            removed=self._people.is_this_device_removed,
             alerts=await self.alerts(),
             defaults=await self.exposing_defaults(),
             leads=await self.leads(),

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable
 from typing import Protocol
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.channel.errors import CloseCode
+from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.control.people import Trust
 from pkn_protocol.invitations.devices import GUEST_AGENT
@@ -49,12 +49,19 @@ class PeerHandlers:
     serve_records: Callable[[Connection, m.Fetch], AsyncIterator[m.Records]]
     live: LiveHandlers
 
-    def refusal_reason(self, peer: PeerAuthenticated) -> str | None:
-        if self.people.view.trust(peer.author) is Trust.BLOCKED:
-            return "not welcome here"
-        if (peer.author, peer.device) in self.people.view.removed_devices:
-            return REMOVED_BY_OWNER
-        return self.wing.ban_list.ban_reason(peer.device)
+    def check_peer(self, peer: PeerAuthenticated) -> None:
+        view = self.people.view
+        if view.trust(peer.author) is Trust.BLOCKED:
+            raise ChannelError(CloseCode.BLOCKED, "not welcome here")
+        if (peer.author, peer.device) in view.removed_devices:
+            removal = view.removed_devices[peer.author, peer.device]
+            raise ChannelError(CloseCode.BLOCKED, REMOVED_BY_OWNER, removal)
+        ban_reason = self.wing.ban_list.ban_reason(peer.device)
+        if ban_reason is not None:
+            raise ChannelError(CloseCode.BLOCKED, ban_reason)
+
+    def on_removal_claimed(self, removal: bytes) -> None:
+        self.wing.background_writes.begin(self.wing.sync.ingest_own_removal(removal))
 
     def is_near(self, author: AuthorId) -> bool:
         return author in self.people.view.neighbours

@@ -34,12 +34,21 @@ class CloseCode(IntEnum):
 
 
 class ChannelError(Exception):
-    """The peer broke the protocol, or the connection cannot go on. The peer is sent `code` and `reason`."""
+    """The peer broke the protocol, or the connection cannot go on. The peer gets the fields in a `Close`."""
 
-    def __init__(self, code: CloseCode, reason: str) -> None:
+    def __init__(self, code: CloseCode, reason: str, removal: bytes | None = None) -> None:
         super().__init__(reason)
         self.code = code
         self.reason = reason
+        self.removal = removal
+
+
+class RefusedByListener(ChannelError):
+    """The dialled device has ended the handshake. `claimed_removal` is the `removal` of its `Close`."""
+
+    def __init__(self, code: CloseCode, reason: str, claimed_removal: bytes | None) -> None:
+        super().__init__(code, f"refused: {reason}")
+        self.claimed_removal = claimed_removal
 
 
 class WrongDevice(ChannelError):

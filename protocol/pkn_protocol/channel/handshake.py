@@ -18,7 +18,7 @@ from hashlib import sha256
 
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.channel.codec import encode_message
-from pkn_protocol.channel.errors import ChannelError, CloseCode, WrongDevice
+from pkn_protocol.channel.errors import ChannelError, CloseCode, RefusedByListener, WrongDevice
 from pkn_protocol.channel.messages import Close, Envelope, Hello, Message, Proof, Welcome
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
@@ -139,8 +139,8 @@ class ClientHandshake:
             ChannelError: the handshake has failed. The error has the close code and reason to send.
         """
         match message:
-            case Close(code, reason):
-                raise ChannelError(_to_close_code(code), f"refused: {reason}")
+            case Close(code, reason, removal):
+                raise RefusedByListener(_to_close_code(code), reason, removal)
             case Hello() if self._server_hello is None:
                 return self._on_hello(message)
             case Welcome() if self._server_hello is not None:

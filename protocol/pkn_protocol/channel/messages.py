@@ -49,6 +49,8 @@ MAX_LISTENERS = 6
 MAX_WAIT_MS = 2000
 PASSAGE_BYTES = 1024
 REASON_BYTES = 256
+REMOVAL_BYTES = 640
+"""Limit on the record in a `Close`. With the longest reason, the message still fits its 1,024 bytes."""
 
 
 @value_class
@@ -101,6 +103,8 @@ class Close:
 
     code: int
     reason: str
+    removal: bytes | None = None
+    """The encoded retraction of the receiver's device, if the sender refuses that device as removed."""
 
 
 @value_class

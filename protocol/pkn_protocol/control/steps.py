@@ -69,6 +69,7 @@ class Step(StrEnum):
     # Other machines
     LIST_DEVICES = "list-devices"
     INVITE_DEVICE = "invite-device"
+    REUSE_DEVICE = "reuse-device"  # learn how to use this computer again after its removal
     JOIN_DEVICE = "join-device"
     LIST_PEERS = "list-peers"  # see the devices that this machine knows
     CONNECT = "connect"  # connect to the address of a machine; it listens on `port` unless it was changed

@@ -54,11 +54,12 @@ class Reply:
 
 @value_class
 class Close:
-    """An order to close the connection, with the code and reason for the peer."""
+    """An order to close the connection, with the fields of the `close` message for the peer."""
 
     conn: ConnectionId
     code: CloseCode
     reason: str
+    removal: bytes | None = None
 
 
 @value_class

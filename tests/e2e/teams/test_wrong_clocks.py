@@ -295,7 +295,7 @@ async def test_a_friend_passes_on_a_removal_from_the_future(tmp_path: Path) -> N
         async with carl.running():
             await meet(carl, bruno)
             await settle()
-            assert carl.daemon.social.people.view.removed_devices == {(lost.author, lost.device)}
+            assert carl.daemon.social.people.view.removed_devices.keys() == {(lost.author, lost.device)}
 
 
 @pytest.mark.parametrize("act", ["set up", "made"])

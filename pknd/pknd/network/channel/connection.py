@@ -64,6 +64,8 @@ class ConnectionEnd:
     code: CloseCode
     reason: str
     by_peer: bool = False
+    removal: bytes | None = None
+    """The `removal` of the `Close` message."""
 
     @property
     def is_violation(self) -> bool:
@@ -207,10 +209,10 @@ class Connection:
         finally:
             self.bytes_in += max(0, sink.length - sink.resumed_bytes)
 
-    async def close(self, code: CloseCode, reason: str) -> None:
+    async def close(self, code: CloseCode, reason: str, removal: bytes | None = None) -> None:
         """Begin to close the connection with a reason for the peer, and return at once."""
         if not self._close_requested.done():
-            self._close_requested.set_result(ConnectionEnd(code, reason))
+            self._close_requested.set_result(ConnectionEnd(code, reason, removal=removal))
 
     async def wait_closed(self) -> None:
         """Wait until all tasks of this connection have ended."""
@@ -267,7 +269,7 @@ class Connection:
     async def refuse(self, end: ConnectionEnd) -> None:
         """Close the connection with a reason, instead of calling `run`."""
         self._finish(end)
-        await self._socket.close(end.code, end.reason, notify_peer=not end.by_peer)
+        await self._socket.close(end.code, end.reason, end.removal, notify_peer=not end.by_peer)
 
     async def run(
         self,
@@ -291,7 +293,7 @@ class Connection:
             on_end()
             if not finished:
                 self._socket.abort()
-        await self._socket.close(end.code, end.reason, notify_peer=not end.by_peer)
+        await self._socket.close(end.code, end.reason, end.removal, notify_peer=not end.by_peer)
         return end
 
     async def _run_tasks(
@@ -494,7 +496,7 @@ def _end_from_close(message: m.Close) -> ConnectionEnd:
         code = CloseCode(message.code)
     except ValueError:
         code = CloseCode.GOING_AWAY
-    return ConnectionEnd(code, message.reason, by_peer=True)
+    return ConnectionEnd(code, message.reason, by_peer=True, removal=message.removal)
 
 
 def _count_records(message: m.Message) -> int:

@@ -83,7 +83,9 @@ class FrameSocket:
                         "the connection was closed" if self._was_closed_cleanly else "it broke off"
                     )
 
-    async def close(self, code: CloseCode, reason: str, *, notify_peer: bool = True) -> None:
+    async def close(
+        self, code: CloseCode, reason: str, removal: bytes | None = None, *, notify_peer: bool = True
+    ) -> None:
         """Try for up to `close_seconds` to close the connection cleanly, and then drop it.
 
         With `notify_peer`, a `close` message is sent first. Frames that still arrive from the peer are then
@@ -96,7 +98,7 @@ class FrameSocket:
             ):
                 async with asyncio.timeout(self._close_seconds):
                     if notify_peer and not self._socket.closed:
-                        await self.send(encode_message(Envelope(Close(code, reason))))
+                        await self.send(encode_message(Envelope(Close(code, reason, removal))))
                         await self._drain_until_close()
                     await self._socket.close(code=code, message=_truncate_reason(reason))
         finally:

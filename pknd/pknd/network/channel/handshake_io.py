@@ -57,7 +57,7 @@ async def run_server_handshake(
 async def close_failed_handshake(socket: FrameSocket, error: BaseException) -> str:
     """Close a connection whose handshake failed, and return the reason as text."""
     if isinstance(error, ChannelError):
-        await socket.close(error.code, error.reason)
+        await socket.close(error.code, error.reason, error.removal)
         return error.reason
     if isinstance(error, TimeoutError):
         await socket.close(CloseCode.TOO_SLOW, "the handshake took too long")

@@ -13,7 +13,7 @@ from typing import Protocol
 from aiohttp import web
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.channel.errors import ChannelError, CloseCode
+from pkn_protocol.channel.errors import ChannelError, CloseCode, RefusedByListener
 from pkn_protocol.channel.handshake import (
     GREATEST_VERSION,
     MIN_VERSION,
@@ -71,8 +71,11 @@ class StrangerGate(Protocol):
 class ChannelHandlers(Protocol):
     """Callbacks through which the `Network` passes on connections, messages and requests of peers."""
 
-    def refusal_reason(self, peer: PeerAuthenticated) -> str | None:
-        """Return the reason for refusing a peer, or None if it is welcome."""
+    def check_peer(self, peer: PeerAuthenticated) -> None:
+        """Raise ChannelError unless a peer is welcome."""
+
+    def on_removal_claimed(self, removal: bytes) -> None:
+        """Handle the unverified record with which a peer has refused this device as removed."""
 
     def is_near(self, author: AuthorId) -> bool:
         """Tell whether a person is within the user's horizon (web of trust), and so is no stranger."""
@@ -310,18 +313,23 @@ class Network:
         route_settings = self.routes.settings()
         token = self._random_bytes(_TOKEN_BYTES)
         client = self._clients.tor_client if route.is_tor else self._clients.dial_client
-        dial_result = await client.dial(
-            host,
-            port,
-            local=self._local,
-            token=token,
-            expected_device=expected,
-            person=person,
-            await_turn=await_turn,
-            find_device_record=self._handlers.read_device_record,
-            check_peer=partial(self._check_peer, route),
-            connected_socket=None if connected_socket is None else connected_socket.dup(),
-        )
+        try:
+            dial_result = await client.dial(
+                host,
+                port,
+                local=self._local,
+                token=token,
+                expected_device=expected,
+                person=person,
+                await_turn=await_turn,
+                find_device_record=self._handlers.read_device_record,
+                check_peer=partial(self._check_peer, route),
+                connected_socket=None if connected_socket is None else connected_socket.dup(),
+            )
+        except RefusedByListener as refusal:
+            if refusal.claimed_removal is not None:
+                self._handlers.on_removal_claimed(refusal.claimed_removal)
+            raise
         if dial_result.time_ms is not None:
             self._handlers.on_peer_time(dial_result.peer.device, dial_result.time_ms)
         connection = self._create_connection(
@@ -479,8 +487,11 @@ class Network:
 
     def _on_end(self, connection: Connection, handlers: ChannelHandlers) -> None:
         self._registry.unregister(connection)
-        if connection.ended is not None and connection.ended.is_violation:
-            handlers.on_violation(connection.peer, connection.ended)
+        end = connection.ended
+        if end is not None and end.is_violation:
+            handlers.on_violation(connection.peer, end)
+        if end is not None and end.by_peer and end.removal is not None:
+            handlers.on_removal_claimed(end.removal)
         handlers.on_disconnected(connection)
 
     def _check_incoming_peer(self, route: Route, peer: PeerAuthenticated) -> None:
@@ -498,9 +509,7 @@ class Network:
         route.check_peer(peer)
         if self._clients is None:
             raise ChannelError(CloseCode.GOING_AWAY, "stopping")
-        reason = self._handlers.refusal_reason(peer)
-        if reason is not None:
-            raise ChannelError(CloseCode.BLOCKED, reason)
+        self._handlers.check_peer(peer)
 
     def _create_connection(
         self,

@@ -216,8 +216,11 @@ class DeviceJoin:
 class _GuestHandlers:
     """Connection handlers that do nothing, for a machine that has no data and makes only one request."""
 
-    def refusal_reason(self, peer: PeerAuthenticated) -> str | None:
-        return None
+    def check_peer(self, peer: PeerAuthenticated) -> None:
+        pass
+
+    def on_removal_claimed(self, removal: bytes) -> None:
+        pass
 
     def is_near(self, author: AuthorId) -> bool:
         return False

@@ -216,7 +216,7 @@ class LetterReader:
             if local_state.is_member_device(opened.cover.author, opened.cover.device)
         ]
         if blocks := list({block: None for opened in member_letters for block in opened.letter.records}):
-            await self._deps.sync.ingest_from_mailbox(blocks, team.people | team.former, _is_about_a_person)
+            await self._deps.sync.ingest_filtered(blocks, team.people | team.former, _is_about_a_person)
         for opened in letters:
             opened.entry = replace(
                 opened.entry, is_taken=is_letter_applied(local_state, opened.cover, opened.secrets)

@@ -225,7 +225,7 @@ class Packs:
                 pack.local_state.team.id,
             )
 
-        await self._deps.sync.ingest_from_mailbox(
+        await self._deps.sync.ingest_filtered(
             [block for block, _ in pack.records.values()], authors, belongs_in_pack
         )
         await store_payloads(self._deps, pack.records)

@@ -128,7 +128,7 @@ class LeadKeeper:
             for part in slice_into_batches(ids, m.MAX_IDS_PER_REQUEST):
                 fetch = m.Fetch(tuple(part), devices=True)
                 async for reply in fetch_records(connection, fetch, timeout_s=_REPLY_SECONDS):
-                    await self._sync.ingest_from_mailbox(reply.blocks, authors, _is_retraction_or_device)
+                    await self._sync.ingest_filtered(reply.blocks, authors, _is_retraction_or_device)
         except ConnectionClosed:
             return False
         except TimeoutError:

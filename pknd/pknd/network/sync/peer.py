@@ -140,6 +140,6 @@ class SyncPeer:
             while self._send_queue:
                 effect = self._send_queue.popleft()
                 if isinstance(effect, Close):
-                    await self.connection.close(effect.code, effect.reason)
+                    await self.connection.close(effect.code, effect.reason, effect.removal)
                 else:
                     await self.connection.send(effect.message)

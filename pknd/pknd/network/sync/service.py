@@ -169,13 +169,13 @@ class Sync:
         await self._finish_file_ingest(result)
         return result
 
-    async def ingest_from_mailbox(
+    async def ingest_filtered(
         self,
         blocks: Sequence[bytes],
         authors: Collection[AuthorId],
         is_acceptable: Callable[[Record, Record | None], bool],
     ) -> None:
-        """Store records from a mailbox's file. `is_acceptable` gets each record and the record inside it."""
+        """Store records that came outside of sync. `is_acceptable` gets each record and its inner record."""
         checked = await self._intake.check(blocks, authors.__contains__, lambda tag, inner: True)
         passed = [arrival for arrival in checked.arrivals if is_acceptable(arrival.record, arrival.inner)]
 
@@ -200,7 +200,16 @@ class Sync:
         def belongs_in_parcel(outer: Record, inner: Record | None) -> bool:
             return scope_of(outer) in tags and inner is not None and inner.audience == circle
 
-        await self.ingest_from_mailbox(blocks, {writer}, belongs_in_parcel)
+        await self.ingest_filtered(blocks, {writer}, belongs_in_parcel)
+
+    async def ingest_own_removal(self, block: bytes) -> None:
+        """Store a record if it is the user's signed removal of this device, and ignore anything else."""
+        keys = self._env.keys
+
+        def removes_this_device(record: Record, inner: Record | None) -> bool:
+            return isinstance(record.body, DeviceRetraction) and record.body.device == keys.device
+
+        await self.ingest_filtered([block], {keys.author}, removes_this_device)
 
     async def grant_to_devices(self, person: AuthorId, devices: Collection[DeviceId]) -> None:
         """Renew the grants of the user's circle for one person, unless they cover these devices."""
@@ -575,13 +584,16 @@ class Sync:
 
     def _close_excluded_peers(self, circles: Circles) -> None:
         """End connections to removed devices, and those with a proven circle that one side has left."""
+        removed_devices = self._people.view.removed_devices
         for peer in self._driver.active_peers.values():
             author = peer.connection.peer.author
+            device = peer.connection.peer.device
             forbidden_tags = (
                 tag for tag in self._epochs if tag not in circles or not circles[tag].may_include(author)
             )
-            if (author, peer.connection.peer.device) in self._people.view.removed_devices:
-                peer.enqueue(e.Close(peer.connection_id, CloseCode.BLOCKED, REMOVED_BY_OWNER))
+            if (author, device) in removed_devices:
+                removal = removed_devices[author, device]
+                peer.enqueue(e.Close(peer.connection_id, CloseCode.BLOCKED, REMOVED_BY_OWNER, removal))
             elif any(self._node.may_see(peer.connection_id, tag) for tag in forbidden_tags):
                 peer.enqueue(e.Close(peer.connection_id, CloseCode.GOING_AWAY, "connecting again"))
 

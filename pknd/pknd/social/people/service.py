@@ -107,6 +107,11 @@ class People:
         """
         return False if self._env.store.pause.is_active else self._get_give_leads_setting()
 
+    @property
+    def is_this_device_removed(self) -> bool:
+        """Whether this device has learnt that the user has removed it."""
+        return (self.view.me, self._env.keys.device) in self.view.removed_devices
+
     async def refresh(self) -> None:
         """Rebuild the view from the store.
 

@@ -8,6 +8,7 @@ from dataclasses import field
 from functools import cached_property
 from typing import Protocol
 
+from pkn_protocol.channel.messages import REMOVAL_BYTES
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
@@ -26,7 +27,7 @@ from pkn_protocol.values import dataclass
 from pknd.social.trust.member_names import MemberNames, index_member_names
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted_authors
-from pknd.storage.store.records.admission.removed_devices import removed_devices
+from pknd.storage.store.records.admission.removed_devices import removals_by_device
 from pknd.storage.store.settings import LEADS_BY_DEFAULT, SENDS_QUERIES_TO_TEAM, TEAM_OF_TWO
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import recorded_circles, recorded_members
@@ -66,8 +67,8 @@ class PeopleView:
     """The named circles that the user is in, by circle id."""
     joinable_circles: Mapping[str, AnyCircle] = field(default_factory=dict)
     """Circles that the user could join: the user has left them, or was added by an untrusted person."""
-    removed_devices: frozenset[tuple[AuthorId, DeviceId]] = frozenset()
-    """Devices that their owners have revoked."""
+    removed_devices: Mapping[tuple[AuthorId, DeviceId], bytes | None] = field(default_factory=dict)
+    """Devices that their owners have revoked, each with the retraction that its refusal carries."""
     joined_circle_ids: frozenset[str] = frozenset()
     """Ids of the circles that the user explicitly created or joined."""
     chosen_petnames: Mapping[AuthorId, str] = field(default_factory=dict)
@@ -381,7 +382,7 @@ def read_view(
                 for circle in own_circles.values()
             )
         ),
-        removed_devices=removed_devices(db),
+        removed_devices=removals_by_device(db, max_bytes=REMOVAL_BYTES),
         joined_circle_ids=frozenset(circle for circle, is_in in circle_choices(db).items() if is_in),
         chosen_petnames=chosen_petnames(db),
         member_names=index_member_names(

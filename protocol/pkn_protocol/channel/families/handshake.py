@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.families.table import COUNT, KIB, Row, Stage, Table, flag, key
+from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import Fields, checked_bytes
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.limits import KIND_BYTES, RECORD_BYTES
@@ -16,6 +17,22 @@ def _read_device_record(fields: Fields) -> bytes:
     """Read the encoded `device` record. Return empty bytes if the message has none."""
     value = fields.take("record")
     return b"" if value is None else checked_bytes(value, "record", 1, RECORD_BYTES)
+
+
+def _read_close(fields: Fields) -> m.Close:
+    return m.Close(
+        fields.integer("code", 0, 9999),
+        fields.text("reason", m.REASON_BYTES, least=0),
+        fields.optional_bytes("removal", 1, m.REMOVAL_BYTES),
+    )
+
+
+def _write_close(close: m.Close) -> dict[str, Value]:
+    reason = close.reason.encode()[: m.REASON_BYTES].decode(errors="ignore")
+    fields: dict[str, Value] = {"code": int(close.code), "reason": reason}
+    if close.removal is not None:
+        fields["removal"] = close.removal
+    return fields
 
 
 HANDSHAKE: Table = (
@@ -80,19 +97,7 @@ HANDSHAKE: Table = (
             ),
         ),
     ),
-    (
-        "close",
-        Row(
-            m.Close,
-            KIB,
-            Stage.HANDSHAKE | Stage.OPEN,
-            lambda f: m.Close(f.integer("code", 0, 9999), f.text("reason", m.REASON_BYTES, least=0)),
-            lambda x: {
-                "code": int(x.code),
-                "reason": x.reason.encode()[: m.REASON_BYTES].decode(errors="ignore"),
-            },
-        ),
-    ),
+    ("close", Row(m.Close, KIB, Stage.HANDSHAKE | Stage.OPEN, _read_close, _write_close)),
     ("ping", Row(m.Ping, KIB, Stage.OPEN, lambda f: m.Ping(), lambda x: {})),
     ("pong", Row(m.Pong, KIB, Stage.OPEN, lambda f: m.Pong(), lambda x: {})),
     (

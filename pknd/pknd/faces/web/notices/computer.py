@@ -8,6 +8,7 @@ from aiohttp import web
 
 from pkn_protocol.control.deliveries import Undelivered, undelivered_words
 from pkn_protocol.control.status import GIVE_LEADS_WARNING, NEWER_RELEASE, Alert, LeadsState, OpenDefault
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pknd.base.advice import with_advice
 from pknd.faces.web.common.advice import StepLink, link_for_hint
 from pknd.faces.web.common.words import as_sentence
@@ -38,13 +39,15 @@ async def start_page_notices(request: web.Request) -> list[PageNotice]:
     """List the faults and the open choices. A phone gets none, since they name paths and addresses."""
     if ON_PHONE in request.app:
         return []
-    services = request.app[FACE].services
+    face = request.app[FACE]
+    services = face.services
     alerts = [
         alert
         for alert in await services.status.alerts()
         if _urgency_of(alert) is not Urgency.INFORMATION or alert.code == NEWER_RELEASE
     ]
-    notices = fault_notices(services.problems(), alerts, back="/")
+    is_removed = face.social.people.is_this_device_removed
+    notices = fault_notices(services.problems(), alerts, back="/", is_removed=is_removed)
     if defaults := await services.status.undismissed_defaults():
         notices.append(_defaults_notice(defaults))
     if leads := await services.status.undismissed_leads():
@@ -52,9 +55,13 @@ async def start_page_notices(request: web.Request) -> list[PageNotice]:
     return notices
 
 
-def fault_notices(problems: Iterable[str], alerts: Iterable[Alert], *, back: str) -> list[PageNotice]:
+def fault_notices(
+    problems: Iterable[str], alerts: Iterable[Alert], *, back: str, is_removed: bool = False
+) -> list[PageNotice]:
     """Convert the daemon's problems and alerts. A button that dismisses one leads to the address `back`."""
     notices = [PageNotice("problem", Urgency.BROKEN, as_sentence(problem)) for problem in problems]
+    if is_removed:
+        notices.append(_removal_notice())
     return notices + [_alert_notice(alert, back) for alert in alerts]
 
 
@@ -90,6 +97,16 @@ def _alert_notice(alert: Alert, back: str) -> PageNotice:
         command=with_advice(step) if needs_terminal else "",
         since=alert.since,
         always_shown=alert.code in _ALWAYS_SHOWN_ALERTS,
+    )
+
+
+def _removal_notice() -> PageNotice:
+    return PageNotice(
+        "device-removed",
+        Urgency.BROKEN,
+        "This computer was removed from your computers. It cannot publish, and others refuse it.",
+        "Use another computer of yours.",
+        command=with_advice(Notice("", NextStep(Step.REUSE_DEVICE))),
     )
 
 

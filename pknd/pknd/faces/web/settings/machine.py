@@ -121,7 +121,7 @@ async def _show_notices(request: web.Request) -> web.StreamResponse:
 
 
 async def _gather_notices(face: Face, status: Status, firewall_advice: str) -> NoticeBoard:
-    notices = fault_notices(status.problems, status.alerts, back="/machine")
+    notices = fault_notices(status.problems, status.alerts, back="/machine", is_removed=status.removed)
     if await face.library.identity.are_recovery_words_unseen():
         advice = "You need them if this computer is lost."
         link = StepLink("Show them", "/machine#recovery")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
@@ -66,12 +66,23 @@ def ids_listed_as_valid(db: sqlite3.Connection, author: AuthorId, device: Device
 
 
 def removal_notices(db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[bytes]:
-    """Return one encoded retraction record for each device that one of `authors` has removed.
+    """Return one encoded retraction record for each device that one of `authors` has removed."""
+    return [block for author, _, block in _smallest_retractions(db) if author in authors]
 
-    If a device has several retraction records, the smallest is returned.
-    """
+
+def removals_by_device(
+    db: sqlite3.Connection, *, max_bytes: int
+) -> dict[tuple[AuthorId, DeviceId], bytes | None]:
+    """Map each removed device to an encoded retraction of it, or to None if all are over `max_bytes`."""
+    return {
+        (author, device): block if len(block) <= max_bytes else None
+        for author, device, block in _smallest_retractions(db)
+    }
+
+
+def _smallest_retractions(db: sqlite3.Connection) -> Iterator[tuple[AuthorId, DeviceId, bytes]]:
     rows = db.execute(
-        "SELECT said.author, block, min(length(block)) FROM device_retraction AS said"
-        " JOIN record ON record.rowid = said.record GROUP BY said.author, device"
+        "SELECT said.author, device, block, min(length(block)) FROM device_retraction AS said"
+        " CROSS JOIN record ON record.rowid = said.record GROUP BY said.author, device"
     )
-    return [block for author, block, _ in rows if author in authors]
+    return ((author, device, block) for author, device, block, _ in rows)
