@@ -532,7 +532,7 @@ def print_file_notes(app: App, summary: ImportSummary, *, should_ask: bool, verb
             f"readers do not see the subfolders of {short_path(path)}; to show their names: {names_command}",
         )
     if summary.skipped:
-        _print_note(app, f"to import and share such a file: {typed('import FILE --again')}")
+        _print_note(app, f"to import and share such a file: {typed('import FILE --again --to AUDIENCE')}")
     if not (should_ask or summary.dry_run):
         _print_moved_items(app, summary)
     earlier_items = [
