@@ -71,7 +71,7 @@ def _run_checks(app: App) -> Iterator[Finding]:
         if status.clock_off_s is None:
             yield machine.check_clock(app.home)
         if status.removed:
-            yield daemon.explain_removal()
+            yield daemon.explain_removal(status)
         else:
             yield from daemon.check_network(_fetch_peers(app))
             yield from _check_invitations(app)

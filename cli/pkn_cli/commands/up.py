@@ -235,7 +235,9 @@ def _print_status(app: App, status: JsonObject, *, started: bool, joined: bool =
     app.say(f"{name_text} ({sanitized(identity.fingerprint)})")
     state_text = "listens" if started else "is already running and listens"
     app.say(f"pknd {state_text} on {sanitized(', '.join(state.listen)) or 'no address'}")
-    if joined:
+    if state.removed:
+        app.say(f"Next: {typed('doctor')}, since this computer was removed from your devices")
+    elif joined:
         app.say(f"Next: {typed('status')} shows what has come, {typed('device list')} your computers")
     elif not state.name and state.recovered is None:
         app.say(f"Next: choose your name in the browser, or with {typed('up --name NAME')}")

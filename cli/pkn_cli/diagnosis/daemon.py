@@ -43,13 +43,14 @@ def check_state(status: Status) -> Iterator[Finding]:
         yield Finding("problem", problem, f"{typed('log')} says more")
 
 
-def explain_removal() -> Finding:
+def explain_removal(status: Status) -> Finding:
     """Return the finding that peers refuse this machine because it was removed from the user's devices."""
     return Finding(
         "device",
         "this computer was removed from your devices, so peers refuse it",
         f"if somebody else has used it, wipe it and join anew; otherwise: {typed('down')}; "
-        f"{typed('up --new-key')}; {typed('device remove OLD-DEVICE')}",
+        f"{typed('up --new-key')}, with your 24 recovery words; "
+        f"{typed('device remove {}', status.device[:12])}, which makes all your writing here valid",
     )
 
 

@@ -59,3 +59,9 @@ def summarise_error(error: BaseException) -> DomainError:
     return DomainError(
         ErrorCode.INTERNAL, getattr(error, "strerror", None) or type(error).__name__, default_hint
     )
+
+
+def removed_computer_error() -> DomainError:
+    """Build the refusal of a change on a computer that the user has removed."""
+    hint = Notice("use another one", NextStep(Step.REUSE_DEVICE))
+    return DomainError(ErrorCode.CONFLICT, "this computer was removed from your devices", hint)

@@ -70,6 +70,7 @@ class Step(StrEnum):
     LIST_DEVICES = "list-devices"
     INVITE_DEVICE = "invite-device"
     REUSE_DEVICE = "reuse-device"  # learn how to use this computer again after its removal
+    KEEP_MORE = "keep-more"  # remove the `device` again, which makes its records on this computer valid
     JOIN_DEVICE = "join-device"
     LIST_PEERS = "list-peers"  # see the devices that this machine knows
     CONNECT = "connect"  # connect to the address of a machine; it listens on `port` unless it was changed

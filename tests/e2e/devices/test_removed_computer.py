@@ -9,25 +9,30 @@ import pytest
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.device_removal import RemoveDeviceRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.status import Alert
 from pkn_protocol.records.device_removal import removal_records
 from pkn_protocol.records.signing import Ed25519Key
+from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.network.sync.service import REMOVED_BY_OWNER
 from pknd.storage.keys.author_key import load_author_key
 from pknd.storage.repair import repair
+from pknd.storage.store.records.lookup import records_of_kind
 from tests.support.apart import awake, visit
-from tests.support.harness import Node, running
+from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside
 from tests.support.links import dial
 from tests.support.machines import another_machine, befriend, join
 from tests.support.page import browser_of
 from tests.support.released import ReleasedNode
 from tests.support.settling import settle
-from tests.support.sharing import note, type_words
+from tests.support.sharing import comments, note, type_words
 from tests.support.titles import titles
 from tests.support.wiki import CIRCLE, wiki
 
 pytestmark = pytest.mark.slow
+HERE = ("--listen", "127.0.0.1:0", "--no-mdns")
 
 
 async def remove(at: Inside, device: bytes) -> None:
@@ -37,6 +42,15 @@ async def remove(at: Inside, device: bytes) -> None:
 
 async def says_removed(computer: Inside) -> bool:
     return (await computer.daemon.faces.report.status()).removed
+
+
+async def earlier_key_alerts(computer: Inside) -> list[Alert]:
+    return [alert for alert in await computer.daemon.faces.report.alerts() if alert.code == "earlier-key"]
+
+
+def own_blocks(person: Inside, kind: str) -> list[bytes]:
+    held = person.env.store.read_blocking(lambda db: list(records_of_kind(db, kind, person.env.keys.author)))
+    return [stored.record.block for stored in held]
 
 
 def author_key(person: Inside) -> Ed25519Key:
@@ -106,8 +120,12 @@ async def test_a_told_computer_keeps_its_notes_through_a_repair_and_a_new_key(tm
         async with awake(laptop):
             await dial(laptop.daemon, desk.daemon)
             await settle()
+            assert titles(desk) == {"Before"}
+            [alert] = await earlier_key_alerts(laptop)
+            assert f"device remove {old_device.hex()}" in with_advice(alert.next)
             await remove(laptop, old_device)
             await settle(15)
+            assert not await earlier_key_alerts(laptop)
             assert not await says_removed(laptop)
             assert titles(laptop) == titles(desk) == {"Before", "Only here"}
 
@@ -134,6 +152,58 @@ async def test_only_the_owners_signature_removes_a_computer(tmp_path: Path, clai
         assert bool(anna.daemon.social.people.view.removed_devices) == (claim == "true")
 
 
+async def test_a_told_computer_comes_to_rest_with_a_comment_that_it_cannot_pass_on(tmp_path: Path) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+    bruno = Inside("Bruno", tmp_path)
+    async with desk.running():
+        await join(laptop, desk)
+        async with awake(laptop):
+            async with awake(bruno):
+                await befriend(laptop, bruno)
+                item = await note(laptop, "Rota")
+            await remove(desk, laptop.env.keys.device)
+    async with awake(bruno):
+        await bruno.daemon.library.remarks.comment(item, CommentRequest("Thanks."))
+        grants = own_blocks(bruno, "grant")
+        sealed = own_blocks(bruno, "sealed")
+    async with awake(laptop) as daemon:
+        for blocks in (grants, sealed):
+            await daemon.network.sync.ingest_bundle(blocks, bruno.env.keys.author)
+        await settle()
+        assert await says_removed(laptop)
+        assert comments(laptop) == {"Thanks."}
+
+
+def test_a_told_computer_acknowledges_no_change_for_others(tmp_path: Path) -> None:
+    desk, laptop, bruno = (Node(name, tmp_path) for name in ("Anna", "Laptop", "Bruno"))
+    with running(desk, bruno):
+        bruno.pkn("team", "new", CIRCLE)
+        link = bruno.pkn("invite", "--team", CIRCLE)["invitation"]
+        try:
+            laptop.pkn("up", "--join", desk.pkn("device", "invite")["invitation"], *HERE)
+            laptop.pkn("join", link)
+            laptop.trust(bruno)
+            desk.pkn("device", "remove", laptop.pkn("status")["device"], "--force", "--yes")
+            wait_for("the laptop to be told", lambda: laptop.pkn("status")["removed"])
+            for words in (
+                ("invite",),
+                ("join", bruno.pkn("invite")["invitation"], "--yes"),
+                ("trust", "Bruno", "--yes"),
+                ("untrust", "Bruno"),
+                ("block", "Bruno", "--yes"),
+                ("team", "new", "choir"),
+                ("team", "leave", CIRCLE, "--yes"),
+                ("team", "join", CIRCLE),
+                ("team", "continue", CIRCLE, "--yes"),
+            ):
+                refused = laptop.run(*words)
+                assert refused.returncode == 1 and "this computer was removed" in refused.stderr, words
+            assert "this computer was removed" in laptop.run("up", *HERE).stdout
+        finally:
+            laptop.run("down")
+
+
 @pytest.mark.needs("release")
 @pytest.mark.parametrize("release", ["0.3.0", "0.8.0"])
 def test_a_removed_computer_of_a_release_still_reads_the_reason(tmp_path: Path, release: str) -> None:
@@ -142,7 +212,7 @@ def test_a_removed_computer_of_a_release_still_reads_the_reason(tmp_path: Path, 
     with running(desk):
         invitation = desk.pkn("device", "invite")["invitation"]
         try:
-            laptop.pkn("up", "--join", invitation, "--listen", "127.0.0.1:0", "--no-mdns")
+            laptop.pkn("up", "--join", invitation, *HERE)
             desk.pkn("device", "remove", laptop.pkn("status")["device"], "--force", "--yes")
             assert REMOVED_BY_OWNER in laptop.run("connect", desk.address).stderr
         finally:

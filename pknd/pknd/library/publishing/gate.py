@@ -27,7 +27,7 @@ from pkn_protocol.records.recognised import RecognisedPart, recognition_kind_of,
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.saved_pages import SavedPage, encode_saved_page
 from pkn_protocol.values import value_class
-from pknd.base.errors import DomainError
+from pknd.base.errors import DomainError, removed_computer_error
 from pknd.library.publishing.next_version import time_after
 from pknd.library.publishing.preconditions import Precondition
 from pknd.library.versions.editors import check_may_edit
@@ -393,11 +393,7 @@ def check_stored(outcome: IngestOutcome, record: Record) -> None:
     if outcome.status is IngestStatus.RETRACTED:
         raise DomainError(ErrorCode.RETRACTED, "it was deleted", "publish the text as a new page or note")
     if outcome.reason == DEVICE_REMOVED:
-        raise DomainError(
-            ErrorCode.CONFLICT,
-            "this computer was removed from your devices",
-            "stop pkn, and start it with --new-key",
-        )
+        raise removed_computer_error()
     if outcome.status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
         raise DomainError(
             ErrorCode.CONFLICT,

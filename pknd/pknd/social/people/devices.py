@@ -15,7 +15,12 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import DeviceId
 from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.admission.removed_devices import removed_at
+from pknd.storage.store.records.admission.removed_devices import (
+    has_void_writing,
+    is_removal_complete,
+    removed_at,
+)
+from pknd.storage.store.settings import OWN_KEY
 from pknd.storage.store.social.device_names import device_names, set_device_name
 from pknd.storage.store.social.peers import get_peer
 
@@ -33,6 +38,8 @@ class Devices:
     def __init__(self, env: Environment, is_connected: Callable[[DeviceId], bool]) -> None:
         self._env = env
         self._is_connected = is_connected
+        self._keys_without_void_writing: set[DeviceId] = set()
+        """Earlier keys of this home that need no second scan, since the store refuses new void records."""
 
     async def devices(self) -> OwnDevices:
         return OwnDevices(await self._env.store.read(self._read_devices))
@@ -47,6 +54,19 @@ class Devices:
             for device in (await self.devices()).devices
             if not (device.this or device.connected or device.removed)
             and self._env.now() - (device.last_seen or device.added) > _ALERT_AFTER_OFFLINE_MS
+        ]
+
+    async def earlier_key_alerts(self) -> list[Alert]:
+        """Warn of writing that others refuse, because this home signed it with a key that was removed."""
+        text = "others refuse some of your writing here, since the removed computer {!r} signed it"
+        advice = "if nobody else has used that computer, make its writing valid"
+        return [
+            Alert(
+                "earlier-key",
+                text.format(device.name),
+                Notice(advice, NextStep(Step.KEEP_MORE, {"device": device.id})),
+            )
+            for device in await self._env.store.read(self._read_keys_with_void_writing)
         ]
 
     async def save_default_name(self) -> None:
@@ -83,6 +103,19 @@ class Devices:
             return replace(target, name=name)
 
         return await self._env.store.write(rename)
+
+    def _read_keys_with_void_writing(self, db: sqlite3.Connection) -> list[OwnDevice]:
+        keys = self._env.keys
+        earlier_keys = {DeviceId(bytes.fromhex(key)) for key in OWN_KEY.members(db)} - {keys.device}
+        affected_ids = set()
+        for key in earlier_keys - self._keys_without_void_writing:
+            if not is_removal_complete(db, keys.author, key):
+                continue
+            if has_void_writing(db, keys.author, key):
+                affected_ids.add(key.hex())
+            else:
+                self._keys_without_void_writing.add(key)
+        return [device for device in self._read_devices(db) if device.id in affected_ids]
 
     def _read_devices(self, db: sqlite3.Connection) -> tuple[OwnDevice, ...]:
         keys = self._env.keys

@@ -23,6 +23,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.admission.ingest import ingest, scope_of
+from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.settings import OWN_STATE
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.people import devices_of
@@ -132,6 +133,9 @@ class RecoveryWriter:
         """
         env = self._env
         me = self._env.keys.author
+        if removed_at(db, me, env.keys.device) is not None:
+            # The store would refuse the records. The state stays due for this home's next key.
+            return []
         state = own_state(db, me)
         series, old_series = plan_recovery_series(db, me)
         records = recovery_records(

@@ -15,7 +15,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record, Vouch
 from pkn_protocol.records.rosters import name_in
-from pknd.base.errors import DomainError
+from pknd.base.errors import DomainError, removed_computer_error
 from pknd.base.listeners import Listeners
 from pknd.social.circles.members.admin_rights import find_new_admins, grant_admin_rights
 from pknd.social.circles.single_owner.key_rotation import devices_needing_rotation, rotate_circle_keys
@@ -111,6 +111,11 @@ class People:
     def is_this_device_removed(self) -> bool:
         """Whether this device has learnt that the user has removed it."""
         return (self.view.me, self._env.keys.device) in self.view.removed_devices
+
+    def check_not_removed(self) -> None:
+        """Raise DomainError on a removed device. A change that the store cannot refuse needs this check."""
+        if self.is_this_device_removed:
+            raise removed_computer_error()
 
     async def refresh(self) -> None:
         """Rebuild the view from the store.
@@ -228,6 +233,7 @@ class People:
         """
         author = await self._resolve_person(ref)
         self._check_not_self(author, "trust")
+        self.check_not_removed()
         typed_petname = validate_petname(petname)
         new_petname = typed_petname if typed_petname is not None else self.view.petname(author)
         was_trusted = self.view.trust(author) is Trust.TRUSTED
@@ -273,6 +279,7 @@ class People:
     async def untrust(self, ref: str) -> Person:
         author = await self._resolve_person(ref)
         self._check_not_self(author, "untrust")
+        self.check_not_removed()
         if (trust := self.view.trust(author)) is not Trust.TRUSTED:
             is_blocked = trust is Trust.BLOCKED
             raise DomainError(
@@ -294,6 +301,7 @@ class People:
     async def block(self, ref: str) -> Person:
         author = await self._resolve_person(ref)
         self._check_not_self(author, "block")
+        self.check_not_removed()
         petname = self.view.petname(author)
         grants: list[Record] = []
 

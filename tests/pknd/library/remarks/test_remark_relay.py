@@ -62,7 +62,7 @@ class Writer:
         self.db = db
         self._random, self._times = count(), count(NOW)
         env: Any = SimpleNamespace(
-            keys=SimpleNamespace(author=ANNA.author, device_key=ANNA.device),
+            keys=SimpleNamespace(author=ANNA.author, device=ANNA.device.public, device_key=ANNA.device),
             now=lambda: next(self._times),
             random_bytes=lambda size: hashlib.shake_128(b"%d" % next(self._random)).digest(size),
         )

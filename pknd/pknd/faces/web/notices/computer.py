@@ -28,6 +28,7 @@ _URGENCY_BY_CODE = {
     "kept-note-stays": Urgency.LEAK,
     "circle-refused": Urgency.LOSS,
     "network-drive": Urgency.LOSS,
+    "earlier-key": Urgency.LOSS,
     "copied-home": Urgency.LOSS,
     "backup": Urgency.LOSS,
 }

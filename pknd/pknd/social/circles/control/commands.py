@@ -14,7 +14,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.team import AnyCircle
-from pknd.base.errors import DomainError
+from pknd.base.errors import DomainError, removed_computer_error
 from pknd.social.circles.control.arguments import find_any_circle, resolve_people
 from pknd.social.circles.control.description import describe_circle, with_presence
 from pknd.social.circles.control.section_checks import sort_sections_after_teams
@@ -33,6 +33,8 @@ class PeopleCallbacks(CurrentView, Protocol):
     """The methods of the people service that circles call, declared here to avoid an import cycle."""
 
     online: Callable[[], frozenset[AuthorId]]
+
+    def check_not_removed(self) -> None: ...
 
     async def on_circles_changed(self, grants: Sequence[Record]) -> None: ...
     async def release_circle_keys(self, circles: Iterable[str]) -> None: ...
@@ -140,9 +142,7 @@ class CircleCommands:
         def change(db: sqlite3.Connection) -> list[Record] | None:
             records = write_change(db, membership(reload_circle(db, circle)))
             if records and removed_at(db, self._env.keys.author, self._env.keys.device) is not None:
-                raise DomainError(
-                    ErrorCode.CONFLICT, "this computer was removed from your devices", "use another one"
-                )
+                raise removed_computer_error()
             return records
 
         await self._sync_members(circle.id)

@@ -26,7 +26,7 @@ from pkn_protocol.teams.changes import (
 )
 from pkn_protocol.teams.log import MAX_CHANGES, ChangeLog, NotEntitled
 from pkn_protocol.teams.team import Team
-from pknd.base.errors import DomainError
+from pknd.base.errors import DomainError, removed_computer_error
 from pknd.social.circles.legacy.team_rosters import (
     epochs_missing_from_log,
     is_legacy_roster_outdated,
@@ -73,9 +73,7 @@ class TeamWriter:
         log = team.log
         device = device_block(db, keys.device)
         if device is None or removed_at(db, keys.author, keys.device) is not None:
-            raise DomainError(
-                ErrorCode.CONFLICT, "this computer was removed from your devices", "use another one"
-            )
+            raise removed_computer_error()
         self._members_during_transaction |= team.people
         try:
             # Members' newly removed devices go into the log first.

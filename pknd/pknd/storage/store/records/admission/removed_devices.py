@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Collection, Iterator
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import ITEM_KINDS, Record
 
 
 def removed_devices(db: sqlite3.Connection) -> frozenset[tuple[AuthorId, DeviceId]]:
@@ -63,6 +63,18 @@ def ids_listed_as_valid(db: sqlite3.Connection, author: AuthorId, device: Device
         (author, device),
     )
     return {cid for (cid,) in rows}
+
+
+def has_void_writing(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> bool:
+    """Tell whether a version or comment of a removed device is stored, although no removal lists it."""
+    listed_ids = ids_listed_as_valid(db, author, device)
+    rows = db.execute(
+        "SELECT kind, id, (SELECT id FROM record AS seal WHERE seal.inner = record.rowid) FROM record"
+        " WHERE author = ? AND signer = ? ORDER BY time DESC",
+        (author, device),
+    )
+    kinds = ITEM_KINDS | {"comment"}
+    return any(kind in kinds and listed_ids.isdisjoint(ids) for kind, *ids in rows)
 
 
 def removal_notices(db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[bytes]:
