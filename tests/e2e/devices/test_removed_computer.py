@@ -130,6 +130,28 @@ async def test_a_told_computer_keeps_its_notes_through_a_repair_and_a_new_key(tm
             assert titles(laptop) == titles(desk) == {"Before", "Only here"}
 
 
+async def test_home_warns_of_a_deletion_that_others_refuse_and_leads_to_the_cure(tmp_path: Path) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+    async with desk.running():
+        await join(laptop, desk)
+        async with awake(laptop):
+            item = await note(laptop, "Regretted")
+        await remove(desk, laptop.env.keys.device)
+    form_address = f"/devices/{laptop.env.keys.device.hex()}/remove"
+    async with awake(laptop) as daemon:
+        await daemon.library.items.retract(item)
+    type_words(laptop, desk, new_key=True)
+    async with desk.running(), awake(laptop) as daemon, browser_of(daemon) as browser:
+        await dial(daemon, desk.daemon)
+        await settle()
+        assert titles(desk) == {"Regretted"}
+        assert form_address in (await browser.get("/"))[1]
+        form = (await browser.get(form_address))[1]
+        assert "Keep everything" in form
+        assert " checked" not in form
+
+
 @pytest.mark.parametrize("claim", ["true", "words", "junk", "altered", "other author", "other device"])
 async def test_only_the_owners_signature_removes_a_computer(tmp_path: Path, claim: str) -> None:
     anna = Inside("Anna", tmp_path)
@@ -192,6 +214,7 @@ def test_a_told_computer_acknowledges_no_change_for_others(tmp_path: Path) -> No
                 ("trust", "Bruno", "--yes"),
                 ("untrust", "Bruno"),
                 ("block", "Bruno", "--yes"),
+                ("unblock", "Bruno"),
                 ("team", "new", "choir"),
                 ("team", "leave", CIRCLE, "--yes"),
                 ("team", "join", CIRCLE),

@@ -58,8 +58,8 @@ class Devices:
 
     async def earlier_key_alerts(self) -> list[Alert]:
         """Warn of writing that others refuse, because this home signed it with a key that was removed."""
-        text = "others refuse some of your writing here, since the removed computer {!r} signed it"
-        advice = "if nobody else has used that computer, make its writing valid"
+        text = "others refuse some changes that you have here, since the removed computer {!r} signed them"
+        advice = "if all are yours and none a thief's, make them valid"
         return [
             Alert(
                 "earlier-key",

@@ -319,6 +319,7 @@ class People:
         return replace(await self._describe(author), vouch_withdrawn=was_vouch_withdrawn)
 
     async def unblock(self, ref: str) -> Person:
+        self.check_not_removed()
         author = await self._resolve_person(ref)
         if self.view.trust(author) is not Trust.BLOCKED:
             raise DomainError(ErrorCode.CONFLICT, f"{self.view.name(author)[0]} is not blocked")

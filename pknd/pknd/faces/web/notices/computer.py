@@ -32,7 +32,7 @@ _URGENCY_BY_CODE = {
     "copied-home": Urgency.LOSS,
     "backup": Urgency.LOSS,
 }
-_ALWAYS_SHOWN_ALERTS = ("paused", "circle-disputed")
+_ALWAYS_SHOWN_ALERTS = ("paused", "circle-disputed", "earlier-key")
 _SETTING_LABELS = {"hidden": "Hide from strangers", "open_port": "Ask the router to open a port"}
 
 

@@ -11,7 +11,11 @@ from pkn_protocol.records.device_removal import removal_part
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import DeviceRetraction, Record, Retraction
 from pknd.storage.store.engine.erasure import schedule_erasure
-from pknd.storage.store.records.admission.removed_devices import ids_listed_as_valid, is_removal_complete
+from pknd.storage.store.records.admission.removed_devices import (
+    ids_listed_as_valid,
+    ids_listed_at_departures,
+    is_removal_complete,
+)
 from pknd.storage.store.records.deleting.removal import Removal, remove_records
 from pknd.storage.store.records.deleting.retract import undo_retraction
 from pknd.storage.store.records.lookup import decode_stored
@@ -57,9 +61,7 @@ def delete_void_records(db: sqlite3.Connection, author: AuthorId, device: Device
     """Delete the records that a removed device has signed, except those that are listed as still valid."""
     listed_ids = ids_listed_as_valid(db, author, device)
     # A former member's new machine cannot list their work in a circle: it never gets it.
-    listed_ids.update(
-        cid for (cid,) in db.execute("SELECT id FROM listed_record WHERE author = ?", (author,))
-    )
+    listed_ids |= ids_listed_at_departures(db, author)
     rows = db.execute("SELECT rowid, id, inner FROM record WHERE author = ?", (author,)).fetchall()
     valid_rowids = {row for rowid, cid, inner in rows if cid in listed_ids for row in (rowid, inner)}
     doubt_cause_id = DOUBTED_AUTHOR.of(author).get(db)
