@@ -58,7 +58,6 @@ class StatusReport(AlertList):
         self.add_check(self._check_team_disputes)
         self.add_check(lambda: crash_alerts(env.monotonic() - self._started_at, env.now()))
         self.add_check(network.devices.alerts)
-        self.add_check(network.devices.earlier_key_alerts)
         self.add_check(network.deliveries.alerts)
 
     async def exposing_defaults(self) -> tuple[OpenDefault, ...]:

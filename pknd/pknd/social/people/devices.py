@@ -15,11 +15,8 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import DeviceId
 from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.admission.removed_devices import (
-    has_void_writing,
-    is_removal_complete,
-    removed_at,
-)
+from pknd.storage.store.records.admission.removed_devices import is_removal_complete, removed_at
+from pknd.storage.store.records.admission.void_records import has_void_writing
 from pknd.storage.store.settings import OWN_KEY
 from pknd.storage.store.social.device_names import device_names, set_device_name
 from pknd.storage.store.social.peers import get_peer
@@ -45,29 +42,11 @@ class Devices:
         return OwnDevices(await self._env.store.read(self._read_devices))
 
     async def alerts(self) -> list[Alert]:
-        step = Notice(
-            "turn both on at the same time, or remove it if it is gone", NextStep(Step.LIST_DEVICES)
-        )
-        text = "your computer {!r} has not connected for over a month, so private notes may differ there"
-        return [
-            Alert("device-unseen", text.format(device.name), hint=step, since=device.last_seen)
-            for device in (await self.devices()).devices
-            if not (device.this or device.connected or device.removed)
-            and self._env.now() - (device.last_seen or device.added) > _ALERT_AFTER_OFFLINE_MS
-        ]
+        def read_alerts(db: sqlite3.Connection) -> list[Alert]:
+            devices = self._read_devices(db)
+            return self._unseen_alerts(devices) + self._earlier_key_alerts(db, devices)
 
-    async def earlier_key_alerts(self) -> list[Alert]:
-        """Warn of writing that others refuse, because this home signed it with a key that was removed."""
-        text = "others refuse some changes that you have here, since the removed computer {!r} signed them"
-        advice = "if all are yours and none a thief's, make them valid"
-        return [
-            Alert(
-                "earlier-key",
-                text.format(device.name),
-                Notice(advice, NextStep(Step.KEEP_MORE, {"device": device.id})),
-            )
-            for device in await self._env.store.read(self._read_keys_with_void_writing)
-        ]
+        return await self._env.store.read(read_alerts)
 
     async def save_default_name(self) -> None:
         """Store the host's name as this device's name, if the device has none yet.
@@ -104,18 +83,42 @@ class Devices:
 
         return await self._env.store.write(rename)
 
-    def _read_keys_with_void_writing(self, db: sqlite3.Connection) -> list[OwnDevice]:
-        keys = self._env.keys
-        earlier_keys = {DeviceId(bytes.fromhex(key)) for key in OWN_KEY.members(db)} - {keys.device}
-        affected_ids = set()
-        for key in earlier_keys - self._keys_without_void_writing:
-            if not is_removal_complete(db, keys.author, key):
-                continue
-            if has_void_writing(db, keys.author, key):
-                affected_ids.add(key.hex())
-            else:
-                self._keys_without_void_writing.add(key)
-        return [device for device in self._read_devices(db) if device.id in affected_ids]
+    def _unseen_alerts(self, devices: Sequence[OwnDevice]) -> list[Alert]:
+        step = Notice(
+            "turn both on at the same time, or remove it if it is gone", NextStep(Step.LIST_DEVICES)
+        )
+        text = "your computer {!r} has not connected for over a month, so private notes may differ there"
+        return [
+            Alert("device-unseen", text.format(device.name), hint=step, since=device.last_seen)
+            for device in devices
+            if not (device.this or device.connected or device.removed)
+            and self._env.now() - (device.last_seen or device.added) > _ALERT_AFTER_OFFLINE_MS
+        ]
+
+    def _earlier_key_alerts(self, db: sqlite3.Connection, devices: Sequence[OwnDevice]) -> list[Alert]:
+        """Warn of writing that others refuse, because this home signed it with a key that was removed."""
+        text = "others refuse some changes that you have here, since the removed computer {!r} signed them"
+        advice = "if all are yours and none a thief's, make them valid"
+        return [
+            Alert(
+                "earlier-key",
+                text.format(device.name),
+                Notice(advice, NextStep(Step.KEEP_MORE, {"device": device.id})),
+            )
+            for device in devices
+            if not device.this and self._is_own_key_with_void_writing(db, DeviceId(bytes.fromhex(device.id)))
+        ]
+
+    def _is_own_key_with_void_writing(self, db: sqlite3.Connection, key: DeviceId) -> bool:
+        me = self._env.keys.author
+        if key in self._keys_without_void_writing:
+            return False
+        if not (OWN_KEY.of(key).exists(db) and is_removal_complete(db, me, key)):
+            return False
+        if has_void_writing(db, me, key):
+            return True
+        self._keys_without_void_writing.add(key)
+        return False
 
     def _read_devices(self, db: sqlite3.Connection) -> tuple[OwnDevice, ...]:
         keys = self._env.keys

@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Collection, Iterator
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Record
+from pkn_protocol.records.model import Record
 
 
 def removed_devices(db: sqlite3.Connection) -> frozenset[tuple[AuthorId, DeviceId]]:
@@ -63,23 +63,6 @@ def ids_listed_as_valid(db: sqlite3.Connection, author: AuthorId, device: Device
         (author, device),
     )
     return {cid for (cid,) in rows}
-
-
-def ids_listed_at_departures(db: sqlite3.Connection, author: AuthorId) -> set[Cid]:
-    """Return the ids of the records that an author's departures from circles list as still valid."""
-    return {cid for (cid,) in db.execute("SELECT id FROM listed_record WHERE author = ?", (author,))}
-
-
-def has_void_writing(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> bool:
-    """Tell whether a version, remark or deletion by a removed device is stored, but not listed as valid."""
-    listed_ids = ids_listed_as_valid(db, author, device) | ids_listed_at_departures(db, author)
-    rows = db.execute(
-        "SELECT kind, id, (SELECT id FROM record AS seal WHERE seal.inner = record.rowid) FROM record"
-        " WHERE author = ? AND signer = ? ORDER BY time DESC",
-        (author, device),
-    )
-    kinds = ITEM_KINDS | ABOUT_KINDS | {"retraction", "drop"}
-    return any(kind in kinds and listed_ids.isdisjoint(ids) for kind, *ids in rows)
 
 
 def removal_notices(db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[bytes]:

@@ -8,14 +8,11 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.records.device_removal import removal_part
-from pkn_protocol.records.ids import AuthorId, DeviceId
-from pkn_protocol.records.model import DeviceRetraction, Record, Retraction
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, DeviceRetraction, Record, Retraction
 from pknd.storage.store.engine.erasure import schedule_erasure
-from pknd.storage.store.records.admission.removed_devices import (
-    ids_listed_as_valid,
-    ids_listed_at_departures,
-    is_removal_complete,
-)
+from pknd.storage.store.records.admission.former_members import DELETING_KINDS
+from pknd.storage.store.records.admission.removed_devices import ids_listed_as_valid, is_removal_complete
 from pknd.storage.store.records.deleting.removal import Removal, remove_records
 from pknd.storage.store.records.deleting.retract import undo_retraction
 from pknd.storage.store.records.lookup import decode_stored
@@ -59,9 +56,7 @@ def resume_removals(db: sqlite3.Connection, own_device: DeviceId) -> None:
 
 def delete_void_records(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> Removal:
     """Delete the records that a removed device has signed, except those that are listed as still valid."""
-    listed_ids = ids_listed_as_valid(db, author, device)
-    # A former member's new machine cannot list their work in a circle: it never gets it.
-    listed_ids |= ids_listed_at_departures(db, author)
+    listed_ids = _all_listed_ids(db, author, device)
     rows = db.execute("SELECT rowid, id, inner FROM record WHERE author = ?", (author,)).fetchall()
     valid_rowids = {row for rowid, cid, inner in rows if cid in listed_ids for row in (rowid, inner)}
     doubt_cause_id = DOUBTED_AUTHOR.of(author).get(db)
@@ -80,6 +75,25 @@ def delete_void_records(db: sqlite3.Connection, author: AuthorId, device: Device
     if void_rowids:
         schedule_erasure(db)
     return removal
+
+
+def has_void_writing(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> bool:
+    """Tell whether a version, remark or deletion by a removed device is stored, but not listed as valid."""
+    listed_ids = _all_listed_ids(db, author, device)
+    rows = db.execute(
+        "SELECT kind, id, (SELECT id FROM record AS seal WHERE seal.inner = record.rowid) FROM record"
+        " WHERE author = ? AND signer = ? ORDER BY time DESC",
+        (author, device),
+    )
+    kinds = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS)
+    return any(kind in kinds and listed_ids.isdisjoint(ids) for kind, *ids in rows)
+
+
+def _all_listed_ids(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> set[Cid]:
+    """Return the ids that a device's removal, or its author's departure from a circle, lists as valid."""
+    # A former member's new machine cannot list their work in a circle: it never gets it.
+    rows = db.execute("SELECT id FROM listed_record WHERE author = ?", (author,))
+    return {cid for (cid,) in rows} | ids_listed_as_valid(db, author, device)
 
 
 def _record_if_signed_by(db: sqlite3.Connection, rowid: int, device: DeviceId) -> Record | None:
