@@ -14,8 +14,9 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
+from pkn_cli.output.piped import wording
 from pkn_cli.output.rare_hints import claim_notice
-from pkn_cli.output.terminal import can_ask, is_terminal, wording
+from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_protocol.control.status import (
     GIVE_LEADS,
     GIVE_LEADS_WARNING,
@@ -63,10 +64,9 @@ def _fetch_leads_state(app: App, status: Status | None) -> LeadsState | None:
 def leads_line(leads: LeadsState | None) -> str:
     if leads is None or not leads.summaries:
         return ""
-    summaries = count(leads.summaries, "summary", "summaries")
-    people = count(leads.people, "friend's friend", "friends' friends")
     return wording(
-        f"searches also find {count(leads.summaries, 'public item')} by {people}",
-        piped=f"{summaries} by {count(leads.people, 'friend of a friend', 'friends of friends')}, "
-        "for queries",
+        "searches also find {items} by {people}",
+        items=count(leads.summaries, "public item"),
+        summaries=count(leads.summaries, "summary", "summaries"),
+        people=count(leads.people, wording("friend's friend"), wording("friends' friends")),
     )

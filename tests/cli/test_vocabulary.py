@@ -50,7 +50,7 @@ KEPT_SYNONYMS = {
 
 def _sentences(node: ast.AST) -> Iterator[str]:
     """Yield the strings with a space, except docstrings, SQL and the words for pipes."""
-    if isinstance(node, ast.keyword) and node.arg == "piped":
+    if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "RELEASED_WORDINGS":
         return
     if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
         return

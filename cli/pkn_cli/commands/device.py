@@ -16,11 +16,12 @@ from pkn_cli.failures import Exit, Failure
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.invitations import print_invitation
+from pkn_cli.output.piped import this_computer
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import can_ask, this_computer
+from pkn_cli.output.terminal import can_ask
 from pkn_cli.recovery_words import call_with_recovery_words
 from pkn_cli.work import run_with_progress
 from pkn_protocol.control.device_removal import (

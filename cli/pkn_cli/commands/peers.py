@@ -13,11 +13,12 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import ago, format_fetch_progress, format_time, size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.people import advice_on_strangers, known_name, relationship_label
+from pkn_cli.output.piped import wording
 from pkn_cli.output.reach import describe_connection, describe_reach, reach_fields
 from pkn_cli.output.references import device_ref, key_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields, print_table
-from pkn_cli.output.terminal import is_piped, wording
+from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import PEER, PEERS, Announcement, Found, Peer, PeerAddress, Peers, PeerState
 
@@ -75,7 +76,7 @@ def _print_peers(app: App, listing: Peers) -> None:
             if listing.hidden
             else _TEXT_BY_ANNOUNCEMENT_STATE[listing.announcement]
         )
-        app.say(wording("No other computer is known yet.", piped="No peers yet."))
+        app.say(wording("No other computer is known yet."))
         hint = listing.hint or f"{typed('connect HOST[:PORT]')} with the address of another person's computer"
         # An alert has the cause, and other advice would mislead.
         print_fields(
@@ -172,18 +173,18 @@ def _describe_address(peer_address: PeerAddress) -> str:
 def print_peer(peer: Peer) -> None:
     """Print all details of one peer."""
     name = ("name", known_name(peer))
-    device = (wording("computer id", piped="device"), sanitized(peer.device))
-    person = (wording("person id", piped="person"), sanitized(peer.author or "not known yet"))
+    device = (wording("computer id"), sanitized(peer.device))
+    person = (wording("person id"), sanitized(peer.author or "not known yet"))
     print_fields(
         [
             *([device, name, person] if is_piped() else [name]),
-            (wording("relation", piped="trust"), relationship_label(peer)),
-            (wording("connection", piped="state"), _describe_state(peer)),
+            (wording("relation"), relationship_label(peer)),
+            (wording("connection"), _describe_state(peer)),
             ("last seen", "" if peer.last_seen is None else format_time(peer.last_seen)),
             ("round trip", _format_rtt(peer)),
             ("addresses", "" if peer.address_book else sanitized(", ".join(peer.addresses))),
             *(("address", _describe_address(peer_address)) for peer_address in peer.address_book),
-            ("found", wording(_TEXT_BY_DISCOVERY[peer.found], piped=peer.found.value)),
+            ("found", wording(_TEXT_BY_DISCOVERY[peer.found])),
             ("version", sanitized(peer.version or "")),
             ("items here", str(peer.items)),
             ("fetching", format_fetch_progress(peer.fetching)),

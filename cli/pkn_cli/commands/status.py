@@ -24,12 +24,13 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.deliveries import note_undelivered
 from pkn_cli.output.joins import note_waiting_joins
 from pkn_cli.output.meaning import meaning_state_line
+from pkn_cli.output.piped import this_computer, wording
 from pkn_cli.output.rare_hints import WEEK_SECONDS, claim_hint
 from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.recognition import failure_lines, recognition_line
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
-from pkn_cli.output.terminal import is_piped, this_computer, wording
+from pkn_cli.output.terminal import is_piped
 from pkn_cli.service.manager import installed_service, system_unit_of
 from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, NightlyBackup, Recovered, Status
 
@@ -183,8 +184,9 @@ def _describe_startup(app: App) -> str:
     if installed_service(app.home) is not None:
         return "when you log in"
     return wording(
-        f"by hand, with {typed('up')}; to make it automatic: {typed('service install')}",
-        piped=f"when you type {typed('up')} (at each login: {typed('service install')})",
+        "by hand, with {up}; to make it automatic: {install}",
+        up=typed("up"),
+        install=typed("service install"),
     )
 
 

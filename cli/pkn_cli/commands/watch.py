@@ -18,10 +18,10 @@ from pkn_cli.output.amounts import ago, count, format_time
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import title_of
 from pkn_cli.output.news import print_match
+from pkn_cli.output.piped import wording
 from pkn_cli.output.references import item_ref, person_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import wording
 from pkn_cli.query_words import check_query_words
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.news import (
@@ -187,7 +187,7 @@ def list_watches(app: App) -> None:
     saved_watches = listing.watches
     if saved_watches:
         print_table(
-            ["name", wording("words", piped="question"), "filters", "new", "saved"],
+            ["name", wording("words"), "filters", "new", "saved"],
             [
                 [saved.name, saved.query, _format_filters(saved), saved.new, ago(saved.made)]
                 for saved in saved_watches

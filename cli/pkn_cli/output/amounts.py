@@ -5,7 +5,8 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-from pkn_cli.output.terminal import is_piped, wording
+from pkn_cli.output.piped import wording
+from pkn_cli.output.terminal import is_piped
 from pkn_protocol.amounts import count as count
 from pkn_protocol.amounts import size as size
 
@@ -45,7 +46,7 @@ def ago(time_ms: int) -> str:
     seconds = _seconds_since(time_ms)
     if _is_just_now(seconds):
         return "just now"
-    duration = wording(spell_duration(abs(seconds)), piped=format_duration(abs(seconds)))
+    duration = format_duration(abs(seconds)) if is_piped() else spell_duration(abs(seconds))
     return f"{duration} ago" if seconds >= 0 else f"in {duration}"
 
 
@@ -85,4 +86,4 @@ def format_fetch_progress(fetching: Fetching | None) -> str:
     """Format the progress of fetching as `1,200 of 10,000 changes`; empty if nothing is missing."""
     if fetching is None:
         return ""
-    return f"{fetching.come:,} of {count(fetching.known, wording('change', piped='record'))}"
+    return f"{fetching.come:,} of {count(fetching.known, wording('change'))}"

@@ -10,15 +10,16 @@ from collections.abc import Iterator
 
 from pkn_cli.output.amounts import count
 from pkn_cli.output.items import title_of
+from pkn_cli.output.piped import this_computer, wording
 from pkn_cli.output.references import claimed_name, item_ref
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import clip, prose_width, this_computer, wording
+from pkn_cli.output.terminal import clip, prose_width
 from pkn_protocol.control.circle_work import CircleWork
 
 
 def work_at_risk_lines(work: CircleWork) -> Iterator[str]:
     for heading, contributions, total in (
-        (wording("On one computer only", piped="On one machine only"), work.single, work.single_total),
+        (wording("On one computer only"), work.single, work.single_total),
         ("No member is known to have", work.lost, work.lost_total),
         ("Late changes by former members or readers, without effect", work.withheld, work.withheld_total),
     ):

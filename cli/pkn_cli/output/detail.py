@@ -14,6 +14,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.conflicts import conflict_lines
 from pkn_cli.output.diffs import suggestion_lines
 from pkn_cli.output.items import describe_verdict, title_of
+from pkn_cli.output.piped import this_computer, wording
 from pkn_cli.output.references import (
     distance_label,
     item_ref,
@@ -35,16 +36,7 @@ from pkn_cli.output.referrals import (
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.sign_offs import sign_off_lines
 from pkn_cli.output.tables import field_lines
-from pkn_cli.output.terminal import (
-    bold,
-    clip,
-    dim,
-    display_width,
-    is_piped,
-    terminal_width,
-    this_computer,
-    wording,
-)
+from pkn_cli.output.terminal import bold, clip, dim, display_width, is_piped, terminal_width
 from pkn_cli.output.texts import text_lines
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.amounts import format_duration
@@ -153,7 +145,7 @@ def _describe_origin(item: ItemDetail) -> str:
     is_own = item.trust is Trust.SELF
     shows_key = is_piped() and item.author_claimed and not is_own
     relation = "" if is_own else relationship_labels(item)[0]
-    readers = wording(readers_label(item), piped=sanitized(item.audience))
+    readers = sanitized(item.audience) if is_piped() else readers_label(item)
     parts = [
         shown_version_ref(item) if is_piped() else "",
         _name_writers(item) + (f", {key_ref(item.author)}" if shows_key else ""),
@@ -261,13 +253,13 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
         for share in item.shares
     ]
     yield from _build_multiline_field("shared by", shares, show_all)
-    source_field = wording("copy of", piped="cut from")
+    source_field = wording("copy of")
     if item.cut_from is not None:
         yield from _build_multiline_field(source_field, [_format_reference(item.cut_from)], show_all)
     elif item.speaker is None:
         yield source_field, item_ref(item.derived_from) if item.derived_from else ""
     yield from _build_multiline_field(
-        wording("copy or excerpt", piped="cuttings"),
+        wording("copy or excerpt"),
         [_format_reference(cutting) for cutting in item.cuttings],
         show_all,
     )
@@ -277,7 +269,7 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
         show_all,
     )
     yield from _build_multiline_field(
-        wording("attached", piped="annexes"), [_format_reference(annex) for annex in item.annexes], show_all
+        wording("attached"), [_format_reference(annex) for annex in item.annexes], show_all
     )
     # Each item once.
     listed_ids = {cutting.id for cutting in item.cuttings}
@@ -286,7 +278,7 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
     yield from _build_multiline_field("linked by", link_rows, all_links, total=len(links))
     listed_ids |= {link.id for link in links}
     yield from _build_multiline_field(
-        wording("similar", piped="related"),
+        wording("similar"),
         [_format_reference(related) for related in item.related if related.id not in listed_ids],
         show_all,
     )
@@ -316,7 +308,7 @@ def _describe_content_location(item: ItemDetail) -> str:
     """Say whether the content is on this computer, or how many peers have it."""
     if item.have_payload:
         return f"on {this_computer()}"
-    holder = wording("other computer", piped="peer")
+    holder = wording("other computer")
     holding_peers_text = count(len(item.sources), holder) if item.sources else f"no known {holder}"
     return f"not on {this_computer()}, held by {holding_peers_text}"
 

@@ -11,6 +11,7 @@ import click
 
 from pkn_cli.output.amounts import ago, size
 from pkn_cli.output.items import age_of, describe_verdict, ref_of, title_of, writers_of
+from pkn_cli.output.piped import wording
 from pkn_cli.output.references import author_name, relationship_labels
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import (
@@ -22,7 +23,6 @@ from pkn_cli.output.terminal import (
     is_piped,
     prose_width,
     terminal_width,
-    wording,
 )
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
 from pkn_protocol.control.query import MAX_VARIANTS, FoundComment, Hit, Mark, Suggestion, Variant
@@ -97,7 +97,7 @@ def _list_hit_details(hit: Hit) -> list[str]:
     if hit.sent:
         parts.append("sent with an answer")
     if hit.doubted:
-        parts.append(wording("author has sent false summaries", piped="summaries found false"))
+        parts.append(wording("author has sent false summaries"))
     parts.append(age_of(hit) if is_piped() or hit.dated is not None else ago(hit.time))
     parts.extend(map(describe_verdict, hit.verdicts[:1]))
     if hit.by_meaning:
@@ -111,8 +111,8 @@ def _list_hit_details(hit: Hit) -> list[str]:
     elif hit.folder != "/":
         parts.append(sanitized(hit.folder[1:]) + "/")
     if hit.size and not hit.have_payload:
-        absence = f"{size(hit.size)}, not downloaded" if hit.kind == "file" else "preview only"
-        parts.append(wording(absence, piped=f"{size(hit.size)}, not on this machine"))
+        absence = "{size}, not downloaded" if hit.kind == "file" else "preview only"
+        parts.append(wording(absence, size=size(hit.size)))
     parts.extend(f"#{sanitized(tag)}" for tag in hit.tags)
     return parts
 

@@ -6,17 +6,18 @@ from collections.abc import Sequence
 
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.command_hints import typed
+from pkn_cli.output.piped import wording
 from pkn_cli.output.references import claimed_name, distance_label, key_ref, person_name
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
-from pkn_cli.output.terminal import is_piped, wording
+from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.discovering import Expert
 from pkn_protocol.control.people import Peer, PeerState, Person, Trust
 
 
 def print_person(person: Person, *, show_key: bool = True) -> None:
     """Print everything known about a person, including the fingerprint; `show_key` adds the id."""
-    computers = count(person.devices, wording("computer", piped="device"))
+    computers = count(person.devices, wording("computer"))
     print_fields(
         [
             ("you call them", sanitized(person.petname or "")),
@@ -24,7 +25,7 @@ def print_person(person: Person, *, show_key: bool = True) -> None:
             ("name", sanitized(person.name or "") if person.trust is Trust.SELF else ""),
             ("id", sanitized(person.id) if show_key else ""),
             ("fingerprint", sanitized(person.fingerprint)),
-            (wording("relation", piped="trust"), trust_line(person)),
+            (wording("relation"), trust_line(person)),
             (
                 "here",
                 f"{count(person.items, 'item')}, {computers}, {describe_last_seen(person)}",
@@ -64,7 +65,7 @@ def relationship_label(person: Person | Peer | Expert) -> str:
     Examples: `you`, `friend`, `blocked`, `in team aero`, `formerly in aero`, `stranger`.
     """
     if person.trust is Trust.TRUSTED:
-        return wording("friend", piped="trusted")
+        return wording("friend")
     is_unrelated_to_user = person.trust is Trust.NONE and not (person.circles or person.distance)
     if is_unrelated_to_user and person.former_circles:
         return f"formerly in {sanitized(', '.join(person.former_circles))}"
@@ -81,10 +82,7 @@ def advice_on_strangers(peers: Sequence[Peer]) -> str:
     strangers = {peer.author: peer for peer in online_stranger_peers if peer.author}
     if not strangers:
         return ""
-    advice = wording(
-        "strangers get only your public items; to add a friend",
-        piped="to search each other's notes, trust each other",
-    )
+    advice = wording("strangers get only your public items; to add a friend")
     if len(strangers) > 1:
         return f"{len(strangers)} strangers are online; {advice}: {typed('trust PERSON')}"
     [(key, peer)] = strangers.items()

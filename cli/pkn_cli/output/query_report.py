@@ -8,9 +8,10 @@ from pathlib import Path
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.hits import describe_correction
+from pkn_cli.output.piped import wording
 from pkn_cli.output.rare_hints import WEEK_SECONDS, claim_hint
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import is_piped, wording
+from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS, QueryResult
 
 _MAX_OTHER_AUDIENCES = 3
@@ -62,7 +63,7 @@ def _piped_outcome(result: QueryResult, *, local: bool) -> Iterator[str]:
 
 
 def _count_answers(result: QueryResult) -> str:
-    return f"{result.peers_answered} of {result.peers_asked} {wording('computers', piped='peers')} answered"
+    return f"{result.peers_answered} of {result.peers_asked} {wording('computers')} answered"
 
 
 def _describe_gaps(result: QueryResult, timeout: float) -> str:

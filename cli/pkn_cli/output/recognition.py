@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.command_hints import typed
+from pkn_cli.output.piped import this_computer
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import this_computer
 from pkn_protocol.control.recognition import OFF, RecognitionState
 
 

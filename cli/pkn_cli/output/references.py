@@ -8,8 +8,9 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Protocol
 
+from pkn_cli.output.piped import released_audience, released_distance, released_membership, wording
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import is_piped, wording
+from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
 from pkn_protocol.control.summaries import ItemSummary
@@ -85,7 +86,7 @@ def claimed_name(name: str) -> str:
     if not name:
         return "no name"
     # The first character still marks the name where a narrow column cuts off the rest.
-    return wording(f"“{sanitized(name)}” (unverified)", piped=f"~{sanitized(name)} (claimed)")
+    return wording("“{name}” (unverified)", name=sanitized(name))
 
 
 def author_name(author: str, name: str, *, claimed: bool, own: bool) -> str:
@@ -130,12 +131,14 @@ def distance_label(distance: int | None, *, blocked: bool = False, circles: tupl
     if blocked:
         return "blocked"
     if circles and distance not in (0, 1):
-        return f"{wording('in team', piped='in')} {sanitized(', '.join(circles))}"
+        return wording("in team {teams}", teams=sanitized(", ".join(circles)))
     if distance is None:
         return "stranger"
     if distance == 0:
         return "you"
-    return wording(_DISTANCE_LABELS.get(distance, f"{distance} friends away"), piped=f"distance {distance}")
+    if is_piped():
+        return released_distance(distance)
+    return _DISTANCE_LABELS.get(distance, f"{distance} friends away")
 
 
 def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
@@ -147,8 +150,8 @@ def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
         if not is_piped():
             return _member_labels(item)
         if item.audience == "me":
-            return ["to me"]
-        return [f"{'formerly in' if item.author_left else 'in'} {sanitized(item.audience)}"]
+            return [released_audience("me")]
+        return [released_membership(sanitized(item.audience), has_left=item.author_left)]
     is_blocked = item.trust is Trust.BLOCKED
     relation = "" if item.trust is Trust.SELF else distance_label(item.distance, blocked=is_blocked)
     if item.colleague:
@@ -171,7 +174,7 @@ def audience_label(item: ItemSummary | ItemDetail) -> str | None:
     """Name an item's readers if they are a team or one person. Return None for any other audience."""
     if item.audience in ("public", "trusted", "private"):
         return None
-    return wording(readers_label(item), piped=f"to {sanitized(item.audience)}")
+    return released_audience(sanitized(item.audience)) if is_piped() else readers_label(item)
 
 
 def readers_label(item: ItemSummary | ItemDetail) -> str:

@@ -10,8 +10,9 @@ from collections.abc import Callable, Sequence
 import click
 
 from pkn_cli.line_numbers import MAX_LINES
+from pkn_cli.output.piped import wording
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width, wording
+from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
 from pkn_cli.output.wrapping import wrap
 
 _COLUMN_GAP = 2
@@ -24,7 +25,7 @@ _PROSE_INDENT = "    "
 
 
 def team_column_header() -> str:
-    return wording("team", piped="circle")
+    return wording("team")
 
 
 def print_table(

@@ -28,16 +28,6 @@ def is_piped() -> bool:
     return not is_terminal(sys.stdout)
 
 
-def wording(text: str, *, piped: str) -> str:
-    """Return `text` if stdout is a terminal. Otherwise return `piped`, the released words for scripts."""
-    return piped if is_piped() else text
-
-
-def this_computer() -> str:
-    """Name this computer in a column or a field."""
-    return wording("this computer", piped="this machine")
-
-
 def can_ask() -> bool:
     """Tell whether the user can answer a question, which is written to stderr and read from stdin."""
     return is_terminal(sys.stdin) and is_terminal(sys.stderr)
