@@ -23,6 +23,7 @@ class FileFormat(NamedTuple):
 
 
 PDF = "application/pdf"
+NOTEBOOK = "application/x-ipynb+json"
 _ZIP_MAGIC = rb"PK\x03\x04"
 _ZIP_OR_ENCRYPTED_MAGIC = _ZIP_MAGIC + rb"|\xd0\xcf\x11\xe0"
 """The pattern of the first bytes of an Office file: a zip archive, or the container of an encrypted file."""
@@ -74,7 +75,7 @@ DOCUMENTS = (
     FileFormat("application/epub+zip", (".epub",), "epub:read_epub", _ZIP_MAGIC),
     FileFormat("application/rtf", (".rtf",), "rtf:read_rtf", rb"\{\\rtf"),
     FileFormat("message/rfc822", (".eml",), "mail:read_mail", rb"From |[!-9;-~]+:"),
-    FileFormat("application/x-ipynb+json", (".ipynb",), "notebook:read_notebook", rb"\{"),
+    FileFormat(NOTEBOOK, (".ipynb",), "notebook:read_notebook", rb"\{"),
 )
 """The formats whose text must be extracted. Each `reader` is a function in `pknd.formats.media.documents`.
 
@@ -89,13 +90,15 @@ PAGE_BREAK = "\f"
 """The character that precedes each page or slide of an extracted text, except the first."""
 STRUCTURED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".pptx", ".odp", ".xlsx", ".ods")
 """Suffixes of the documents whose readers also extract headings, lists, tables and pictures."""
-ONCE_PLAIN_TEXT = ("message/rfc822", "application/x-ipynb+json")
+ONCE_PLAIN_TEXT = ("message/rfc822", NOTEBOOK)
 """Media types of the documents that earlier releases published as notes in plain text."""
 UNREAD_SUFFIXES = (".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".msg", ".pages", ".numbers", ".mobi")
 """The suffixes of documents whose text pkn cannot extract.
 
 Users expect searches to find such documents, so the users get a warning.
 """
+LATEX_SUFFIXES = (".tex", ".ltx", ".bib")
+"""Suffixes of the plain texts in LaTeX or BibTeX."""
 TRANSCRIPT_SUFFIXES = (".vtt", ".srt")
 """Suffixes of the plain texts that can be the transcript of a recording."""
 

@@ -10,6 +10,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.lines import FENCES
 from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.hidden_content import HiddenContent, in_order
 from pknd.formats.missing_text import ExtractionProblem, describe_missing_text
 
 # Text beyond this is stored whole but not read for the sketch: a sketch holds 1,024 stems at most, and the
@@ -19,6 +20,12 @@ MAX_ANALYSED_BYTES = 4 * 1024 * 1024
 MAX_NOTE_BYTES = 128 * 1024 * 1024
 # The user's own files above this size are referenced in place, so that they are not stored twice.
 REFERENCE_ABOVE_BYTES = 1024 * 1024
+_UNREAD_PROBLEMS = frozenset(
+    {
+        *(ExtractionProblem.ENCRYPTED, ExtractionProblem.DAMAGED, ExtractionProblem.TOO_LARGE),
+        *(ExtractionProblem.BUSY, ExtractionProblem.READER),
+    }
+)
 
 
 class CaptureError(DomainError):
@@ -31,6 +38,17 @@ class ItemKind(StrEnum):
     BOOKMARK = "bookmark"
     QUESTION = "question"
     FILE = "file"
+
+
+@value_class
+class Credential:
+    """A private key or access token in a text. Its value is never kept, so that no message can quote it."""
+
+    kind: str  # "a GitHub token"
+    line: int | None = None  # From 1. A document such as a PDF has no lines.
+
+    def __str__(self) -> str:
+        return self.kind if self.line is None else f"{self.kind} in line {self.line}"
 
 
 @value_class
@@ -76,6 +94,23 @@ class ParsedContent:
     Each entry has the kind of omission and the name of what was lost. For an empty name, the report shows the
     file's name.
     """
+
+    hidden: tuple[HiddenContent, ...] = ()
+    """The content that the file's reader found and does not show."""
+    credentials: tuple[Credential, ...] = ()
+    """The keys and tokens that readers of the file would get."""
+    has_new_marks: bool = False
+    """Whether the file keeps something back by a mark that releases up to 0.9.0 did not know."""
+
+    @property
+    def unshown(self) -> tuple[HiddenContent, ...]:
+        """All that readers would get with the file although pkn does not show it.
+
+        For a document such as a PDF, this is complete only after its text has been extracted.
+        """
+        if self.problem in _UNREAD_PROBLEMS:
+            return in_order({*self.hidden, HiddenContent.UNREAD_PARTS})
+        return self.hidden
 
     @property
     def missing_text(self) -> str | None:

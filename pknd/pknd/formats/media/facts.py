@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 import struct
 from dataclasses import asdict
-from enum import StrEnum
 
 from pkn_protocol.values import value_class
+from pknd.formats.hidden_content import HiddenContent, hidden_content_warning
 from pknd.formats.missing_text import ExtractionProblem
 
 PICTURE_TYPES = {
@@ -24,19 +24,6 @@ COVERED_PICTURE_PREFIX = "a shape may cover a part of its"
 """The words with which each warning of a covered picture begins."""
 SIZE_HEADER = struct.Struct(">II")
 """The binary header before a picture's pixels. It holds the width and the height."""
-
-
-class HiddenContent(StrEnum):
-    """A kind of content that is stored in a document, but that the office program does not display."""
-
-    SHEETS = "hidden sheets"
-    ROWS = "hidden rows"
-    COLUMNS = "hidden columns"
-    CELLS = "hidden cells"
-    SLIDES = "hidden slides"
-    TEXT = "hidden text"
-    DELETIONS = "deleted text hidden in tracked changes"
-    CROPS = "the parts that were cropped from pictures"
 
 
 @value_class
@@ -86,11 +73,7 @@ class Facts:
         """Warnings about hidden content that anybody who has the file can uncover."""
         if not self.hidden:
             return covered_picture_warnings(self.covered)
-        return (
-            *covered_picture_warnings(self.covered),
-            f"the file still holds {', '.join(self.hidden)}; pkn leaves that out of pages and search,"
-            " but each reader can save the file and see it",
-        )
+        return (*covered_picture_warnings(self.covered), hidden_content_warning(self.hidden))
 
 
 def covered_picture_warnings(picture_numbers: tuple[str, ...]) -> tuple[str, ...]:

@@ -14,7 +14,9 @@ from pkn_protocol.search.believed import document_of
 from pkn_system import system
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.parsed_content import ParsedContent
+from pknd.formats.capture.secrets.credentials import credentials_in_document
 from pknd.formats.capture.traces.changes import ReadAt, reader_of
+from pknd.formats.hidden_content import in_order
 from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader, has_media_facts
 from pknd.formats.missing_text import ExtractionProblem
@@ -51,6 +53,8 @@ def add_media_metadata(parsed: ParsedContent, reader: MediaReader) -> ParsedCont
         duration_ms=media_metadata.duration_ms,
         text=media_metadata.text or None,
         problem=media_metadata.problem,
+        hidden=in_order({*parsed.hidden, *media_metadata.hidden}),
+        credentials=parsed.credentials or credentials_in_document(media_metadata.text),
         warnings=tuple(dict.fromkeys((*parsed.warnings, *media_metadata.warnings))),
     )
 

@@ -9,9 +9,10 @@ from lxml import html
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
 from pknd.formats.capture.traces.changes import reader_of
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.html.csv_tables import csv_table
 from pknd.formats.media.documents.number_formats import format_number
-from pknd.formats.media.facts import Facts, HiddenContent
+from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader
 from tests.support.documents import handbook, odf, paragraph, related, xml, zipped
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import IO
 from urllib.parse import unquote
 
-from pkn_protocol.file_formats import suffix_of, text_format
+from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, NOTEBOOK, suffix_of, text_format
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
 from pkn_protocol.text.encodings import decode_non_utf8
@@ -32,19 +32,24 @@ from pknd.formats.capture.files.regular_files import NotRegularFile, open_regula
 from pknd.formats.capture.files.unreadable import check_downloaded, unreadable_error
 from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME, apply_manifest
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.notes.notebooks import with_notebook_fields
 from pknd.formats.capture.notes.stated_fields import with_readers
 from pknd.formats.capture.notes.texts import capture_data, capture_html, capture_plain
+from pknd.formats.capture.notes.unshown import find_hidden_in_text
 from pknd.formats.capture.parsed_content import (
     MAX_ANALYSED_BYTES,
     MAX_NOTE_BYTES,
     REFERENCE_ABOVE_BYTES,
     CaptureError,
+    Credential,
     ItemKind,
     ParsedContent,
 )
+from pknd.formats.capture.secrets.credentials import find_credentials
 from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans, without_comments
 from pknd.formats.capture.syntax.hashtags import raw_hashtags
 from pknd.formats.capture.syntax.links import links_of
+from pknd.formats.hidden_content import HiddenContent
 
 _SHORTCUT_SECTION = "InternetShortcut"
 _SHORTCUT_URL_KEY = "URL"
@@ -53,6 +58,10 @@ _NOTION_ID = lazy_pattern(r" [0-9a-f]{32}$")
 _PRIVATE_FOLDERS = frozenset({"_drafts", "_private"})
 # Front matter that matters stands within the first bytes.
 _FRONT_MATTER_PROBE_BYTES = 8 * 1024
+# The reader of documents gives up on a larger file, which then counts as unread.
+_MAX_NOTEBOOK_BYTES = 64 * 1024 * 1024
+# pkn reads no words of these, although their media types are those of pictures.
+_UNREAD_PICTURE_TYPES = ("image/vnd.djvu", "image/vnd.adobe.photoshop", "image/x-xcf")
 _NOT_SEARCHED_WARNING = "not UTF-8, so its words are not searched; save it as UTF-8"
 
 
@@ -99,12 +108,7 @@ def _capture_open_file(path: Path, file: IO[bytes], size: int) -> ParsedContent:
     if is_complete and (address := extract_shortcut_url(path.name, head)) is not None:
         return _capture_bookmark(path, address)
     if (content_type := detect_document_type(head, path.name)) is not None:
-        name = utf8_file_name(path)
-        document = ParsedContent(ItemKind.FILE, name, content_type, name=name)
-        if size > REFERENCE_ABOVE_BYTES:
-            return replace(document, path=path, size=size)
-        data = head + file.read(REFERENCE_ABOVE_BYTES)
-        return replace(document, data=data, size=len(data))
+        return _capture_document(path, file, size, content_type)
     is_utf8 = is_text(head, is_complete=is_complete)
     if size <= REFERENCE_ABOVE_BYTES:
         data = head + (b"" if is_complete else file.read(REFERENCE_ABOVE_BYTES))
@@ -128,6 +132,21 @@ def _capture_open_file(path: Path, file: IO[bytes], size: int) -> ParsedContent:
             parsed, "it seems to have a tag such as #private, and is too large to tell"
         )
     return parsed
+
+
+def _capture_document(path: Path, file: IO[bytes], size: int, content_type: str) -> ParsedContent:
+    """Capture a file such as a PDF, whose text the sandboxed reader extracts later."""
+    name = utf8_file_name(path)
+    document = ParsedContent(ItemKind.FILE, name, content_type, name=name)
+    file.seek(0)
+    if content_type == NOTEBOOK:
+        source = file.read(_MAX_NOTEBOOK_BYTES).decode("utf-8-sig", "replace")
+        document = replace(with_notebook_fields(document, source), credentials=find_credentials(source))
+        file.seek(0)
+    if size > REFERENCE_ABOVE_BYTES:
+        return replace(document, path=path, size=size)
+    data = file.read(HEAD_BYTES + REFERENCE_ABOVE_BYTES)
+    return replace(document, data=data, size=len(data))
 
 
 def _may_have_audience_tag(file: IO[bytes]) -> bool:
@@ -194,10 +213,37 @@ def capture_text(path: Path, data: bytes, size: int) -> ParsedContent:
 
 
 def _parse_text(path: Path, text: str) -> ParsedContent:
-    name = utf8_file_name(path)
     if "\r" in text and "\n" not in text:
         # Macs ended lines so until 2001.
         text = text.replace("\r", "\n")
+    parsed = _parse_by_type(path, text)
+    hidden = find_hidden_in_text(text, path.name)
+    credentials = _shared_credentials(text, parsed)
+    return replace(parsed, hidden=hidden, credentials=credentials) if hidden or credentials else parsed
+
+
+def _shared_credentials(text: str, parsed: ParsedContent) -> tuple[Credential, ...]:
+    """List the credentials in a file's text, except those in hidden comments, which no reader gets."""
+    if not find_credentials(text):
+        return ()
+    visible_parts = []
+    offset = 0
+    for begin, end in comment_spans(text, parsed.media_type):
+        visible_parts += [text[offset:begin], "\n" * text.count("\n", begin, end)]
+        offset = end
+    return find_credentials("".join(visible_parts) + text[offset:])
+
+
+def _hidden_in_binary(media_type: str) -> tuple[HiddenContent, ...]:
+    """Tell whether a file that is no text has a format without a reader."""
+    is_media = media_type.startswith(("image/", "audio/", "video/", "font/", "application/ogg"))
+    if media_type in DOCUMENT_BY_TYPE or (is_media and media_type not in _UNREAD_PICTURE_TYPES):
+        return ()
+    return (HiddenContent.UNKNOWN_FORMAT,)
+
+
+def _parse_by_type(path: Path, text: str) -> ParsedContent:
+    name = utf8_file_name(path)
     match text_media_type(name):
         case "text/markdown":
             parsed = capture_markdown(
@@ -230,7 +276,7 @@ def _capture_by_reference(
     )
     decoded = _decode_non_utf8(head[:HEAD_BYTES])
     if decoded is None:
-        return _mark_undecodable_private(parsed, head)
+        return _mark_undecodable_private(replace(parsed, hidden=_hidden_in_binary(parsed.media_type)), head)
     # The payload is the unchanged file, which is not UTF-8 text, and its first bytes give its media type. The
     # files that it shows are for its readers alone, so its links count.
     full_text = (
@@ -271,6 +317,7 @@ def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
         size=len(data),
         name=name,
     )
+    parsed = replace(parsed, hidden=_hidden_in_binary(parsed.media_type))
     if may_be_text(data[:HEAD_BYTES]):
         parsed = replace(parsed, warnings=(_NOT_SEARCHED_WARNING,))
     return _mark_undecodable_private(parsed, data)

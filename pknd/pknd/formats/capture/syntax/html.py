@@ -11,6 +11,7 @@ from collections import Counter
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.transcripts import read_transcript
+from pknd.formats.hidden_content import HiddenContent, in_order
 
 # Title and first lines stand near the beginning.
 _MAX_READ_CHARS = 256 * 1024
@@ -55,6 +56,15 @@ _IMPLICIT_CLOSERS_BY_TAG = {
     **{name: {"dt", "dd"} for name in ("dt", "dd")},
 }
 """Map from each element that needs no end tag to the start tags that implicitly close the element."""
+_PHRASE = lazy_pattern(r"(?<!\w)[^\W\d_]{2,}+ [^\W\d_]++ [^\W\d_]{2}|[\u3040-\u9fff]{4}")
+_QUOTED = lazy_pattern(r""""[^"\n]*+"|'[^'\n]*+'|`[^`]*+`|//[^\n]*+""")
+_SCRIPT_WITH_DATA = lazy_pattern(r"""\btype\s*+=\s*+["']?+(?!(?:text|application)/javascript|module|math/)""")
+_DATA_ATTRIBUTE = lazy_pattern(
+    r"""\s(?:data-[\w-]{1,40}+|srcdoc|value)\s*+=\s*+(?:"[^"]{200}|'[^']{200})|data:(?:application|text)/""",
+    re.IGNORECASE,
+)
+_MAX_PLAIN_SCRIPT_CHARS = 2000
+"""A longer script may hold data in any encoding."""
 _LINE_ENDS = lazy_pattern(r"\s*\n\s*")
 _SPACES = lazy_pattern(r"[^\S\n]+")
 
@@ -81,6 +91,38 @@ def title_and_text(source: str) -> tuple[str | None, str]:
     """Return an HTML document's title, if it has one, and the beginning of its visible text."""
     title, text = _extract_title_and_text(source[:_MAX_READ_CHARS])
     return title or None, text
+
+
+def find_hidden_in_html(source: str) -> tuple[HiddenContent, ...]:
+    """List what an HTML document holds beside its visible text, such as the data of a script.
+
+    Comments do not count, since they are taken out of a shared file.
+    """
+    kinds = set[HiddenContent]()
+    for match in _INVISIBLE_MARKUP.finditer(source):
+        element = (match[1] or "").lower()
+        start_tag, _, content = match[0].partition(">")
+        if element == "script" and _holds_data(start_tag, content.removesuffix("</script>")):
+            kinds.add(HiddenContent.EMBEDDED_DATA)
+        elif element in ("template", "noscript", "noframes") and _PHRASE.search(_TAG.sub(" ", content)):
+            kinds.add(HiddenContent.TEXT)
+    markup = _INVISIBLE_MARKUP.sub("", source)
+    if _DATA_ATTRIBUTE.search(markup):
+        kinds.add(HiddenContent.EMBEDDED_DATA)
+    visible_markup = without_hidden(markup)
+    if visible_markup != markup and _count_letters(visible_markup) < _count_letters(markup):
+        kinds.add(HiddenContent.TEXT)
+    return in_order(kinds)
+
+
+def _holds_data(start_tag: str, script: str) -> bool:
+    if _SCRIPT_WITH_DATA.search(start_tag.lower()):
+        return any(map(str.isalnum, script))
+    return len(script) > _MAX_PLAIN_SCRIPT_CHARS or any(map(_PHRASE.search, _QUOTED.findall(script)))
+
+
+def _count_letters(markup: str) -> int:
+    return sum(map(str.isalnum, _TAG.sub("", markup)))
 
 
 def without_hidden(source: str) -> str:

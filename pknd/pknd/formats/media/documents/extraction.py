@@ -13,8 +13,9 @@ from importlib import import_module
 from typing import BinaryIO
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, PAGE_BREAK, UNREAD_SUFFIXES, FileFormat, suffix_of
+from pknd.formats.hidden_content import HiddenContent, in_order
 from pknd.formats.media.documents.blocks import Element, make_element, paragraph_texts
-from pknd.formats.media.facts import Facts, HiddenContent
+from pknd.formats.media.facts import Facts
 from pknd.formats.missing_text import ExtractionProblem
 
 MAX_TEXT_CHARS = 4 * 1024 * 1024
@@ -187,7 +188,7 @@ def document_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
     extraction.read_document(file_format, file)
     text = "\n\n".join(extraction.lines)[:MAX_TEXT_CHARS]
     problem = extraction.problem or (None if text else ExtractionProblem.EMPTY)
-    hidden = tuple(hidden_kind for hidden_kind in HiddenContent if hidden_kind in extraction.hidden)
+    hidden = in_order(extraction.hidden)
     return Facts(
         extraction.title,
         pages=extraction.page_count,

@@ -6,13 +6,14 @@ from typing import BinaryIO
 
 from pkn_protocol.file_formats import FileFormat, suffix_of
 from pknd.formats.capture.syntax.lost_words import lost_words
+from pknd.formats.hidden_content import in_order
 from pknd.formats.media.documents.blocks import blocks_to_html, make_element
 from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument, read_whole_file
 from pknd.formats.media.documents.package import Package
 from pknd.formats.media.documents.pictures import load_picture
 from pknd.formats.media.documents.rtf import extract_rtf_picture
 from pknd.formats.media.documents.word import SIMPLE_LAYOUT_NOTICE
-from pknd.formats.media.facts import PICTURE_TYPES, Facts, HiddenContent
+from pknd.formats.media.facts import PICTURE_TYPES, Facts
 from pknd.formats.missing_text import ExtractionProblem
 
 _MAX_PICTURES = 1000
@@ -56,7 +57,7 @@ def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
         extraction.title,
         dated=extraction.date_ms,
         problem=extraction.problem,
-        hidden=tuple(hidden_kind for hidden_kind in HiddenContent if hidden_kind in extraction.hidden),
+        hidden=in_order(extraction.hidden),
         html=blocks_to_html(root) if has_content else "",
         pictures=tuple(picture_numbers),
         lost_words=words_lost_in_layout,

@@ -13,6 +13,7 @@ from pkn_protocol.file_formats import document_format
 from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.syntax.html import body_text
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.extraction import Extraction, read_whole_file
 from pknd.formats.missing_text import ExtractionProblem
 
@@ -35,6 +36,8 @@ def _add_part(part: Message, extraction: Extraction) -> None:
     extraction.add_text("\n".join(f"{name}: {part[name]}" for name in _SHOWN_HEADERS if part[name]))
     if (subject := " ".join(part.get("Subject", "").split())) != extraction.title:
         extraction.add_text(subject)
+    if part["Bcc"]:
+        extraction.hidden.add(HiddenContent.BLIND_COPIES)
     content_type = part.get_content_type()
     name = part.get_filename("")
     extraction.add_text(name and f"Attachment: {name}")
@@ -53,6 +56,8 @@ def _add_part(part: Message, extraction: Extraction) -> None:
         elif content_type.startswith(("text/", "multipart/")):
             text = decode_html(data, part.get_content_charset())
             extraction.add_text(body_text(text) if content_type == "text/html" else text)
+        elif not content_type.startswith(("image/", "audio/", "video/")) and "signature" not in content_type:
+            extraction.hidden.add(HiddenContent.ATTACHED_FILES)
 
 
 def _add_best_alternative(alternatives: list[Message], extraction: Extraction) -> None:

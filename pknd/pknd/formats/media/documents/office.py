@@ -6,6 +6,7 @@ import posixpath
 from collections.abc import Callable, Iterator
 from typing import BinaryIO
 
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.blocks import (
     COVERED_CELL_TAG,
     MAX_SPAN,
@@ -17,7 +18,6 @@ from pknd.formats.media.documents.blocks import (
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.package import Package, get_attribute, local_name, parse_int, resolve_part
 from pknd.formats.media.documents.pictures import make_picture_name, parse_measure
-from pknd.formats.media.facts import HiddenContent
 
 TRUE_VALUES = ("1", "true", "on")
 _DRAWING_ALT_TEXTS = {"chart": "A chart", "relIds": "A diagram", "contentPart": "A drawing"}
@@ -38,6 +38,7 @@ separately.
 def open_package(file: BinaryIO, extraction: Extraction, default_main: str) -> tuple[Package, str]:
     """Open an Office file and extract its title and date. Return the package and its main part's name."""
     package = Package(file)
+    package.note_embedded_data(extraction)
     package.extract_metadata(
         find_part(package, "", "core-properties", "docProps/core.xml"), extraction, "created", "modified"
     )

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import BinaryIO
 
 from pkn_protocol.file_formats import suffix_of
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.blocks import (
     BULLET,
     COVERED_CELL_TAG,
@@ -35,7 +36,7 @@ from pknd.formats.media.documents.package import (
 )
 from pknd.formats.media.documents.pictures import UNIT_INCHES, make_picture_name, parse_measure
 from pknd.formats.media.documents.sheets import LAST_COLUMN, Sheet
-from pknd.formats.media.facts import PICTURE_TYPES, HiddenContent
+from pknd.formats.media.facts import PICTURE_TYPES
 from pknd.formats.missing_text import ExtractionProblem
 
 _MANIFEST_PART = "META-INF/manifest.xml"
@@ -63,6 +64,7 @@ _FLOATING_OBJECT_TAGS = frozenset({"frame", "custom-shape", "rect", "g", "annota
 
 def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
     package = Package(file)
+    package.note_embedded_data(extraction)
     if _MANIFEST_PART in package and list(package.iter_elements(_MANIFEST_PART, "encryption-data")):
         raise UnreadableDocument(ExtractionProblem.ENCRYPTED)
     package.extract_metadata("meta.xml", extraction, "creation-date", "date")

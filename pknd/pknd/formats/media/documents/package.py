@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+import re
 from collections.abc import Iterator
 from typing import BinaryIO
 from urllib.parse import unquote
@@ -11,6 +12,7 @@ from zipfile import ZipFile
 from lxml import etree
 
 from pknd.formats.capture.fields.dates import parse_date
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.blocks import Element
 from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument
 from pknd.formats.missing_text import ExtractionProblem
@@ -23,6 +25,11 @@ _PARSER_OPTIONS = {"resolve_entities": False, "remove_comments": True, "remove_p
 _CHUNK_BYTES = 64 * 1024
 _COMPOUND_FILE_MAGIC = b"\xd0\xcf\x11\xe0"
 """First bytes of Office's older container format, in which it wraps password-protected documents."""
+_EMBEDDED_DATA_PART = re.compile(
+    r"\w+/(?:embeddings/.+|pivotcache/pivotcacherecords.*|externallinks/.+\.xml|model/.+)"
+    r"|object \d+|versions/.+"
+)
+"""Names of the parts with other files' data: a chart's workbook, a pivot table's source, saved versions."""
 
 
 class Package:
@@ -40,6 +47,11 @@ class Package:
 
     def part_names(self) -> list[str]:
         return [info.filename.replace("\\", "/") for info in self._parts.values()]
+
+    def note_embedded_data(self, extraction: Extraction) -> None:
+        """Tell `extraction` if the package holds data of other files, which no reader shows."""
+        if any(map(_EMBEDDED_DATA_PART.fullmatch, self._parts)):
+            extraction.hidden.add(HiddenContent.EMBEDDED_DATA)
 
     def numbered_parts(self, prefix: str) -> list[str]:
         """List parts such as `slide1.xml` in order, for a package that does not list them itself."""

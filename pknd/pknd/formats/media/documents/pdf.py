@@ -11,6 +11,7 @@ from pypdfium2 import PdfDocument, PdfiumError, PdfObject, PdfPage, raw  # type:
 
 from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument
+from pknd.formats.media.documents.pdf_annotations import annotation_texts, open_forms
 from pknd.formats.missing_text import ExtractionProblem
 
 _PDF_DATE = re.compile(r"(?:D:)?(\d{4})(\d\d)(\d\d)")
@@ -27,6 +28,7 @@ def read_pdf(file: BinaryIO, extraction: Extraction) -> None:
         extraction.offer_title(_metadata_value(document, "Title"))
         if day := _PDF_DATE.match(_metadata_value(document, "CreationDate")):
             extraction.offer_date(parse_date("-".join(day.groups())))
+        open_forms(document, extraction.hidden)
         has_scans = False
         for number in range(len(document)):
             extraction.begin_page()
@@ -34,6 +36,9 @@ def read_pdf(file: BinaryIO, extraction: Extraction) -> None:
                 with closing(document[number]) as page, closing(page.get_textpage()) as text:
                     # PDFium joins a word that a line break divides, and `add_text` removes its mark.
                     extraction.add_text(page_text := text.get_text_range())
+                    extraction.add_text(
+                        "\n".join(filter(None, annotation_texts(document, page, extraction.hidden)))
+                    )
                     is_cover_page = number == 0 and len(document) > 1 and page_text.strip()
                     has_scans = has_scans or (not is_cover_page and is_scanned(page, page_text))
             except PdfiumError:

@@ -16,8 +16,8 @@ from collections.abc import Callable, Iterable
 from PIL import Image, ImageOps
 
 from pkn_protocol.file_formats import suffix_of
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.extraction import Extraction
-from pknd.formats.media.facts import HiddenContent
 
 UNIT_FRACTIONS = "shares"
 """The unit of crop amounts that are fractions of the picture's width or height."""

@@ -19,6 +19,7 @@ from striprtf.striprtf import remove_pict_groups, rtf_to_text
 
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.dates import parse_date
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.blocks import (
     BULLET,
     COVERED_CELL_TAG,
@@ -30,7 +31,6 @@ from pknd.formats.media.documents.blocks import (
 from pknd.formats.media.documents.covered_pictures import rtf_covered_pictures
 from pknd.formats.media.documents.extraction import Extraction, read_whole_file
 from pknd.formats.media.documents.pictures import make_picture_name
-from pknd.formats.media.facts import HiddenContent
 
 _TITLE = re.compile(r"\{\\title\b ?((?:\\.|[^\\{}]){1,4000})\}")
 _CREATION_DATE = re.compile(r"\\creatim\s*\\yr(\d{4})\s*\\mo(\d\d?)\s*\\dy(\d\d?)")

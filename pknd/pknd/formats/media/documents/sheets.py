@@ -6,9 +6,9 @@ import re
 from bisect import bisect_left
 from itertools import product
 
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.blocks import Element, add_cell, append_text, make_element, row_text
 from pknd.formats.media.documents.extraction import MAX_TEXT_CHARS, Extraction, UnreadableDocument
-from pknd.formats.media.facts import HiddenContent
 from pknd.formats.missing_text import ExtractionProblem
 
 MAX_ROWS, MAX_COLUMNS, MAX_CELLS = 1000, 100, 20_000

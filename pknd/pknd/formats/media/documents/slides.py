@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import BinaryIO
 
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.blocks import BULLET, Element, list_marker, make_element, paragraph_texts
 from pknd.formats.media.documents.covered_slides import pptx_covered_pictures
 from pknd.formats.media.documents.extraction import Extraction
@@ -18,7 +19,6 @@ from pknd.formats.media.documents.office import (
     related_parts,
 )
 from pknd.formats.media.documents.package import get_attribute, parse_int
-from pknd.formats.media.facts import HiddenContent
 
 _AUXILIARY_PART_KINDS = ("diagramData", "chart", "comments")
 _NUMBER_STYLES = {"alphaLc": "a", "alphaUc": "A", "romanLc": "i", "romanUc": "I"}

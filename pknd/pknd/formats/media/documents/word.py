@@ -16,6 +16,7 @@ from typing import BinaryIO
 from lxml import etree
 
 from pknd.formats.capture.syntax.lost_words import lost_words
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.blocks import (
     BULLET,
     MAX_SPAN,
@@ -43,7 +44,6 @@ from pknd.formats.media.documents.office import (
 from pknd.formats.media.documents.package import Package, get_attribute, has_ancestor, local_name, parse_int
 from pknd.formats.media.documents.word_layout import convert_with_mammoth, make_word_element
 from pknd.formats.media.documents.word_styles import WordNumbering, WordStyles, property_value
-from pknd.formats.media.facts import HiddenContent
 from pknd.formats.missing_text import ExtractionProblem
 
 _FOOTNOTE_PART_KINDS = ("footnotes", "endnotes")

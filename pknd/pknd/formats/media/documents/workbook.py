@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from functools import lru_cache, reduce
 from typing import BinaryIO
 
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.blocks import Element, make_element
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.number_formats import (
@@ -29,7 +30,6 @@ from pknd.formats.media.documents.office import (
 )
 from pknd.formats.media.documents.package import Package, get_attribute, local_name, parse_int
 from pknd.formats.media.documents.sheets import LAST_COLUMN, Sheet
-from pknd.formats.media.facts import HiddenContent
 
 _ESCAPED_CHAR = re.compile(r"_x([0-9A-F]{4})_")
 _CELL_REFERENCE = re.compile(r"([A-Z]{1,3})(\d{1,7})")

@@ -18,6 +18,7 @@ from pkn_protocol.values import dataclass, value_class
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.reading import file_stem, format_path, title_from_file_name, utf8_file_name
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, CaptureError, ItemKind, ParsedContent
+from pknd.formats.capture.secrets.credentials import credentials_in_document
 from pknd.formats.capture.syntax.html_documents import (
     clear_hidden,
     escape_document_text,
@@ -161,6 +162,8 @@ class PageConverter:
             name=page_name(path),
             links=links_of(text),
             hidden_links=(),
+            # Readers get the original only if the page links to it.
+            hidden=() if original is None else source_content.hidden,
         )
         used_pictures = {name: picture for name, picture in pictures.by_name.items() if quote(name) in text}
         return ConvertedPage(parsed, used_pictures, original, losses)
@@ -191,7 +194,13 @@ class PageConverter:
             picture.set("src", names.get(picture.get("src"), "missing"))
         lines = ("".join(block.itertext()).strip() for block in root.iter("h1", "h2", "p"))
         title = replace(facts, text=next(filter(None, lines), "")).choose_title(path.name)
-        return root, replace(source_content, heading=title or None, dated=source_content.dated or facts.dated)
+        return root, replace(
+            source_content,
+            heading=title or None,
+            dated=source_content.dated or facts.dated,
+            hidden=facts.hidden,
+            credentials=credentials_in_document(" ".join(root.itertext())),
+        )
 
     def _read_markup(self, path: Path, syntax: str, source: str, losses: ConversionLosses) -> Element:
         def run_pandoc(text: str) -> Element:
