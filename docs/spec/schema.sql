@@ -137,6 +137,11 @@ CREATE TABLE claim_stamp (
     stamp BLOB NOT NULL
 ) WITHOUT ROWID;
 
+CREATE TABLE deleted_file (
+    item BLOB PRIMARY KEY,
+    noticed INTEGER NOT NULL
+) WITHOUT ROWID;
+
 CREATE TABLE device (
     device BLOB PRIMARY KEY,
     author BLOB NOT NULL,
@@ -558,6 +563,10 @@ CREATE TABLE kept_text (
     sample BLOB NOT NULL
 );
 
+CREATE TABLE last_deleted_record (
+    serial INTEGER NOT NULL
+);
+
 CREATE TABLE late_version (
     record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
     item BLOB NOT NULL,
@@ -697,6 +706,10 @@ CREATE TABLE news_change (
 );
 CREATE TRIGGER news_change_added AFTER INSERT ON news_change
 BEGIN DELETE FROM news_change WHERE seq <= new.seq - 1000; END;
+
+CREATE TABLE own_deletion (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE
+);
 
 CREATE TABLE own_file (
     rowid INTEGER PRIMARY KEY,
@@ -992,6 +1005,8 @@ BEGIN
     INSERT OR IGNORE INTO unread_document (doc)
         SELECT doc FROM record CROSS JOIN document ON doc = record.rowid WHERE item = new.item;
 END;
+CREATE TRIGGER record_serial_used AFTER DELETE ON record
+    BEGIN UPDATE last_deleted_record SET serial = old.rowid WHERE serial < old.rowid; END;
 CREATE TRIGGER rendering_without_record AFTER DELETE ON record BEGIN
     DELETE FROM rendering WHERE item IN (SELECT item FROM rendering_source WHERE source = old.item);
 END;
@@ -1120,6 +1135,17 @@ CREATE TABLE supplied (
     awaited INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
 
+CREATE TABLE sync_mark (
+    device BLOB PRIMARY KEY REFERENCES peer(device) ON DELETE CASCADE,
+    time INTEGER NOT NULL,
+    serial INTEGER NOT NULL,
+    instant INTEGER NOT NULL,
+    scopes BLOB NOT NULL,
+    floor_time INTEGER,
+    floor_id BLOB,
+    refused BLOB NOT NULL
+) WITHOUT ROWID;
+
 CREATE TABLE tag (
     tag TEXT NOT NULL,
     record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
@@ -1147,6 +1173,9 @@ CREATE TABLE undelivered (
     record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
     stage INTEGER NOT NULL
 );
+CREATE TRIGGER own_deletion_written AFTER INSERT ON undelivered
+    WHEN (SELECT kind FROM record WHERE rowid = new.record) IN ('retraction', 'drop')
+    BEGIN INSERT OR IGNORE INTO own_deletion VALUES (new.record); END;
 
 CREATE TABLE unembedded_document (
     doc INTEGER PRIMARY KEY,

@@ -89,6 +89,7 @@ class PeerHandlers:
             self.wing.exchange.serving(connection),
             self.wing.changes.serving(connection),
             self.wing.receipts.serving(connection),
+            self.wing.marks.serving(connection),
         ):
             await self.wing.sync.serve(connection)
 

@@ -61,6 +61,7 @@ from pknd.network.retention import Retention
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.intake import IngestResult
 from pknd.network.sync.leads import LeadKeeper
+from pknd.network.sync.marks import MarkKeeper
 from pknd.network.sync.service import Sync
 from pknd.social.circles.control.roles import RoleCommands
 from pknd.social.circles.control.service import CircleService
@@ -127,6 +128,7 @@ class NetworkWing:
         self.ban_list = BanList(env, self.background_writes.begin)
         self.clocks = ClockMonitor(env, people, self.channel)
         self.sync = Sync(env, people, self.channel, max_disk=storage.max_disk)
+        self.marks = MarkKeeper(env, people, self.sync, self.background_writes.begin)
         self.leads = LeadKeeper(env, people, self.sync)
         self.changes = ChangeExchange(env, people, self.channel)
         self.blocks = BlockProvider(env, self.sync.may_see)

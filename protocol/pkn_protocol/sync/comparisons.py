@@ -30,6 +30,7 @@ from pkn_protocol.sync.allowance import Allowance
 from pkn_protocol.sync.effects import Compute, Computed, IdsRead, ReadIds, ReadRows
 from pkn_protocol.sync.facts import ConnectionInfo, RowChange, RowsQuery, RowsRead
 from pkn_protocol.sync.kept_root import KeptRoot, RootsRead, roots_read
+from pkn_protocol.sync.marks import Match
 from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.values import dataclass, value_class
 
@@ -75,6 +76,8 @@ class _ActiveComparison:
 
     machine: Initiator | Responder
     query: RowsQuery
+    own_serial: int
+    """The root that began the comparison includes all the user's records up to this serial."""
     last_activity: int
     busy: bool = False
     queued_messages: list[m.Message] = field(default_factory=list)
@@ -89,6 +92,7 @@ class _RootJob:
     """
 
     query: RowsQuery
+    own_serial: int
     compare: m.Compare | None = None
     reads_all_rows: bool = True
 
@@ -137,6 +141,11 @@ class Comparisons:
         """
         self.results: list[Lacking | Ended] = []
         """The results of finished comparisons, which `Download` collects."""
+        self.own_serial = 0
+        """The serial of the user's newest record. The session raises it together with `rows_changed`."""
+        self.last_match: Match | None = None
+        self.has_matched_last = False
+        """Whether the last finished comparison found no difference."""
 
     @property
     def is_full(self) -> bool:
@@ -208,7 +217,7 @@ class Comparisons:
             self._comparison_start_awaits_root = True
             self._read_root(now)
         else:
-            self._start_comparison(root, now)
+            self._start_comparison(root, self.own_serial, now)
 
     def receive(self, message: ComparisonMessage, now: int) -> None:
         """Handle a comparison message. Raises ChannelError."""
@@ -253,7 +262,7 @@ class Comparisons:
                         comparison, comparison.machine.receive(comparison.queued_messages.pop(0)), now
                     )
 
-    def _start_comparison(self, root: ConnectionRoot, now: int) -> None:
+    def _start_comparison(self, root: ConnectionRoot, own_serial: int, now: int) -> None:
         agreement = self._agreement
         initiator = Initiator(
             self._next_number,
@@ -265,7 +274,7 @@ class Comparisons:
         )
         self._next_number += 2
         self._earliest_start_time = now + MIN_INTERVAL_MS
-        self._outgoing = _ActiveComparison(initiator, agreement.query(root.at), now)
+        self._outgoing = _ActiveComparison(initiator, agreement.query(root.at), own_serial, now)
         self._outbox.send(initiator.start())
 
     def _on_compare(self, compare: m.Compare, now: int) -> None:
@@ -288,13 +297,13 @@ class Comparisons:
         instant = comparison_instant(now)
         root = self._root_cache.at(compare.at)
         if root is not None:
-            self._answer_compare(compare, self._agreement.query(compare.at), root, now)
+            self._answer_compare(compare, self._agreement.query(compare.at), root, self.own_serial, now)
         elif compare.at == instant:
             self._compare_awaiting_root = compare
             self._read_root(now)
         else:
             # The clocks disagree on the hour, so read a root for this comparison alone.
-            self._read_rows(_RootJob(self._agreement.query(compare.at), compare))
+            self._read_rows(_RootJob(self._agreement.query(compare.at), self.own_serial, compare))
 
     def _uses_outdated_wants(self, compare: m.Compare) -> bool:
         """Tell whether a `compare` message is based on outdated lists of wanted authors.
@@ -309,12 +318,14 @@ class Comparisons:
             compare.mine != self._agreement.peer_want.number or compare.yours != self._agreement.want_number
         )
 
-    def _answer_compare(self, compare: m.Compare, query: RowsQuery, root: ConnectionRoot, now: int) -> None:
+    def _answer_compare(
+        self, compare: m.Compare, query: RowsQuery, root: ConnectionRoot, own_serial: int, now: int
+    ) -> None:
         if self._uses_outdated_wants(compare):
             self._outbox.send(m.Stale(compare.number))
             return
         responder = Responder(compare, session=self._connection.transcript, root=root)
-        self._incoming = comparison = _ActiveComparison(responder, query, now)
+        self._incoming = comparison = _ActiveComparison(responder, query, own_serial, now)
         self._apply_effects(comparison, responder.start(), now)
 
     def _read_root(self, now: int) -> None:
@@ -322,14 +333,14 @@ class Comparisons:
             self._is_reading_root = True
             full_query = self._agreement.query(comparison_instant(now))
             query = self._root_cache.ask(full_query)
-            self._read_rows(_RootJob(query, reads_all_rows=query is full_query))
+            self._read_rows(_RootJob(query, self.own_serial, reads_all_rows=query is full_query))
 
     def _on_roots_computed(self, job: _RootJob, roots: RootsRead, now: int) -> None:
         if job.compare is not None:
             combined_root = roots.even
             for part in roots.odd.values():
                 combined_root.add(part)
-            self._answer_compare(job.compare, job.query, combined_root, now)
+            self._answer_compare(job.compare, job.query, combined_root, job.own_serial, now)
             return
         self._is_reading_root = False
         root = self._root_cache.read(job.query, roots)
@@ -339,17 +350,17 @@ class Comparisons:
         if root is None:
             self._read_root(now)
         else:
-            self._on_root_ready(root, now)
+            self._on_root_ready(root, job.own_serial, now)
 
-    def _on_root_ready(self, root: ConnectionRoot, now: int) -> None:
+    def _on_root_ready(self, root: ConnectionRoot, own_serial: int, now: int) -> None:
         if self._comparison_start_awaits_root:
             self._comparison_start_awaits_root = False
-            self._start_comparison(root, now)
+            self._start_comparison(root, own_serial, now)
         compare = self._compare_awaiting_root
         self._compare_awaiting_root = None
         if compare is not None:
             if compare.at == root.at:
-                self._answer_compare(compare, self._agreement.query(root.at), root, now)
+                self._answer_compare(compare, self._agreement.query(root.at), root, own_serial, now)
             else:
                 self._try_answer_compare(compare, now)
 
@@ -390,6 +401,9 @@ class Comparisons:
         self.is_pending &= (
             self._is_comparison_due or self._comparison_start_awaits_root or self._outgoing is not None
         )
+        self.has_matched_last = result is Ended.SAME
+        if self.has_matched_last:
+            self.last_match = Match(now, comparison.query, comparison.own_serial)
         self.results.append(result)
 
     def _request_computation(

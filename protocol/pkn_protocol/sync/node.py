@@ -26,6 +26,7 @@ from pkn_protocol.sync.facts import (
     RowChange,
     Stored,
 )
+from pkn_protocol.sync.marks import StepState
 from pkn_protocol.sync.negotiation import Shared
 from pkn_protocol.sync.session import Session
 from pkn_protocol.sync.spreading import (
@@ -111,13 +112,23 @@ class SyncNode:
             )
         return self._collect_effects(now)
 
-    def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
+    def rows_changed(self, changes: Sequence[RowChange], version: int, last_serial: int = 0) -> None:
         """Note a commit that changed rows, before any other input about it.
 
-        `version` counts these commits.
+        `version` counts these commits. `last_serial` is the highest serial of a record after the commit.
         """
+        if any(change.name.author == self._shared.horizon.me for change in changes):
+            self.own_records_stored(last_serial)
         for session in self._sessions.values():
             session.rows_changed(changes, version)
+
+    def own_records_stored(self, last_serial: int) -> None:
+        """Note that the user's records up to a serial are in the store, as when the node starts."""
+        self._shared.own_serial = max(self._shared.own_serial, last_serial)
+
+    def check(self, conn: ConnectionId, now: int) -> list[Effect]:
+        """Compare with a peer, to learn whether it is in step by now."""
+        return self._run_on_connection(conn, now, lambda session: session.check(now))
 
     def horizon_changed(self, horizon: Horizon, now: int) -> list[Effect]:
         """Handle a change of trust, vouches, leads, blocks or floors."""
@@ -184,6 +195,10 @@ class SyncNode:
         """Tell whether records of the peer may still be missing."""
         session = _get_open_session(self._sessions, conn)
         return session is not None and session.is_catching_up
+
+    def step_state(self, conn: ConnectionId) -> StepState:
+        session = self._sessions.get(conn)
+        return StepState() if session is None else session.step_state
 
     def progress(self, conn: ConnectionId | None = None) -> Progress:
         """Return the fetch progress of one connection, or of all."""

@@ -44,6 +44,7 @@ from pkn_protocol.sync.facts import (
     RowsRead,
     Stored,
 )
+from pkn_protocol.sync.marks import StepState
 from pkn_protocol.sync.negotiation import Negotiation, Shared
 from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.sync.spreading import ArrivalMode
@@ -70,6 +71,9 @@ class Session:
         self._shared = shared
         self._agreement = Agreement(meeting)
         self._comparisons = Comparisons(meeting, self._agreement, self.outbox)
+        self._comparisons.own_serial = shared.own_serial
+        self._serial_for_peer = 0
+        """The serial of the newest record that the user has written for the peer during this session."""
         self._negotiation = Negotiation(meeting, shared, self._agreement, self._comparisons, self.outbox)
         self._download = Download(meeting, shared, self._agreement, self._comparisons, self.outbox)
         self._upload = Upload(meeting, self._agreement, self.outbox)
@@ -94,6 +98,12 @@ class Session:
     def is_catching_up(self) -> bool:
         """Whether records of the peer are missing, or may be since wants, circles or keys have changed."""
         return self._comparisons.is_pending or self._download.is_busy or self._pending_jobs > 0
+
+    @property
+    def step_state(self) -> StepState:
+        match = self._comparisons.last_match
+        is_current = match is not None and match.serial >= self._serial_for_peer
+        return StepState(match, is_current and self._comparisons.has_matched_last)
 
     @property
     def ready(self) -> bool:
@@ -202,6 +212,14 @@ class Session:
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
         """Note a commit that changed rows. `version` counts these commits."""
         self._comparisons.rows_changed(changes, version)
+        own_serial = self._shared.own_serial
+        if own_serial == self._comparisons.own_serial:
+            return
+        self._comparisons.own_serial = own_serial
+        me = self._shared.horizon.me
+        # A check after any other record would tell the peer when the user writes privately.
+        if any(change.name.author == me and self.may_see(change.name.scope) for change in changes):
+            self._serial_for_peer = own_serial
 
     def horizon_changed(self, now: int) -> None:
         """Follow a change of the wanted authors, or close the connection if the peer is now blocked."""
@@ -223,6 +241,11 @@ class Session:
     def compare(self, now: int, *, wait: int = 0) -> None:
         """Schedule a comparison after `wait` ms, since records may have been missed."""
         self._comparisons.set_due(not_before=now + wait)
+        self._advance(now)
+
+    def check(self, now: int) -> None:
+        """Bring the next routine comparison forward to now."""
+        self._comparisons.check_within(0, now)
         self._advance(now)
 
     def timer(self, now: int) -> None:

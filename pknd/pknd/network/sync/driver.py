@@ -69,6 +69,7 @@ class SyncDriver:
             await connection.close(CloseCode.GOING_AWAY, "the connection was lost")
         finally:
             self._update_record_counts(peer)
+            peer.last_match = self._node.step_state(peer.connection_id).last_match
             self.active_peers.pop(peer.connection_id, None)
             self.run_effects(self._node.disconnected(peer.connection_id, self._env.now()))
             log.event(
@@ -183,6 +184,7 @@ class SyncDriver:
             case e.InStep():
                 self._update_record_counts(peer)
                 peer.in_step.set()
+                peer.step_changed.set()
                 peer.devices_due.set()
             case _:
                 peer.spawn(self._run_slow_effect(effect, peer))

@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Callable, Coroutine
 from pkn_protocol.channel import messages as m
 from pkn_protocol.sync.effects import Close, Send
 from pkn_protocol.sync.facts import ConnectionId
+from pkn_protocol.sync.marks import Match
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.store_reads import BlockFilter
@@ -38,6 +39,10 @@ class SyncPeer:
         self.connection = connection
         self.in_step = asyncio.Event()
         """Set once this machine has caught up with the peer's records."""
+        self.step_changed = Wakeup()
+        """Set when a comparison has ended, or the user has written a record for the peer."""
+        self.last_match: Match | None = None
+        """The last comparison without a difference. It is set when the connection ends."""
         self.started = asyncio.Event()
         self.sent_key_tags: set[bytes] = set()
         self.proofs_received = asyncio.Event()

@@ -24,6 +24,7 @@ from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Sealed
 from pkn_protocol.records.rosters import ROSTER_FIELD, name_in
 from pkn_protocol.sync import effects as e
 from pkn_protocol.sync.facts import Circles, Horizon, Progress, Stored
+from pkn_protocol.sync.marks import StepState
 from pkn_protocol.sync.node import SyncNode
 from pkn_protocol.sync.wants import Floor
 from pkn_protocol.trust.leads import Partners
@@ -59,6 +60,7 @@ from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.admission.ingest import scope_of
 from pknd.storage.store.records.quotas.floors import all_floors
 from pknd.storage.store.records.quotas.lead_quota import lift_cuts
+from pknd.storage.store.records.sync.marks import last_serial
 from pknd.storage.store.records.sync.row_feed import CommittedRowChanges
 from pknd.storage.store.social.acquaintances import remember_acquaintances
 from pknd.storage.store.social.circles import Epoch, epochs
@@ -123,6 +125,7 @@ class Sync:
         self._env.store.rows.watch(
             self._on_row_changes_committed, lambda: comparison_instant(self._env.now())
         )
+        self._node.own_records_stored(await self._env.store.read(last_serial))
         await self._refresh()
 
     async def run(self) -> None:
@@ -224,6 +227,21 @@ class Sync:
     def peers(self) -> dict[DeviceId, SyncPeer]:
         """Return the peers that are being synchronised now, by device."""
         return {peer.connection.peer.device: peer for peer in self._driver.active_peers.values()}
+
+    def peer_of(self, connection: Connection) -> SyncPeer:
+        return self._driver.ensure_peer(connection)
+
+    def step_state(self, connection: Connection) -> StepState:
+        """Return the outcome of the comparisons on a connection so far."""
+        peer = self._driver.find_peer(connection)
+        return StepState() if peer is None else self._node.step_state(peer.connection_id)
+
+    def check_step(self, connection: Connection) -> None:
+        """Compare with a peer now, to learn whether it is in step."""
+        self._driver.run_effects(self._node.check(self.peer_of(connection).connection_id, self._env.now()))
+
+    def is_fetching_from(self, connection: Connection) -> bool:
+        return self._lacks_peer_records(connection, compared=False)
 
     def is_caught_up(self, *, compared: bool = False) -> bool:
         """Tell whether all records that are known to be missing have come from the connected peers.
@@ -515,7 +533,13 @@ class Sync:
                 self._refresh_wakeup.set()
 
     def _on_row_changes_committed(self, news: CommittedRowChanges) -> None:
-        self._node.rows_changed(news.rows, news.version)
+        self._node.rows_changed(news.rows, news.version, news.last_serial)
+        own_scopes = {
+            change.name.scope for change in news.rows if change.name.author == self._env.keys.author
+        }
+        for peer in self._driver.active_peers.values() if own_scopes else ():
+            if any(self._node.may_see(peer.connection_id, scope) for scope in own_scopes):
+                peer.step_changed.set()
 
     async def _run_refresh_loop(self) -> None:
         """Refresh whenever quotas or retention have raised floors, or grants were written."""

@@ -29,6 +29,7 @@ from pknd.storage.store.records.sync.deliveries import (
     track_new_records,
     track_public_deletion,
 )
+from pknd.storage.store.records.sync.marks import last_serial
 from pknd.storage.store.records.sync.sums import PeriodRow, add_to_sum
 from pknd.storage.store.rows import insert_rows, select_in
 from pknd.storage.store.sources.shared_feeds import adopt_feed_entry
@@ -62,8 +63,8 @@ class NewRow:
 
 
 def next_rowid(db: sqlite3.Connection) -> int:
-    """Return the first unused rowid of the table `record`."""
-    return int(db.execute("SELECT coalesce(max(rowid), 0) + 1 FROM record").fetchone()[0])
+    """Return the first rowid of the table `record` that was never used."""
+    return last_serial(db) + 1
 
 
 def insert_records(db: sqlite3.Connection, rows: Sequence[NewRow]) -> None:

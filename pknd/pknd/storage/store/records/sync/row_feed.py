@@ -17,6 +17,7 @@ from typing import NamedTuple
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.facts import RowChange, RowName
 from pkn_protocol.values import value_class
+from pknd.storage.store.records.sync.marks import last_serial
 
 _MAX_TRIES = 25
 _RETRY_DELAY_SECONDS = 0.004
@@ -51,6 +52,8 @@ class CommittedRowChanges:
 
     version: int
     rows: tuple[RowChange, ...]
+    last_serial: int
+    """The highest rowid of a record after the commit."""
 
 
 class _ChangedRow(NamedTuple):
@@ -114,7 +117,7 @@ class RowFeed:
             return
         compared_at = self._comparison_time()
         changes = tuple(_build_row_change(db, _ChangedRow(*row), compared_at) for row in changed_rows)
-        self._pending_changes = CommittedRowChanges(self._latest_started_version, changes)
+        self._pending_changes = CommittedRowChanges(self._latest_started_version, changes, last_serial(db))
 
     def after_commit(self) -> None:
         """Pass the changes that `before_commit` collected to the listener."""
