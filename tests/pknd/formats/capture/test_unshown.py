@@ -26,7 +26,7 @@ CARDS = json.dumps([{"card": "Ask for a higher salary"}])
         ("a.mm", '<map version="1.0"><node TEXT="Plan"/></map>', HiddenContent.RAW_DATA),
         ("a.sql", "INSERT INTO pay VALUES ('Bea', 1);", HiddenContent.RAW_DATA),
         ("a.xmind", b"PK\3\4" + bytes(200), HiddenContent.UNKNOWN_FORMAT),
-        ("a.sqlite", b"SQLite format 3\0" + bytes(200), HiddenContent.UNKNOWN_FORMAT),
+        ("a.sqlite", b"SQLite format 3\0\x10\0\1\1" + bytes(range(200)), HiddenContent.UNKNOWN_FORMAT),
         ("a.tex", "It holds. % or so we hope\n", HiddenContent.SOURCE_COMMENTS),
         ("a.tex", "\\iffalse Wrong.\\fi\n", HiddenContent.SOURCE_COMMENTS),
         ("a.adoc", "= Seals\n\n// ask the supplier\n", HiddenContent.SOURCE_COMMENTS),
