@@ -10,6 +10,7 @@ from pkn_cli.confirmation import confirm
 from pkn_cli.context import WRITTEN_TEXT_KEY, App
 from pkn_cli.failures import Failure
 from pkn_cli.output.published import print_remark
+from pkn_cli.output.references import name_of
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.text_input import text_from_arguments
@@ -105,7 +106,7 @@ def _ask_consent_to_forward(app: App, item: str, reply_to: str | None) -> bool:
     if passing.problem:
         app.note(sanitized(f"{passing.asker} will not get it: {passing.problem}"))
         return False
-    click.echo(sanitized(f"{passing.asker} asks this, through {question.author_name}."), err=True)
+    click.echo(sanitized(f"{passing.asker} asks this, through {name_of(question)}."), err=True)
     return _confirm(f"May {passing.readers_in_words} read your answer and your name?")
 
 

@@ -190,4 +190,4 @@ def test_friends_friends_change_no_piped_row_of_who(daemon: FakeDaemon, screen: 
     daemon.on(WHO.method, WHO.path, replace(experts, friends_friends=(far_bea,)))
     assert run("who", "drag").stdout == rows
     shown = " ".join(screen("who", "drag"))
-    assert shown.count("Bea") == 1 and "Bea, through Carla" in shown
+    assert shown.count("Bea") == 1 and "“Bea” (unverified), through Carla" in shown

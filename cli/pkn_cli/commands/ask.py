@@ -15,7 +15,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.meaning import offer_model_for_question
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
-from pkn_cli.output.references import author_name, item_ref
+from pkn_cli.output.references import item_ref, name_of, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.text_input import text_from_arguments
@@ -32,6 +32,7 @@ from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.naming import name_far_expert
 
 ONWARD_CONSENT = "pass it on to a friend, a colleague or a team, with your name"
 """Wording of what `--onward` allows the readers of a question to do, for prompts and help."""
@@ -110,7 +111,7 @@ def _print_solved_questions(app: App, question: str) -> None:
 
 
 def _describe_expert(expert: Expert) -> str:
-    name = author_name(expert.author, expert.author_name, claimed=expert.author_claimed, own=False)
+    name = name_of(expert)
     return f"{name} ({_describe_evidence(expert.items[0])})" if expert.items else name
 
 
@@ -131,5 +132,5 @@ def _print_experts(app: App, question: str, audience: str) -> None:
             "it is news to colleagues, and to people who trust you or somebody who vouches for you"
         )
     for expert in experts.friends_friends[:_MAX_LISTED_EXPERTS]:
-        name = sanitized(f"{expert.author_name}, through {expert.through_name}")
+        name = worded(name_far_expert(expert))
         app.note(f"a guess: {name}, may know ({_describe_evidence(expert.items[0])})")

@@ -75,7 +75,7 @@ def _bookmark_lines(number: int, bookmark: Bookmark) -> Iterator[str]:
     yield _INDENT + sanitized(bookmark.url)
     width = prose_width() - len(_INDENT)
     for keeper in bookmark.kept_by:
-        details = [name_of(keeper, own=keeper.own), format_age(keeper.time)]
+        details = [name_of(keeper), format_age(keeper.time)]
         details += [sanitized(keeper.audience)] if keeper.own else []
         details += [f"#{sanitized(tag)}" for tag in keeper.tags]
         yield from (_INDENT + dim(line) for line in wrap(" · ".join(details), width))

@@ -16,7 +16,7 @@ from pkn_cli.output.diffs import diff_lines, suggestion_lines
 from pkn_cli.output.items import title_of
 from pkn_cli.output.paging import print_paged
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.output.references import author_name
+from pkn_cli.output.references import name_of
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import bold
 from pkn_cli.sign_offs import record_shown_text
@@ -87,5 +87,5 @@ def _print_changes_since_sign_off(app: App, item: str, *, approved: bool) -> Non
 
 
 def _describe_version(version: Version) -> str:
-    author = author_name(version.author, version.author_name, claimed=version.author_claimed, own=version.own)
+    author = name_of(version)
     return f"{bold(f'version {version.number}')} by {author}, {format_time(version.time)}"

@@ -13,7 +13,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.deliveries import add_undelivered_changes, note_deletions
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.output.references import author_name, item_ref, name_of, version_ref
+from pkn_cli.output.references import item_ref, name_of, version_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.sign_offs import print_sign_off_record
 from pkn_cli.output.tables import print_table
@@ -76,11 +76,9 @@ def history(
                 version_ref(version.id, listing.item, current=version.head),
                 f"{VERSION_MARK}{version.number}" if version.number else "",
                 format_time(version.time),
-                author_name(
-                    version.author, version.author_name, claimed=version.author_claimed, own=version.own
-                )
+                name_of(version)
                 + "".join(
-                    f", {'' if index else 'with '}{name_of(writer, own=writer.own)}"
+                    f", {'' if index else 'with '}{name_of(writer)}"
                     for index, writer in enumerate(filter(None, (*version.writers, version.suggested_by)))
                 ),
                 title_of(version.title),

@@ -119,7 +119,7 @@ def show_trash(app: App, team: str | None, limit: int) -> None:
             title_of(item.title),
             sanitized(item.audience),
             format_time(item.trashed or 0),
-            "" if item.trashed_by is None else name_of(item.trashed_by, own=item.trashed_by.own),
+            "" if item.trashed_by is None else name_of(item.trashed_by),
         ]
         for item in listing.items
     ]

@@ -74,7 +74,7 @@ def merge(
         if len(others) > 1 or source or title or discard:
             raise click.UsageError("--decline takes one suggestion alone")
         declined_suggestion = app.call_for_result(DECLINE.of(others[0] if others else item))
-        app.say(f"declined the suggestion by {name_of(declined_suggestion, own=declined_suggestion.own)}")
+        app.say(f"declined the suggestion by {name_of(declined_suggestion)}")
         return
     if discard:
         if source or title:

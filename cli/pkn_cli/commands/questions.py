@@ -12,7 +12,7 @@ from pkn_cli.context import App
 from pkn_cli.output.amounts import count, format_age
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import title_of
-from pkn_cli.output.references import item_ref
+from pkn_cli.output.references import item_ref, worded
 from pkn_cli.output.referrals import next_commands, solved_line
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
@@ -68,7 +68,7 @@ def list_questions(app: App, every: bool, circle: str | None, limit: int) -> Non
 
 def _print_row(question: Question) -> None:
     reference = item_ref(question.item)
-    asker = "" if question.conversation.own else f"{question.asker_in_words}, "
+    asker = "" if question.conversation.own else f"{worded(question.asker_name)}, "
     details_text = sanitized(f"({question.state}, {asker}{format_age(question.active)})")
     title = title_of(question.title)
     if width := terminal_width():

@@ -24,7 +24,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.deliveries import add_undelivered_changes
 from pkn_cli.output.joins import note_team_searches, note_waiting_joins
 from pkn_cli.output.published import old_versions_note
-from pkn_cli.output.references import claimed_name, key_ref
+from pkn_cli.output.references import key_ref, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.sections import listed_name, section_lines
 from pkn_cli.output.tables import print_table, team_column_header
@@ -53,6 +53,7 @@ from pkn_protocol.control.circles import (
 )
 from pkn_protocol.control.mailboxes import DECIDE_GUEST, MAILBOX, GuestDecision, MailboxRequest
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, SET_ROLE, RoleRequest
+from pkn_protocol.naming import PersonName
 
 _YES_OPTION = click.option("--yes", "-y", is_flag=True, help="Do not ask.")
 
@@ -573,4 +574,4 @@ def _owner_name(circle: Circle) -> str:
 
 
 def _member_name(member: CircleMember) -> str:
-    return claimed_name(member.name) if member.claimed else sanitized(member.name)
+    return worded(PersonName(member.name, member.claimed))

@@ -15,12 +15,13 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.hits import describe_correction
 from pkn_cli.output.items import ref_of, title_of
 from pkn_cli.output.people import relationship_label
-from pkn_cli.output.references import author_name, key_ref
+from pkn_cli.output.references import key_ref, name_of, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import line_number
 from pkn_cli.output.terminal import dim, is_piped, is_terminal
 from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MAX_EXPERTS, WHO, Expert, FarExpert, WhoRequest
 from pkn_protocol.control.people import Trust
+from pkn_protocol.naming import name_by_id, name_far_expert
 
 
 @command(
@@ -72,7 +73,7 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
 
 def _print_expert(app: App, expert: Expert, prefix: str) -> None:
     is_self = expert.trust is Trust.SELF
-    name = author_name(expert.author, expert.author_name, claimed=expert.author_claimed, own=is_self)
+    name = name_of(expert)
     details = "" if is_self else f"  {key_ref(expert.author)}, {relationship_label(expert)}"
     app.say(f"{prefix}{name}{details}, {count(expert.matching, 'item')}")
     for item in expert.items:
@@ -80,8 +81,8 @@ def _print_expert(app: App, expert: Expert, prefix: str) -> None:
 
 
 def _print_far_expert(say: Callable[[str], None], expert: FarExpert) -> None:
-    go_between = author_name(expert.through, expert.through_name, claimed=expert.through_claimed, own=False)
-    name = f"{sanitized(expert.author_name)}, through {go_between}"
+    go_between = worded(name_by_id(expert.through, expert.through_name, claimed=expert.through_claimed))
+    name = worded(name_far_expert(expert))
     key = f"{key_ref(expert.author)}, " if expert.author else ""
     say(f"{name}  {key}{count(expert.matching, 'item')}")
     for item in expert.items:

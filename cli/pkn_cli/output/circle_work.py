@@ -11,10 +11,10 @@ from collections.abc import Iterator
 from pkn_cli.output.amounts import count
 from pkn_cli.output.items import title_of
 from pkn_cli.output.piped import this_computer, wording
-from pkn_cli.output.references import claimed_name, item_ref
-from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.references import item_ref, worded
 from pkn_cli.output.terminal import clip, prose_width
 from pkn_protocol.control.circle_work import CircleWork
+from pkn_protocol.naming import PersonName
 
 
 def work_at_risk_lines(work: CircleWork) -> Iterator[str]:
@@ -26,7 +26,7 @@ def work_at_risk_lines(work: CircleWork) -> Iterator[str]:
         if total:
             yield from ("", f"{heading}:")
         for contribution in contributions:
-            name = claimed_name(contribution.name) if contribution.claimed else sanitized(contribution.name)
+            name = worded(PersonName(contribution.name, contribution.claimed))
             yield clip(
                 f"  {item_ref(contribution.item)}  {contribution.kind} by {name}: "
                 f"{title_of(contribution.title)}",

@@ -24,5 +24,5 @@ def conflict_lines(item: ItemDetail) -> Iterator[str]:
         else:
             yield f"{conflicts_text}; to choose: {typed('edit {}', item_ref(item.item))}"
     if item.awaited:
-        names = " and ".join(name_of(contributor, own=contributor.own) for contributor in item.awaited)
+        names = " and ".join(name_of(contributor) for contributor in item.awaited)
         yield f"a change by {names} is on its way; this is the text without it"

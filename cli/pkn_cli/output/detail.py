@@ -13,7 +13,7 @@ from pkn_cli.output.amounts import ago, count, format_date, format_time, size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.conflicts import conflict_lines
 from pkn_cli.output.diffs import suggestion_lines
-from pkn_cli.output.items import describe_verdict, title_of
+from pkn_cli.output.items import describe_verdict, title_of, writers_of
 from pkn_cli.output.piped import this_computer, wording
 from pkn_cli.output.references import (
     distance_label,
@@ -23,11 +23,10 @@ from pkn_cli.output.references import (
     readers_label,
     relationship_labels,
     version_ref,
+    worded,
 )
 from pkn_cli.output.referrals import (
     conversation_lines,
-    credit_owner,
-    name_with_speaker,
     origin_lines,
     passing_lines,
     question_state_lines,
@@ -47,6 +46,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.references import item_link
 from pkn_protocol.control.threads import in_threads, is_by_stranger, standing, unfolded, without_decisions
 from pkn_protocol.control.verdicts import Verdict
+from pkn_protocol.naming import name_commenter
 
 _INDENT = 2
 _MAX_REPLY_DEPTH = 5
@@ -148,7 +148,7 @@ def _describe_origin(item: ItemDetail) -> str:
     readers = sanitized(item.audience) if is_piped() else readers_label(item)
     parts = [
         shown_version_ref(item) if is_piped() else "",
-        _name_writers(item) + (f", {key_ref(item.author)}" if shows_key else ""),
+        writers_of(item) + (f", {key_ref(item.author)}" if shows_key else ""),
         "" if relation == readers_label(item) else relation,
         ago(item.time) if item.dated is None else format_date(item.dated),
         "" if item.expires is None else f"expires {ago(item.expires)}",
@@ -199,20 +199,10 @@ def _state_lines(item: ItemDetail) -> Iterator[str]:
     if item.ended:
         yield from _wrap_to_terminal("moved to other readers" if item.ended == "moved" else "erased for good")
     elif item.trashed is not None:
-        trashed_by_text = (
-            "" if item.trashed_by is None else f" by {name_of(item.trashed_by, own=item.trashed_by.own)}"
-        )
+        trashed_by_text = "" if item.trashed_by is None else f" by {name_of(item.trashed_by)}"
         yield from _wrap_to_terminal(f"moved to the trash{trashed_by_text}, {ago(item.trashed)}")
     if item.size and not item.have_payload:
         yield from _wrap_to_terminal(_describe_content_location(item))
-
-
-def _name_writers(item: ItemDetail) -> str:
-    """Name the first writer, and then the last editor if that is another person."""
-    editor = sanitized(item.feed or "") or name_of(item, own=item.trust is Trust.SELF)
-    if item.begun_by is None:
-        return credit_owner(item, editor)
-    return f"{credit_owner(item, name_of(item.begun_by, own=item.begun_by.own))}, changed by {editor}"
 
 
 def format_play_time(duration_ms: int) -> str:
@@ -237,19 +227,18 @@ def _wrap_to_terminal(text: str) -> list[str]:
 def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Iterator[Field]:
     """Yield versions, ratings, tags by others, and the items that are connected with this one."""
     if item.versions > 1:
-        people = [name_of(contributor, own=contributor.own) for contributor in item.contributors]
+        people = [name_of(contributor) for contributor in item.contributors]
         yield "versions", f"{item.versions} by {_join_names(people, show_all)}"
     yield "rated", _format_ratings(item, show_all)
     tags = defaultdict[str, list[str]](list)
     for tag in item.tags_by:
-        tags[sanitized(tag.tag)].append(name_of(tag, own=tag.own))
+        tags[sanitized(tag.tag)].append(name_of(tag))
     yield (
         "tagged",
         _join_names([f"#{tag} ({_join_names(names, show_all)})" for tag, names in tags.items()], show_all),
     )
     shares = [
-        f"{name_of(share, own=share.own)}, "
-        f"{ago(share.time)}{f': {sanitized(share.note)}' if share.note else ''}"
+        f"{name_of(share)}, {ago(share.time)}{f': {sanitized(share.note)}' if share.note else ''}"
         for share in item.shares
     ]
     yield from _build_multiline_field("shared by", shares, show_all)
@@ -320,7 +309,7 @@ def _format_ratings(item: ItemDetail, show_all: bool) -> str:
     """
     if item.ratings.mean is None:
         return ""
-    ratings = [f"{name_of(rating, own=rating.own)} {rating.value}" for rating in item.ratings.by]
+    ratings = [f"{name_of(rating)} {rating.value}" for rating in item.ratings.by]
     people = (
         _join_names(ratings, show_all, total=item.ratings.count)
         if ratings
@@ -351,7 +340,7 @@ def _build_multiline_field(
 
 
 def _format_reference(item: Reference | Cutting) -> str:
-    author_suffix = f", by {name_of(item, own=item.own)}" if isinstance(item, Cutting) else ""
+    author_suffix = f", by {name_of(item)}" if isinstance(item, Cutting) else ""
     return f"{item_ref(item.id)}  {title_of(item.title)}{author_suffix}"
 
 
@@ -413,11 +402,13 @@ def _note_lines(
 
 
 def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
-    name = name_with_speaker(comment.shown_speaker, name_of(comment, own=comment.own))
+    name = worded(name_commenter(comment).credit)
     relationship_text = (
         f"through {sanitized(comment.through)}" if comment.through else distance_label(comment.distance)
     )
-    is_near = comment.own or comment.distance == 1 or comment.in_circle
+    is_near = (
+        comment.own or comment.distance == 1 or comment.in_circle or (comment.speaker and comment.through)
+    )
     detail_parts = [
         "",
         *([] if is_near else [relationship_text]),

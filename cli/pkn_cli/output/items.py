@@ -3,33 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from pkn_cli.output.amounts import ago, format_age, format_date, size
-from pkn_cli.output.references import author_name, item_ref, name_of
-from pkn_cli.output.referrals import credit_owner
+from pkn_cli.output.references import item_ref, name_of, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import terminal_width
-from pkn_protocol.control.kinds import Kind, Trust
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.control.verdicts import Verdict
+from pkn_protocol.naming import name_writer
+
+if TYPE_CHECKING:
+    # `pkn query` starts without loading the shapes of items.
+    from pkn_protocol.control.items import ItemDetail
 
 
-def author_of(item: ItemSummary) -> str:
-    """Return the name to show as an item's author.
-
-    For an entry of a feed, this is the feed's name. For any other item, it is the name of the person who
-    signed the item. If the signer only forwarded or kept somebody's words, that person comes first.
-    """
+def author_of(item: ItemSummary | ItemDetail) -> str:
+    """Name the author of an item's shown version, or its feed. The relation has its own place beside this."""
     if item.feed:
         return sanitized(item.feed)
-    return signer_of(item) if item.begun_by else credit_owner(item, signer_of(item))
-
-
-def signer_of(item: ItemSummary) -> str:
-    return author_name(
-        item.author, item.author_name, claimed=item.author_claimed, own=item.trust is Trust.SELF
-    )
+    return name_of(item) if item.begun_by else worded(name_writer(item).credit)
 
 
 def age_of(item: ItemSummary) -> str:
@@ -37,12 +32,11 @@ def age_of(item: ItemSummary) -> str:
     return format_age(item.time) if item.dated is None else format_date(item.dated)
 
 
-def writers_of(item: ItemSummary) -> str:
+def writers_of(item: ItemSummary | ItemDetail) -> str:
     """Name the first writer, and then the last editor if that is another person."""
     if item.begun_by is None:
         return author_of(item)
-    owner = credit_owner(item, name_of(item.begun_by, own=item.begun_by.own))
-    return f"{owner}, changed by {author_of(item)}"
+    return f"{worded(name_writer(item))}, changed by {author_of(item)}"
 
 
 def ref_of(item: ItemSummary) -> str:
@@ -97,4 +91,4 @@ def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
 def describe_verdict(verdict: Verdict) -> str:
     """Format a review mark, such as "still true", with its author and its age."""
     mark = sanitized(verdict.mark.replace("-", " "))
-    return f"{mark}: {name_of(verdict, own=verdict.own)}, {ago(verdict.time)}"
+    return f"{mark}: {name_of(verdict)}, {ago(verdict.time)}"

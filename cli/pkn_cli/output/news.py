@@ -6,15 +6,23 @@ import click
 
 from pkn_cli.output.amounts import format_age
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.items import author_of, ref_of, signer_of, title_of, writers_of
-from pkn_cli.output.references import audience_label, author_name, claimed_name, key_ref, relationship_labels
-from pkn_cli.output.referrals import credit_owner, name_with_speaker, passing_lines
+from pkn_cli.output.items import author_of, ref_of, title_of, writers_of
+from pkn_cli.output.references import (
+    audience_label,
+    key_ref,
+    mark_claimed,
+    name_of,
+    relationship_labels,
+    worded,
+)
+from pkn_cli.output.referrals import passing_lines
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
 from pkn_protocol import news_words
 from pkn_protocol.control.news import NewsLine, NewsReason
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.naming import name_actor, name_by_id
 
 _MIN_TITLE_WIDTH = 16
 _TITLE_WIDTH_BESIDE_COMMENT = 40
@@ -64,17 +72,13 @@ def format_people_news(sentence: news_words.PeopleSentence) -> str:
 
 
 def _subject_name(subject: news_words.Subject) -> str:
-    if subject.own:
-        return "you"
-    if not subject.name:
-        return key_ref(subject.id)
-    return claimed_name(subject.name) if subject.claimed else sanitized(subject.name)
+    return worded(name_by_id(subject.id, subject.name, claimed=subject.claimed, own=subject.own))
 
 
 def _describe_action(line: NewsLine) -> str:
     headline = news_words.headline_of(line)
     if line.reason is NewsReason.QUESTION and line.item.speaker and line.count == 1:
-        return f"{sanitized(line.item.speaker)} {sanitized(headline.action)}, through {signer_of(line.item)}:"
+        return f"{sanitized(line.item.speaker)} {sanitized(headline.action)}, through {name_of(line.item)}:"
     words = []
     if headline.source:
         source = clip(headline.source, _FEED_TITLE_WIDTH) if line.feed else headline.source
@@ -89,16 +93,9 @@ def _describe_action(line: NewsLine) -> str:
 
 def _actor_name(line: NewsLine) -> str:
     """Name the person who acted. All entries of a bundle have the same speaker."""
-    source = line.by or line.comment or line.shared
-    if source is None:
-        if line.item.speaker:
-            return f"{credit_owner(line.item, signer_of(line.item))},"
-        return sanitized(line.item.feed or "") or signer_of(line.item)
-    name = author_name(source.author, source.author_name, claimed=source.author_claimed, own=source.own)
-    comment = None if line.by else line.comment
-    if comment and comment.speaker:
-        return f"{name_with_speaker(comment.shown_speaker, name)},"
-    return f"{name}, through {sanitized(comment.through)}," if comment and comment.through else name
+    if line.item.feed and not (line.by or line.comment or line.shared):
+        return sanitized(line.item.feed)
+    return sanitized(name_actor(line).subject(mark_claimed))
 
 
 def _list_news_details(line: NewsLine) -> list[str]:

@@ -37,7 +37,8 @@ def print_person(person: Person, *, show_key: bool = True) -> None:
 def known_name(person: Person | Peer) -> str:
     """Name a person. On a terminal, a colleague has the name that their team uses, as in results."""
     member_name = None if is_piped() else person.member_name
-    return person_name(person.petname or member_name, person.name)
+    distinct_name = person.distinct_name if isinstance(person, Person) else None
+    return person_name(person.petname or member_name, distinct_name or person.name)
 
 
 def _self_given_name(person: Person) -> str:

@@ -6,7 +6,7 @@ A name that a person gave themselves is marked as such, because anybody can clai
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from pkn_cli.output.piped import released_audience, released_distance, released_membership, wording
 from pkn_cli.output.safe_text import sanitized
@@ -14,6 +14,7 @@ from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.naming import Authored, PersonName, name_author, name_by_id, name_go_between
 
 if TYPE_CHECKING:
     from pkn_protocol.control.items import ItemDetail
@@ -81,46 +82,34 @@ def person_ref(person: str, petname: str | None) -> str:
     return "'" + name.replace("'", "'\\''") + "'" if _SHELL_SPECIAL_CHAR_PATTERN.search(name) else name
 
 
+def mark_claimed(name: str) -> str:
+    # The first character still marks the name where a narrow column cuts off the rest.
+    return wording("“{name}” (unverified)", name=name)
+
+
+def worded(person: PersonName) -> str:
+    """Word a person for the terminal: the name, its mark if it is only claimed, and the go-between."""
+    return sanitized(person.words(mark_claimed))
+
+
 def claimed_name(name: str) -> str:
     """Mark a name that a person gave themselves, so that it is not taken for one that the user chose."""
-    if not name:
-        return "no name"
-    # The first character still marks the name where a narrow column cuts off the rest.
-    return wording("“{name}” (unverified)", name=sanitized(name))
+    return worded(PersonName(name, claimed=True)) if name else "no name"
 
 
 def author_name(author: str, name: str, *, claimed: bool, own: bool) -> str:
     """Name an author: you, a petname, a claimed name, or the beginning of the key."""
-    if own:
-        return "you"
-    if not name:
-        return key_ref(author)
-    return claimed_name(name) if claimed else sanitized(name)
+    return worded(name_by_id(author, name, claimed=claimed, own=own))
 
 
-class Authored(Protocol):
-    """Part of a reply that has an author."""
-
-    @property
-    def author(self) -> str: ...
-
-    @property
-    def author_name(self) -> str: ...
-
-    @property
-    def author_claimed(self) -> bool: ...
-
-
-def name_of(authored: Authored, *, own: bool) -> str:
-    """Name the author of an item or a remark."""
-    return author_name(authored.author, authored.author_name, claimed=authored.author_claimed, own=own)
+def name_of(authored: Authored, *, own: bool | None = None) -> str:
+    """Name the person who signed an item or a remark."""
+    return worded(name_author(authored, own=own))
 
 
 def person_name(petname: str | None, name: str | None) -> str:
     """Return the petname of a person, else the name that they claim, marked as claimed."""
-    if petname:
-        return sanitized(petname)
-    return claimed_name(name) if name else ""
+    return worded(PersonName(petname or name or "", claimed=not petname)) if petname or name else ""
 
 
 def distance_label(distance: int | None, *, blocked: bool = False, circles: tuple[str, ...] = ()) -> str:
@@ -154,10 +143,11 @@ def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
         return [released_membership(sanitized(item.audience), has_left=item.author_left)]
     is_blocked = item.trust is Trust.BLOCKED
     relation = "" if item.trust is Trust.SELF else distance_label(item.distance, blocked=is_blocked)
+    go_between = name_go_between(item)
     if item.colleague:
         relation = "colleague"
-    elif item.through and not is_blocked:
-        relation = f"through {sanitized(item.through)}"
+    elif go_between and not is_blocked:
+        relation = f"through {sanitized(str(go_between))}"
     unconfirmed_label = "" if item.unconfirmed_since is None else "unconfirmed copy"
     return [part for part in (relation, unconfirmed_label, audience_label(item)) if part]
 

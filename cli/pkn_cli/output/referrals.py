@@ -3,31 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
 
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.references import item_ref
+from pkn_cli.output.references import item_ref, name_of
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.questions import ANSWER, PASS_ON, READ, SEND_NOTE, Question
 from pkn_protocol.control.referrals import Conversation, MatchingNote, NoteOrigin, Passing, SentCopy
-from pkn_protocol.control.summaries import Contributor, ItemSummary, kept_note_credit
-
-if TYPE_CHECKING:
-    # `pkn query` starts without loading the shapes of items.
-    from pkn_protocol.control.items import ItemDetail
-
-
-def name_with_speaker(speaker: str | None, author: str) -> str:
-    """Return `SPEAKER, through AUTHOR` if the author relays another person's words; else the author."""
-    return f"{sanitized(speaker)}, through {author}" if speaker else author
-
-
-def credit_owner(item: ItemSummary | ItemDetail, owner: str) -> str:
-    """Name an item's owner, after the person whose words the owner only passed on or kept."""
-    if item.speaker and item.kept_by:
-        return kept_note_credit(sanitized(item.speaker), sanitized(item.carrier or ""), owner)
-    return name_with_speaker(item.speaker, owner)
+from pkn_protocol.control.summaries import Contributor
 
 
 def question_state_lines(conversation: Conversation | None) -> Iterator[str]:
@@ -126,7 +109,7 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
     elif passing.allowed and not passing.may_know and not passing.recipients:
         yield f"to pass it on to {passing.reach_in_words}: {typed('share {} --to NAME --onward', reference)}"
     for person in passing.may_know:
-        name = person.author_name
+        name = name_of(person)
         recipient = _recipient_argument(person)
         if passing.allowed:
             next_step = f"to pass it on: {typed('share {} --to {} --onward', reference, recipient)}"

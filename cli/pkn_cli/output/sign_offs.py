@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 
 def _person_name(person: Contributor) -> str:
-    return name_of(person, own=person.own)
+    return name_of(person)
 
 
 def _join_names(people: Sequence[Contributor]) -> str:

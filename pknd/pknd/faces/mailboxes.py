@@ -87,7 +87,7 @@ class MailboxApi:
         circle = state.circle or ""
         lacks_mailbox_address = bool(state.hint) and not state.address
         halt_reasons = (
-            f"{people_view.name(person)[0]}'s computer does not count this one as a member"
+            f"{people_view.label(person)}'s computer does not count this one as a member"
             for person in state.halted_by
         )
         return Mailbox(
@@ -101,13 +101,13 @@ class MailboxApi:
             files=state.files,
             size=state.bytes,
             problem=state.problem or next(halt_reasons, None),
-            pending_removals=tuple(sorted(people_view.name(person)[0] for person in state.pending_removals)),
+            pending_removals=tuple(sorted(people_view.label(person) for person in state.pending_removals)),
             removal_vanished=state.removal_vanished,
             moved=state.moved,
             unconfirmed=state.unconfirmed,
             left_behind=state.left_behind,
-            followed=tuple(sorted(people_view.name(person)[0] for person in state.followed)),
-            not_followed=tuple(sorted(people_view.name(person)[0] for person in state.not_followed)),
+            followed=tuple(sorted(people_view.label(person) for person in state.followed)),
+            not_followed=tuple(sorted(people_view.label(person) for person in state.not_followed)),
             unreadable=state.unreadable,
             held_back=state.held_back,
             guests=state.guests,

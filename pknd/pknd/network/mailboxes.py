@@ -113,7 +113,7 @@ class Mailboxes:
         if person and carriers:
             carriers = [box for box in carriers if person in box.status.parcel_readers]
             if not carriers:
-                return f"{view.name(person)[0]} {_NO_PARCEL_READER}"
+                return f"{view.label(person)} {_NO_PARCEL_READER}"
         if carriers:
             obstacles = [_explain_box_obstacle(box, audience, is_posted=is_posted) for box in carriers]
             return obstacles[0] if all(obstacles) else None

@@ -147,7 +147,11 @@ class Comment:
     speaker: str | None = field(default=None, kw_only=True)
     """The original writer of the text, if the comment's author has only forwarded that text."""
     speaker_label: str | None = field(default=None, kw_only=True)
-    """The `speaker` with a number, as in "Bea (2)", if an earlier writer in the thread has that name too."""
+    """The `speaker` as it must be shown, if the bare name would mislead.
+
+    It has a number, as in "Bea (2)", if an earlier writer in the thread has that name too. It is in quotation
+    marks if it could be taken for a known person's.
+    """
     reply_readers: str | None = field(default=None, kw_only=True)
     """A phrase for the people who would get the user's reply, if the reply is relayed with `onward`.
 

@@ -511,6 +511,8 @@ class ItemDetail:
     """A clause on the people outside `audience` who may read the item's answers, or a copy of the item."""
     through: str | None = field(default=None, kw_only=True)
     """The name of the person who supplied this item, if its author is outside the user's trust horizon."""
+    known_by: Contributor | None = field(default=None, kw_only=True)
+    """A friend or colleague whose list of friends has the author, who is outside the user's trust horizon."""
     unconfirmed_since: int | None = field(default=None, kw_only=True)
     """The time at which this cached copy was last confirmed as current, if that is over 30 days ago.
 

@@ -184,6 +184,12 @@ class Person:
     member_name: str | None = None
     former_circles: tuple[str, ...] = ()
     met_in: tuple[str, ...] = ()
+    distinct_name: str | None = None
+    """The claimed name with the start of the key, if the bare name would not tell the person from another."""
+    namesakes: tuple[str, ...] = ()
+    """The did:keys of the other people whom the user or a team calls by the name that this person claims."""
+    known_by: tuple[str, ...] = ()
+    """The did:keys of the friends and colleagues whose lists of friends have this stranger."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,6 +5,8 @@ from __future__ import annotations
 from pkn_protocol.control.referrals import Conversation, MatchingNote, Passing
 from pkn_protocol.control.remarks import Remark
 from pkn_protocol.control.routes import NOTHING, Route, between
+from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.naming import PersonName, name_author
 from pkn_protocol.values import dataclass
 
 HELP, YOURS, OTHERS = "help", "yours", "others"
@@ -58,6 +60,8 @@ class Question:
     """Whether the user may now pass the question on, also to one more person."""
     solved: MatchingNote | None = None
     """An earlier question that is like this one, and is solved."""
+    owner: Contributor | None = None
+    """The person who signed the question: the `carrier` if there is one, and otherwise the `asker`."""
 
     @property
     def needs_user(self) -> bool:
@@ -65,9 +69,15 @@ class Question:
         return self.act == READ or self.group == HELP
 
     @property
+    def asker_name(self) -> PersonName:
+        """The asker, with any person who forwarded the question."""
+        owner = name_author(self.owner) if self.owner else PersonName(self.carrier or self.asker)
+        return PersonName(self.asker, through=owner, passed_on=True) if self.carrier else owner
+
+    @property
     def asker_in_words(self) -> str:
         """The asker's name, and the name of any person who forwarded it: "Anna, through Carla"."""
-        return f"{self.asker}, through {self.carrier}" if self.carrier else self.asker
+        return str(self.asker_name)
 
 
 @dataclass(frozen=True, slots=True)

@@ -42,7 +42,8 @@ class ItemSummary:
     """One item as lists show it: the fields of its current record, and its state on this computer.
 
     `author_name` is the user's petname for the author. Without a petname it is the name that the author
-    claims, and `author_claimed` is true. `begun_by` is the item's first writer, if `author` is a later
+    claims, and `author_claimed` is true. A claimed name that another person has too ends with the start of
+    the author's key. `begun_by` is the item's first writer, if `author` is a later
     editor. `author_left` says that the item is for a circle that `author` is no longer in.
 
     `sources` are the devices that are known to hold the content. `verified` says that the record's signature
@@ -78,6 +79,8 @@ class ItemSummary:
     trashed_by: Contributor | None = field(default=None, kw_only=True)
     through: str | None = field(default=None, kw_only=True)
     """The name of the person who supplied this item, if its author is outside the user's trust horizon."""
+    known_by: Contributor | None = field(default=None, kw_only=True)
+    """A friend or colleague whose list of friends has the author, who is outside the user's trust horizon."""
     colleague: bool = field(default=False, kw_only=True)
     """The author shares a team with the user, and is not trusted."""
     unconfirmed_since: int | None = field(default=None, kw_only=True)
@@ -94,7 +97,8 @@ class ItemSummary:
     speaker: str | None = field(default=None, kw_only=True)
     """The original writer of a forwarded question or note, according to `author`.
 
-    The note may also be a copy that an asker kept for the question's readers.
+    The note may also be a copy that an asker kept for the question's readers. The name is in quotation marks
+    if it could be taken for a known person's.
     """
     kept_by: str | None = field(default=None, kw_only=True)
     """For a kept note, the name of the asker who kept it, or "you"."""

@@ -10,10 +10,9 @@ import re
 from collections.abc import Sequence
 from datetime import date
 
-from pkn_protocol.control.items import Comment
 from pkn_protocol.control.news import ERASURE_LATE, LATE, NewsLine
 from pkn_protocol.control.sign_offs import ReadRequest
-from pkn_protocol.control.summaries import Contributor, ItemSummary
+from pkn_protocol.naming import name_actor, name_author
 from pkn_protocol.news_words import action_of, quote_of
 from pkn_protocol.values import value_class
 from pknd.faces.news_links import news_address
@@ -39,7 +38,7 @@ class Notification:
 def news_notification(line: NewsLine, *, is_restricted: bool) -> Notification:
     """Build the notification for a line of news. `is_restricted` hides its title and quotation."""
     address = news_address(line)
-    action = f"{_author_name(line.by or line.comment or line.item)} {action_of(line)}"
+    action = f"{name_actor(line).subject()} {action_of(line)}"
     if is_restricted:
         return _plain_notification(f"{action} {_HIDDEN_TITLE_PLACEHOLDER}", "", address)
     # The system would keep the erased words that such a title may have.
@@ -66,7 +65,7 @@ def request_notification(
         return _plain_notification(f"{due}: read and sign {title}", note, address)
     action = "reminds" if request.reminded else "asks"
     return _plain_notification(
-        f"{_author_name(request.asker)} {action} you to read {title}",
+        f"{name_author(request.asker)} {action} you to read {title}",
         f"{due}. {note}" if due else note,
         address,
     )
@@ -83,10 +82,6 @@ def combine_notifications(first_few: Sequence[Notification], count: int) -> Noti
 def _format_due_date(due: date, today: date) -> str:
     days = (due - today).days
     return "Overdue" if days < 0 else "Due " + {0: "today", 1: "tomorrow"}.get(days, f"on {due.day} {due:%B}")
-
-
-def _author_name(person: Contributor | Comment | ItemSummary) -> str:
-    return f"“{person.author_name}”" if person.author_claimed else person.author_name
 
 
 def _plain_notification(title: str, body: str, address: str) -> Notification:

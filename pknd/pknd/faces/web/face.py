@@ -25,6 +25,14 @@ from pkn_protocol.control.items import MAX_COPIED_BYTES, Comment, ItemDetail, Sh
 from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_IS_LATE, GUEST_WAITS
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import Contributor, ItemSummary
+from pkn_protocol.naming import (
+    Authored,
+    PersonName,
+    name_author,
+    name_far_expert,
+    name_go_between,
+    name_person,
+)
 from pkn_protocol.news_words import RATING_WORDS
 from pkn_protocol.records.ids import did_key
 from pknd.base.advice import with_advice
@@ -144,12 +152,13 @@ class KnownPeople:
 
     @staticmethod
     def display_name(person: Person) -> str:
-        return person.petname or person.name or person.id[-10:]
+        """Name a person. A name that is only claimed is quoted."""
+        return str(name_person(person))
 
     def voucher_name(self, author: str, voucher: str | None = None) -> str | None:
-        """Return the name of the person who vouches for `author`, or None if no such person is known."""
+        """Name a person who vouches for `author`, or else one who has `author` as a friend."""
         person = self._people_by_id.get(author)
-        voucher_id = voucher or next(iter(person.vouched_by if person is not None else ()), None)
+        voucher_id = voucher or next(iter((*person.vouched_by, *person.known_by) if person else ()), None)
         vouching_person = None if voucher_id is None else self._people_by_id.get(voucher_id)
         return None if vouching_person is None else self.display_name(vouching_person)
 
@@ -171,12 +180,11 @@ class KnownPeople:
 
     def _author_speaker(self, item: ItemSummary) -> Speaker:
         if item.feed:
-            return Speaker(item.feed, item.feed, 0, is_feed=True)
+            return Speaker(item.feed, PersonName(item.feed), 0, is_feed=True)
         person = self._people_by_id.get(item.author)
         author = build_speaker(
             item.author,
-            item.author_name,
-            claimed=item.author_claimed,
+            name_author(item),
             trust=item.trust,
             distance=item.distance,
             circles=(item.audience,) if item.distance == 1 else () if person is None else person.circles,
@@ -185,8 +193,9 @@ class KnownPeople:
             voucher_name=self.voucher_name(item.author) if item.distance not in (None, 0, 1) else None,
         )
         author = self._relabel_two_person_team(author)
-        if item.through and item.trust is Trust.NONE and author.distance > 1:
-            return replace(author, note=f"through {item.through}")
+        go_between = name_go_between(item)
+        if go_between and item.trust is Trust.NONE and author.distance > 1:
+            return replace(author, note=f"through {go_between}")
         return (
             as_former_member(author, item.audience)
             if item.author_left and item.trust is Trust.NONE
@@ -197,17 +206,17 @@ class KnownPeople:
         """Describe the person who wrote an item's first version."""
         if (first_author := item.begun_by) is None:
             return self.speaker(item)
-        writer = self.speaker_by_id(
-            first_author.author,
-            first_author.author_name,
-            claimed=first_author.author_claimed,
-            own=first_author.own,
-        )
+        writer = self.signer(first_author)
         person = self._people_by_id.get(first_author.author)
         has_left = (
             person is not None and item.audience in person.former_circles and person.trust is Trust.NONE
         )
         return credit_item(item, as_former_member(writer, item.audience) if has_left else writer)
+
+    def signer(self, authored: Authored) -> Speaker:
+        """Describe the person who signed a version or a remark."""
+        name = name_author(authored)
+        return self.speaker_by_id(authored.author, name.name, claimed=name.claimed, own=name.own)
 
     def speaker_by_id(self, author: str, name: str, *, claimed: bool, own: bool = False) -> Speaker:
         """Describe the person with the id `author`, such as the writer of a comment.
@@ -216,10 +225,10 @@ class KnownPeople:
         has confirmed it.
         """
         if own:
-            return Speaker(author, "You", 0)
+            return Speaker(author, PersonName(name, own=True), 0)
         person = self._people_by_id.get(author)
         if person is None:
-            return build_speaker(author, name, claimed=claimed, trust=Trust.NONE, distance=None)
+            return build_speaker(author, PersonName(name, claimed), trust=Trust.NONE, distance=None)
         named_person = self.person_speaker(person, self.voucher_name(author))
         return (
             as_former_member(named_person, self._circle)
@@ -231,7 +240,7 @@ class KnownPeople:
         """Return a circle member's name, or "you". An unconfirmed name is put in quotation marks."""
         if self.me is not None and member.id == self.me.id:
             return "you"
-        return f"“{member.name}”" if member.claimed else member.name
+        return str(PersonName(member.name, member.claimed))
 
     def other_member_names(self, circle: Circle) -> str:
         """Name the people who are in a circle with the user, in one short phrase."""
@@ -242,12 +251,10 @@ class KnownPeople:
 
     def comment_speaker(self, comment: Comment | Contributor | ShareBy) -> Speaker:
         """Describe the author of a comment. For a forwarded comment, describe the original writer."""
-        commenter = self.speaker_by_id(
-            comment.author, comment.author_name, claimed=comment.author_claimed, own=comment.own
-        )
+        commenter = self.signer(comment)
         # The list of people lacks the name that a colleague has in a circle.
         if commenter.distance == 1 and not comment.author_claimed:
-            commenter = replace(commenter, name=comment.author_name)
+            commenter = replace(commenter, person=name_author(comment))
         if isinstance(comment, Comment) and comment.through and commenter.distance == STRANGER_DISTANCE:
             commenter = replace(commenter, note=f"through {comment.through}")
         # Verdicts and shares come here too.
@@ -333,6 +340,8 @@ class Face:
             "way": link_for_hint,
             "with_mentions": link_mentions,
             "in_words": with_advice,
+            "author": name_author,
+            "far_expert": name_far_expert,
         }
         self._templates.globals |= {
             "icon": icons.icon,
@@ -491,7 +500,7 @@ class Face:
             item.audience,
             known_people.trusted_names,
             is_own=item.trust is Trust.SELF,
-            author=item.author_name,
+            author=str(name_author(item, own=False)),
         )
 
     def render(

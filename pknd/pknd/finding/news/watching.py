@@ -286,7 +286,7 @@ def _describe_watch(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, n
         )
     owner = parse_did_key(target.tree)
     folder = TreeReader(db, ItemFilter(now=now), owner).folder(target.path)
-    name = view.name(owner)[0]
+    name = view.label(owner)
     return Watched(
         folder.title or folder.name or name,
         row.created_at,

@@ -106,7 +106,7 @@ class Introductions:
             problem = "this question did not come through a friend"
             raise DomainError(ErrorCode.CONFLICT, problem, "write to its asker directly")
         if not request.yes:
-            consent_text = _CONSENT_TEXT.format(addressee.name, view.name(addressee.person)[0])
+            consent_text = _CONSENT_TEXT.format(addressee.name, view.label(addressee.person))
             consent_text += (
                 f" Your name and words go to {addressee.comment_readers}. {addressee.delay_warning}"
             )
@@ -150,7 +150,7 @@ class Introductions:
             problem = f"this invitation would make you trust {name}, so it is no introduction"
             raise DomainError(ErrorCode.BAD_INVITATION, problem, "make an offer of your own")
         if not request.yes:
-            consent_text = _CONSENT_TEXT.format(name, self._social_wing.people.view.name(offer.go_between)[0])
+            consent_text = _CONSENT_TEXT.format(name, self._social_wing.people.view.label(offer.go_between))
             raise confirmation_error(
                 f"{consent_text} {name} is the team's admin, and can add other people later."
                 " The question's readers see your name and that you accepted",

@@ -58,7 +58,8 @@ def next_step_as_asker(view: PeopleView, side: Side, conversation: Conversation)
 def next_step_as_helper(view: PeopleView, side: Side, referrals: Sequence[Side], passing: Passing) -> RowStep:
     """Describe the user's part in another person's question. `referrals` are the user's own, for it."""
     if follow_up := follow_up_for(side, view.me):
-        writer = follow_up.comment.speaker or view.name(follow_up.author)[0]
+        speaker = follow_up.comment.speaker
+        writer = view.passed_on_name(speaker, follow_up.author) if speaker else view.label(follow_up.author)
         return RowStep(f"{writer} wrote back{_quote(follow_up)}", ANSWER, HELP)
     if referrals:
         return _next_step_as_go_between(view, side, referrals)
@@ -91,7 +92,7 @@ def _next_step_as_go_between(view: PeopleView, side: Side, referrals: Sequence[S
     if latest is None:
         return RowStep(hint, WAIT)
     referral, reply = latest
-    writer = view.name(reply.author)[0]
+    writer = view.label(reply.author)
     if reply.comment.onward:
         return RowStep(f"{hint}. {writer} answered{_quote(reply)}", WAIT)
     hint = f"{hint}. {writer} wrote to you{_quote(reply)}"

@@ -160,7 +160,7 @@ class NoteAnswers:
         note = await self._clean_note(text, targets)
         if source:
             self._previewed_sources[_preview_key(addressee, note.text)] = source
-        readers = [self._people.view.name(addressee.person)[0]]
+        readers = [self._people.view.label(addressee.person)]
         if addressee.other_side:
             readers.insert(0, addressee.name)
         preview = EnclosurePreview(
@@ -241,7 +241,7 @@ class NoteAnswers:
         if person in self._reachable_people():
             return ""
         return (
-            f"{view.name(person)[0]} is not connected now, and no mailbox reaches them."
+            f"{view.label(person)} is not connected now, and no mailbox reaches them."
             " This waits until your computers connect."
         )
 
@@ -344,7 +344,7 @@ def _preview_key(addressee: Addressee, text: str) -> bytes:
 
 def _reason_cannot_enclose(view: PeopleView, person: AuthorId, other_side: OtherSide | None) -> str | None:
     """Return the reason why no enclosure can be sealed for `person`, or None if one can."""
-    friend_name = view.name(person)[0]
+    friend_name = view.label(person)
     if person == view.me:
         return "a note goes to the person who asks, or to the writer of a passed-on answer"
     if other_side and not other_side.crossing.relays:

@@ -328,6 +328,7 @@ class QuestionList:
             passing,
             can_pass_on,
             passing.solved[0] if passing and passing.solved else None,
+            view.contributor(conversation_side.owner or listed.version.record.author),
         )
 
 
@@ -353,7 +354,7 @@ def _name_asker_and_go_between(
     side = listed.side
     owner = view.name(side.owner or listed.version.record.author)[0]
     if side.referral:
-        return side.referral.asker, owner
+        return view.passed_on_name(side.referral.asker, side.owner), owner
     if is_own:
         return "you", None
     return owner, None

@@ -104,7 +104,7 @@ class Referrals:
         other_side = read_other_side(db, view, record, record.id)
         problem = other_side.problem if other_side else ""
         return Passing(
-            asker=referral.asker,
+            asker=view.passed_on_name(referral.asker, owner),
             readers=referral.readers,
             notes=notes,
             takes_notes=can_enclose_note and body_of(record).relays and not problem,
@@ -165,7 +165,7 @@ class Referrals:
         view = self._publisher.people
         if asker is None or view.search_distances.get(asker) != 1:
             return ""
-        return f"{view.name(asker)[0]} is told when you pass it on, but not to whom"
+        return f"{view.label(asker)} is told when you pass it on, but not to whom"
 
     async def _check_not_trashed(self, referral: Record) -> None:
         state = await self._env.store.read(lambda db: state_of(db, referral.item_id))
@@ -190,7 +190,7 @@ class Referrals:
         remark = self._remark_service.build_reply(referral.record, question)
         if not asker_to_notify:
             return remark
-        notice = f"{view.name(asker_to_notify)[0]} sees that you passed it on, but not to whom"
+        notice = f"{view.label(asker_to_notify)} sees that you passed it on, but not to whom"
         return replace(remark, warnings=(notice, *remark.warnings))
 
     def _draft_referral(self, question: StoredRecord, audience: str, note: str) -> UnsignedVersion:

@@ -65,7 +65,7 @@ def describe_far_experts(
         through_name, is_name_claimed = view.name(go_between)
         expert = FarExpert(
             author=did_key(writer.author) if writer.author else None,
-            author_name=writer.name,
+            author_name=writer.name if writer.author else view.passed_on_name(writer.name, go_between),
             through=did_key(go_between),
             through_name=through_name,
             through_claimed=is_name_claimed,

@@ -243,7 +243,7 @@ def summarise_change(
         ),
         erases=any(plan.erased for plan in plans),
         losses=count_losses(db, records) + Losses(files=len(files)),
-        new_readers=tuple(sorted(people.name(reader)[0] for reader in new_readers)),
+        new_readers=tuple(sorted(people.label(reader) for reader in new_readers)),
     )
 
 
@@ -365,7 +365,7 @@ def _describe_suggestions(
     labels_by_deleted: dict[bool, list[str]] = {True: [], False: []}
     for record in (suggestion.record for suggestion in find_open_suggestions(db, items, now)):
         reference = cid_text(record.id).removeprefix("bafyrei")[:_SHORT_ID_CHARS]
-        labels_by_deleted[record.item_id in deleted].append(f"{reference} by {people.name(record.author)[0]}")
+        labels_by_deleted[record.item_id in deleted].append(f"{reference} by {people.label(record.author)}")
     if labels_by_deleted[False]:
         yield (
             "waiting suggestions that you can still accept for the new readers: "
@@ -385,7 +385,7 @@ def _audience_with_members(people: PeopleView, audience: str) -> str:
 
 
 def _format_names(people: PeopleView, authors: Iterable[AuthorId]) -> str:
-    return _format_list(sorted(people.name(author)[0] for author in authors))
+    return _format_list(sorted(people.label(author) for author in authors))
 
 
 def describe_history(

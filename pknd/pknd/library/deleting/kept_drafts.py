@@ -81,7 +81,7 @@ def _format_erased_by_line(lost_record: Record, finder: ErasedWorkFinder, people
         return "> You deleted this on another computer, which did not have your last edit."
     name, circle = (
         re.sub(r"[^\w .-]", "", label)
-        for label in (people.name(eraser)[0], audience_label(people, lost_record.audience or PUBLIC))
+        for label in (people.label(eraser), audience_label(people, lost_record.audience or PUBLIC))
     )
     if finder.deletion_of(lost_record).extra.get("ended") == ENDED_MOVED:
         return f"> {name} moved this page out of {circle}. This copy of your words is private."

@@ -108,7 +108,7 @@ class OldVersions:
         await store.erase_traces()
         notes = [_COPIES_REMAIN_WARNING] if old_versions and head.record.audience != PRIVATE else []
         if names := sorted(
-            {self._publisher.people.name(version.record.author)[0] for version in foreign_versions}
+            {self._publisher.people.label(version.record.author) for version in foreign_versions}
         ):
             notes.append(f"the versions by {', '.join(names)} stay: each author drops their own")
         notes += await store.read(partial(self._warn_of_quotes, items=[head, *move_notices]))
@@ -141,7 +141,7 @@ class OldVersions:
                     template = (
                         "the changes sent by {} quote" if body.quote is None else "comments by {} may quote"
                     )
-                    authors_by_template[template].add(self._publisher.people.name(comment.record.author)[0])
+                    authors_by_template[template].add(self._publisher.people.label(comment.record.author))
         return [
             f"{template.format(', '.join(sorted(authors)))} old lines: each writer deletes their own"
             for template, authors in authors_by_template.items()

@@ -262,7 +262,7 @@ class EditingService:
         def version_label(cid: Cid) -> str:
             version = next(candidate for candidate in planned_merge.versions if candidate.record.id == cid)
             number = planned_merge.numbers.get(cid)
-            author = "you" if version.record.author == view.me else view.name(version.record.author)[0]
+            author = "you" if version.record.author == view.me else view.label(version.record.author)
             printable_author = " ".join("".join(char for char in author if char.isprintable()).split())
             return f"{'cutting' if number is None else f'version {number}'} by {printable_author}"
 

@@ -139,12 +139,12 @@ async def send_suggestion(
 def _format_approver_names(state: ItemState, view: PeopleView) -> str:
     """Name the people who can accept or decline a suggestion on an item, for a message to the user."""
     if state.circle is None:
-        return "its author" if state.creator is None else view.name(state.creator)[0]
+        return "its author" if state.creator is None else view.label(state.creator)
     is_owner_still_writer = state.owner in view.readers(state.circle) - circle_readers(
         view.circles.get(state.circle)
     )
     return (
-        f"{view.name(state.owner)[0]} or an admin"
+        f"{view.label(state.owner)} or an admin"
         if state.owner and is_owner_still_writer
         else "an admin of the team"
     )

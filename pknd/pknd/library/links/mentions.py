@@ -161,11 +161,10 @@ def mention_warnings(view: PeopleView, text: str, readers: MentionAudience) -> t
                 yield f'"{mention.text}" tells nobody; did you mean {index.format_mention(similar_person)}?'
             return
         person = mention.people[0]
-        name = view.name(mention.people[0])[0]
+        name = view.label(mention.people[0])
         if len(mention.people) > 1:
             alternatives = " or ".join(
-                f"{index.format_mention(candidate)} ({view.name(candidate)[0]})"
-                for candidate in mention.people
+                f"{index.format_mention(candidate)} ({view.label(candidate)})" for candidate in mention.people
             )
             yield (
                 f'"{mention.text}" can mean {len(mention.people)} people, so nobody is told; '
@@ -181,7 +180,7 @@ def mention_warnings(view: PeopleView, text: str, readers: MentionAudience) -> t
         elif person not in notified_people:
             yield f"only the first {limits.MENTIONS} people that a text mentions are told"
         elif person not in readers.known_readers and readers.trusted_by is not None:
-            yield f"{name} can read this, and is told, only if {view.name(readers.trusted_by)[0]} trusts them"
+            yield f"{name} can read this, and is told, only if {view.label(readers.trusted_by)} trusts them"
 
     distinct = {mention.text: mention for mention in index.find_mentions(text)}
     return tuple(dict.fromkeys(line for mention in distinct.values() for line in warn_about(mention)))[
@@ -227,7 +226,7 @@ class Mentions:
                 (
                     person not in readers.known_readers,
                     view.distances.get(person, 1),
-                    view.name(person)[0],
+                    view.label(person),
                     person,
                 )
                 for person in (view.neighbours | readers.known_readers) - view.blocked - {view.me}

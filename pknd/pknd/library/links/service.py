@@ -83,10 +83,7 @@ class LinkService:
                 record = stored.record
                 if isinstance(record.body, Item):
                     path = state_of(db, record.item_id).path or TOP
-                    name, is_name_self_chosen = view.name(record.author)
-                    author_label = (
-                        "" if record.author == view.me else f"“{name}”" if is_name_self_chosen else name
-                    )
+                    author_label = "" if record.author == view.me else view.label(record.author)
                     readers = f"for {describe_audience(view, record.audience or PUBLIC)}"
                     detail = " · ".join(filter(None, (path.strip("/"), author_label, readers)))
                     link = _shortest_link(record.item_id, record.body.title, path, title_resolver)

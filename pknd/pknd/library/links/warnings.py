@@ -108,7 +108,7 @@ def _describe_narrower_readers(view: PeopleView, origin: LinkOrigin, target: Ite
     if owner is not None and owner != view.me and name_in(audience) is None:
         if are_readers_known and view.readers(origin.audience) <= {owner}:
             return None
-        name = view.name(owner)[0]
+        name = view.label(owner)
         return f"people whom {name} trusts" if audience == TRUSTED else f"{name} and you"
     if are_readers_known and not widens_audience(audience, origin.audience, view):
         return None

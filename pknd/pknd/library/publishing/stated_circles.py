@@ -53,7 +53,7 @@ def _find_audience_risk(view: PeopleView, stated: str, audience: str) -> tuple[s
     circle = view.circles.get(audience)
     if circle is None or circle.owner == view.me or audience in view.joined_circle_ids:
         return None
-    reason = f'"{circle.name}" is a team that {view.name(circle.owner)[0]} added you to'
+    reason = f'"{circle.name}" is a team that {view.label(circle.owner)} added you to'
     if _unconfirmed_petname(view, circle.owner) is not None:
         return reason, "join that team"
     if stated.rpartition("/")[0]:

@@ -84,6 +84,7 @@ def detail_of(
         begun_by=summary.begun_by,
         colleague=summary.colleague,
         through=summary.through,
+        known_by=summary.known_by,
         unconfirmed_since=summary.unconfirmed_since,
         by=record.by.hex(),
         trust=summary.trust,

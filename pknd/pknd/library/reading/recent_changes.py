@@ -22,7 +22,7 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
 from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.library.reading.trash import trashed_folder_of
-from pknd.library.remarks.answer_notes import speaker_of
+from pknd.library.remarks.answer_notes import shown_speaker_of
 from pknd.library.versions.history import identify_person
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
@@ -302,7 +302,7 @@ def _summarise_records(
         local_excerpt(db, main_version) if main_version else "",
         blank_front_pages=int(is_blank_front_page(db, state.item)),
         is_question=state.kind == "question",
-        speaker=speaker_of(db, main_version.record) if main_version else None,
+        speaker=shown_speaker_of(db, view, main_version.record) if main_version else None,
     )
 
 

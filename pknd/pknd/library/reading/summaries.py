@@ -16,7 +16,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.excerpts import plain_excerpt
 from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.library.links.companion_files import episode_of
-from pknd.library.remarks.answer_notes import keeper_and_carrier, speaker_of
+from pknd.library.remarks.answer_notes import keeper_and_carrier, shown_speaker_of
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.network.channel.network import Network
 from pknd.social.trust.audiences import audience_label
@@ -94,7 +94,7 @@ def summary_of(
         dated=record.dated,
         feed=feed_title(db, episode_of(db, stored) or record) if record.author == view.me else None,
         has_page=has_page(record),
-        speaker=speaker_of(db, record),
+        speaker=shown_speaker_of(db, view, record),
         kept_by=kept_by,
         carrier=carrier,
         sent=is_source or is_enclosure(record),
@@ -105,6 +105,7 @@ def summary_of(
         author_left=record.author in view.former_members(record.audience or PUBLIC),
         colleague=view.search_distances.get(record.author) == 1 and record.author not in view.trusted,
         through=supplier_name(view, supplier) if supplier else None,
+        known_by=view.contributor(mutual_contacts[0]) if mutual_contacts else None,
         unconfirmed_since=copy.confirmed if copy and copy.lapsed else None,
     )
 
@@ -121,7 +122,7 @@ def supplier_name(view: PeopleView, supplier: AuthorId) -> str | None:
 def _first_writer(owner: AuthorId | None, record: Record, view: PeopleView) -> Contributor | None:
     if owner is None or owner == record.author:
         return None
-    return Contributor(did_key(owner), *view.name(owner), own=owner == view.me)
+    return view.contributor(owner)
 
 
 def summary_fields(summary: ItemSummary) -> dict[str, Any]:

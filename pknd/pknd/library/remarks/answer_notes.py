@@ -183,7 +183,7 @@ def _caption_enclosure(db: sqlite3.Connection, view: PeopleView, side: Side, ans
 def _describe_absent_note(view: PeopleView, side: Side, answer: ThreadEntry) -> AnswerNote:
     """Describe a note that is still on its way to the user, or that is for other people."""
     post = answer.post
-    sender = view.name(post.author)[0]
+    sender = view.label(post.author)
     reader = _enclosure_reader(side, post)
     if view.me in (reader, post.author):
         sending_computer = "your other computer" if post.author == view.me else sender
@@ -192,7 +192,7 @@ def _describe_absent_note(view: PeopleView, side: Side, answer: ThreadEntry) -> 
     recipient = recipient_name(view, side, post)
     other_reader = sender if answer.carrier else display_name(view, reader)
     readers = " and ".join(dict.fromkeys((recipient, other_reader)))
-    notice = f"{answer.speaker or sender} sent {recipient} a note. "
+    notice = f"{name_answer_writer(view, answer) if answer.speaker else sender} sent {recipient} a note. "
     if post.comment.for_readers:
         notice += f"{readers} can read it, and {recipient} may keep it for the readers of the question"
     else:
@@ -221,7 +221,7 @@ def reason_cannot_keep(db: sqlite3.Connection, view: PeopleView, side: Side, ans
     if audience_kind_of(side.audience) not in KEPT_NOTE_AUDIENCES or audience == "private":
         return "a note can be kept only for a team or for your trusted people"
     if not answer.post.comment.for_readers:
-        return f"{answer.speaker or display_name(view, answer.post.author)} sent this note for you only"
+        return f"{name_answer_writer(view, answer)} sent this note for you only"
     if not may_write(view, audience):
         return f"you cannot add notes to {describe_audience(view, audience)}"
     if side.has_ended or has_ended(db, answer.enclosure):
@@ -258,6 +258,21 @@ def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
     return stated_speaker(comment) if comment else None
 
 
+def shown_speaker_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> str | None:
+    """Return `speaker_of` for a screen, where the name must not pass for a known person's."""
+    speaker = speaker_of(db, version)
+    if speaker is None:
+        return None
+    # A kept note's signer had the name from a go-between.
+    return view.passed_on_name(speaker, None if is_kept_note(version) else version.author)
+
+
+def name_answer_writer(view: PeopleView, answer: ThreadEntry) -> str:
+    """Name the person who wrote a comment on a question, for a sentence."""
+    signer = answer.post.author
+    return view.passed_on_name(answer.speaker, signer) if answer.speaker else display_name(view, signer)
+
+
 def keeper_and_carrier(
     db: sqlite3.Connection, view: PeopleView, version: Record
 ) -> tuple[str | None, str | None]:
@@ -285,7 +300,7 @@ def origin_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> Note
     """
     if not (is_enclosure(version) or is_kept_note(version)):
         return None
-    speaker_name = speaker_of(db, version)
+    speaker_name = shown_speaker_of(db, view, version)
     sender = owner_of(db, version.item_id) or version.author
     if is_kept_note(version):
         answer = answer_of_kept_note(db, version)
@@ -349,4 +364,4 @@ def recipient_name(view: PeopleView, side: Side, post: Post) -> str:
 def display_name(view: PeopleView, person: AuthorId | None) -> str:
     if person is None:
         return "the answer's writer"
-    return "you" if person == view.me else view.name(person)[0]
+    return "you" if person == view.me else view.label(person)

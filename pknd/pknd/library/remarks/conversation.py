@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.referrals import Conversation, PassedOn, UndeliveredReferral
+from pkn_protocol.naming import PersonName
 from pkn_protocol.questions.crossing import ForwardingObstacle
 from pkn_protocol.questions.facts import Post, Side
 from pkn_protocol.questions.state import (
@@ -47,7 +48,7 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
     forwardings = [
         PassedOn(
             did_key(referral_progress.carrier),
-            view.name(referral_progress.carrier)[0],
+            view.label(referral_progress.carrier),
             referral_progress.time,
             ended=referral_progress.has_ended,
         )
@@ -114,7 +115,7 @@ def warn_of_ended_mark(db: sqlite3.Connection, view: PeopleView, answer: model.R
         return ()
     solution = solution_of(side)
     if solution and solution.comment_id == first_version_id(answer):
-        who = "you" if side.owner == view.me else view.name(side.owner)[0]
+        who = "you" if side.owner == view.me else view.label(side.owner)
         return (f'your edit ends the mark "solved", which was for the earlier words; {who} can set it again',)
     is_sent_onward = isinstance(answer.body, model.Comment) and answer.body.onward
     if side.referral and is_sent_onward and question_status_of(side, view) is QuestionStatus.SOLVED:
@@ -153,12 +154,13 @@ def _describe_comment(
         and bool(post.comment.encloses)
     )
     speaker = stated_speaker(post.record)
+    speaker_label = _label_speaker(view, post, contribution.speaker)
     return replace(
         comment,
         reply_to=cid_text(contribution.parent) if contribution.parent else comment.reply_to,
         mark=CLOSED if post.comment.mark == CLOSED and post.author == side.owner else comment.mark,
         speaker=speaker,
-        speaker_label=None if contribution.speaker == speaker else contribution.speaker,
+        speaker_label=None if speaker_label == speaker else speaker_label,
         words=strip_fallback_text(post.comment, comment.text),
         note=note,
         enclosure=note.id if note else enclosure,
@@ -189,7 +191,7 @@ def _not_forwarded_label(view: PeopleView, side: Side, post: Post) -> str:
     if side.referral and not post.comment.onward and post.author != side.owner:
         if side.audience in view.circles:
             return f"Only to {audience_label(view, side.audience or '')}"
-        return "Only to you" if side.owner == view.me else f"Only to {view.name(side.owner)[0]}"
+        return "Only to you" if side.owner == view.me else f"Only to {view.label(side.owner)}"
     other_party = (
         describe_other_side(side, view, post.comment.about, post.comment_id)
         if post.author == view.me
@@ -207,9 +209,17 @@ def _does_post_stop_at_forwarder(other_party: OtherSide, post: Post) -> bool:
 
 
 def _format_answer_author(view: PeopleView, side: Side, answer: Post) -> str:
-    author = "you" if answer.author == view.me else view.name(answer.author)[0]
-    speaker = speaker_labels(side).get(answer.comment_id)
-    return f"{speaker}, through {author}" if speaker else author
+    author = "you" if answer.author == view.me else view.label(answer.author)
+    speaker = _label_speaker(view, answer, speaker_labels(side).get(answer.comment_id))
+    return str(PersonName(speaker, through=PersonName(author), passed_on=True)) if speaker else author
+
+
+def _label_speaker(view: PeopleView, post: Post, numbered_name: str | None) -> str | None:
+    """Quote the name in a label such as "Bea (2)", if it could be taken for a known person's."""
+    name = post.comment.speaker
+    if not (name and numbered_name):
+        return numbered_name
+    return view.passed_on_name(name, post.author) + numbered_name.removeprefix(name)
 
 
 def _keep_one_per_forwarder(progress: Iterable[PassedOn]) -> tuple[PassedOn, ...]:

@@ -74,7 +74,7 @@ def describe_other_side(
     route = find_forwarding_route(side, view, about, comment_id)
     if route is None:
         return None
-    go_between_name = view.name(route.carrier)[0]
+    go_between_name = view.label(route.carrier)
     name = route.name or "the answer's writer"
     if referral := side.referral:
         readers = Passing(asker=referral.asker, readers=referral.readers).readers_in_words
@@ -121,7 +121,7 @@ def onward_notices(
         return ()
     if other_party.go_between == view.me:
         return (f"{other_party.name} does not get it",)
-    go_between_name = view.name(other_party.go_between)[0]
+    go_between_name = view.label(other_party.go_between)
     if not comment.onward and other_party.crossing.obstacle not in _UNREAD_BY_CARRIER:
         return (f"{go_between_name} gets it, and {other_party.name} does not",)
     if other_party.problem:

@@ -568,7 +568,7 @@ class RemarkService:
         )
         is_relayed_by_author &= referral_in(target.record) is None
         if author is not None and is_relayed_by_author and record.kind != "retraction" and not unchanged:
-            text = f"{view.name(author)[0]} gets it, and passes it on with your name to the page's readers"
+            text = f"{view.label(author)} gets it, and passes it on with your name to the page's readers"
             warnings.append(Notice(text, code=NoticeCode.PASSED_ON))
         return Remark(
             id=cid_text(record.id),

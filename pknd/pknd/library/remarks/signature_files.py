@@ -63,7 +63,7 @@ def build_signature_file(
     devices = []
     for author, device in dict.fromkeys([*signers, (own_keys.author, own_keys.device)]):
         if (device_proof := device_record(db, author, device)) is None:
-            message = f"this computer lacks the record of a computer of {view.name(author)[0]}"
+            message = f"this computer lacks the record of a computer of {view.label(author)}"
             raise DomainError(ErrorCode.CONFLICT, message, "connect to a colleague, and try again")
         devices.append(device_proof)
     names = {mark.author: public_name(view, circle, mark.author) for mark in sign_off_records}

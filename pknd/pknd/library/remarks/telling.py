@@ -56,4 +56,4 @@ def warn_of_far_edit(view: PeopleView, state: ItemState, version: Record) -> tup
 def _names(view: PeopleView, owner: AuthorId) -> tuple[str, str]:
     """Return the names of `owner` and of a partner who named her, which may have ended meanwhile."""
     partners = view.partners.naming(owner)
-    return view.name(owner)[0], view.peer_label(partners[0]) if partners else "your friend"
+    return view.label(owner), view.peer_label(partners[0]) if partners else "your friend"

@@ -20,7 +20,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.quotes import is_resolved, text_without_quote
 from pknd.library.contents.hidden_comments import restore_hidden_comments
 from pknd.library.links.mention_names import mentions_in
-from pknd.library.remarks.answer_notes import keeper_and_carrier, origin_of, speaker_of
+from pknd.library.remarks.answer_notes import keeper_and_carrier, origin_of, shown_speaker_of
 from pknd.library.remarks.conversation import add_conversation_details, describe_conversation
 from pknd.library.remarks.erased_quotes import QuoteFilter
 from pknd.library.remarks.quotes import to_api_quote
@@ -79,7 +79,6 @@ def describe_comments(
     if not parent_ids <= first_ids.keys():
         parent_ids -= dropped_versions(db, comments[0].record.item_id)
     copy = copy_of(db, comments[0].record.item_id)
-    supplier_name = view.peer_label(copy.supplier) if copy and copy.supplier in view.neighbours else None
     described = []
     for (author, comment_id), record in newest.items():
         if not isinstance(record.body, model.Comment):
@@ -107,7 +106,9 @@ def describe_comments(
             quote=to_api_quote(quote) if (quote := quote_filter.visible_quote(record.body)) else None,
             resolved=is_resolved(thread_marks(db, record, view)) if about not in first_ids else False,
             onward=record.body.onward,
-            through=supplier_name if copy and copy.covers(record) else go_between_of(db, view, record),
+            through=_name_source(view, author, copy.supplier)
+            if copy and copy.covers(record)
+            else go_between_of(db, view, record),
             item=cid_text(record.item_id),
             tells=record.body.tells is not None,
         )
@@ -116,6 +117,12 @@ def describe_comments(
     return tuple(
         sorted(with_suggestions(db, comments, described), key=lambda comment: (comment.time, comment.id))
     )
+
+
+def _name_source(view: PeopleView, author: AuthorId, supplier: AuthorId) -> str | None:
+    """Name a friend who knows a comment's far author, or else the known person who supplied the comment."""
+    source = next(iter(view.leads.get(author, ())), supplier)
+    return view.peer_label(source) if source in view.neighbours else None
 
 
 def with_remark_details(
@@ -150,7 +157,7 @@ def with_remark_details(
     return replace(
         detail,
         conversation=describe_conversation(db, view, read_side(db, state.item)) if is_question else None,
-        speaker=speaker_of(db, version),
+        speaker=shown_speaker_of(db, view, version),
         origin=origin_of(db, view, version),
         kept_by=kept_by,
         carrier=carrier,

@@ -226,7 +226,7 @@ def plan_file(
         is_file_unchanged = not _has_change_behind_mtime(file.path, file_version.record)
     # A reader's file is refused when it is signed.
     if is_locked and not is_file_unchanged and not has_reader_role(people, state.circle):
-        owner = people.name(state.creator or people.me)[0]
+        owner = people.label(state.creator or people.me)
         caution = f"only {owner} and admins can edit its {state.kind}, so the file is published beside it"
         return make_plan(file, audience, reason, is_erased=is_erased, caution=caution)
     return make_plan(

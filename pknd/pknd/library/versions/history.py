@@ -101,5 +101,5 @@ def identify_commenter(db: sqlite3.Connection, view: PeopleView, remark: Record)
     if remark.audience is not None and author not in view.names and view.petname(author) is None:
         name = relayed_name_of(db, author)
         if name is not None:
-            return did_key(author), name, True
+            return did_key(author), view.distinct_name(author, name), True
     return identify_person(view, author)

@@ -198,7 +198,7 @@ class Deliveries:
             seen_colleagues = last_seen.keys() & colleagues
             if seen_colleagues:
                 person = max(seen_colleagues, key=lambda colleague: last_seen[colleague])
-                latest.append(LastHeard(audience_label(view, team), view.name(person)[0], last_seen[person]))
+                latest.append(LastHeard(audience_label(view, team), view.label(person), last_seen[person]))
         return tuple(latest)
 
     async def status_of_record(self, record: str) -> Undelivered | None:
@@ -341,7 +341,7 @@ class Deliveries:
         audience, stage, pages, files, comments, deletions, changes = tally
         view = self._people.view
         person = only_member(audience)
-        label = audience_label(view, audience) if person is None else view.name(person)[0]
+        label = audience_label(view, audience) if person is None else view.label(person)
         if not recipients(view, audience):
             deletions = 0
             changes = 0

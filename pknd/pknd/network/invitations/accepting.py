@@ -226,7 +226,7 @@ class JoinService:
             if content.is_by(author):
                 raise DomainError(
                     ErrorCode.CONFLICT,
-                    f"this invitation is from {view.name(author)[0]}, whom you have blocked",
+                    f"this invitation is from {view.label(author)}, whom you have blocked",
                     NextStep(Step.UNBLOCK_PERSON, {"person": did_key(author)}),
                 )
         if content.expires + CLOCK_TOLERANCE_MS < self._env.now():

@@ -101,7 +101,7 @@ def mailbox_alerts(
     elif state.halted_by:
         yield Alert(
             "mailbox-halted",
-            f"{view.name(state.halted_by[0])[0]}'s computer does not count this one as a member,"
+            f"{view.label(state.halted_by[0])}'s computer does not count this one as a member,"
             f" so no page goes into {label}",
             "ask an admin whether you were removed; a new computer is counted once theirs has been on",
         )

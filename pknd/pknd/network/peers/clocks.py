@@ -191,7 +191,7 @@ class ClockMonitor:
         view = self._people.view
         author = self._author_of(device)
         return (
-            f"your computer {device.hex()[:8]}" if author == view.me else f"{view.name(author)[0]}'s computer"
+            f"your computer {device.hex()[:8]}" if author == view.me else f"{view.label(author)}'s computer"
         )
 
     def _wall_minus_monotonic_ms(self) -> int:

@@ -176,7 +176,7 @@ class PeerDirectory:
             if author not in view.blocked and ((is_near and target.is_blocked) or not only_faults):
                 seen_at = self._env.now() - round(1000 * (self._env.monotonic() - (target.announced_at or 0)))
                 device = key.hex() if isinstance(key, bytes) else None
-                name = view.name(author)[0] if author else None
+                name = view.label(author) if author else None
                 unreached_peers.append(
                     UnreachedPeer(device, name, seen_at, _to_peer_addresses(target.address_book))
                 )
@@ -522,7 +522,7 @@ def _name_relay(connection: Connection, view: PeopleView) -> str | None:
     if connection.route.is_tor:
         return "Tor"
     relay = connection.route.relay
-    return None if relay is None else view.name(relay.author)[0]
+    return None if relay is None else view.label(relay.author)
 
 
 def to_saved_book(book: AddressBook) -> SavedAddressBook:

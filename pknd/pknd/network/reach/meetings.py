@@ -196,7 +196,7 @@ class MeetingScheduler:
             try:
                 await self._meet_through(friend, contact)
             except (OSError, ChannelError) as error:
-                name = self.people.view.name(friend.peer.author)[0]
+                name = self.people.view.label(friend.peer.author)
                 reason = error.reason if isinstance(error, ChannelError) else str(error) or "no answer"
                 plan.problem = f"not reached through {name}: {reason}"
             if self.network.is_connected(contact.device):

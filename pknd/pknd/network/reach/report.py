@@ -37,7 +37,7 @@ class ReachReporter:
         pipes = self.reach.introducer.pipes
         names = tuple(
             dict.fromkeys(
-                self.people.view.name(connection.peer.author)[0]
+                self.people.view.label(connection.peer.author)
                 for connection, report in self.reach.friends.reports()
                 if (report.trusts or report.contacts)
                 and (is_public(connection.address) or connection.route.tunnel or report.seen)

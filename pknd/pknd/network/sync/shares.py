@@ -168,7 +168,7 @@ class DiskShares:
         return [
             Alert(
                 "share-full",
-                f"{view.name(author)[0]} has filled their share of your disk,"
+                f"{view.label(author)} has filled their share of your disk,"
                 " so their pages come late or not at all",
                 Notice("block them, or allow more room", raise_limit_step),
             )

@@ -107,7 +107,7 @@ class DeviceRemoval:
             if device_to_remove.removed is not None and plan.valid_ids:
                 # Peers leave out what they have refused for as long as the connection lasts.
                 self._peer_sync.reconnect()
-            trusted_names = sorted(self._people.view.name(person)[0] for person in self._people.view.trusted)
+            trusted_names = sorted(self._people.view.label(person) for person in self._people.view.trusted)
         is_recovered_identity = await env.store.read(recovery_progress) is not None
         return RemovedDevice(
             id=device_to_remove.id,
@@ -136,7 +136,7 @@ class DeviceRemoval:
             if intruder_ids := find_intruders(
                 db, team, device, cutoff.time, cutoff.received, self._env.now()
             ) - {view.me}:
-                names = ", ".join(sorted(view.name(person)[0] for person in intruder_ids))
+                names = ", ".join(sorted(view.label(person) for person in intruder_ids))
                 yield f"{team.name} loses the people whom it added or promoted after the loss: {names}"
 
     def _check_request(self, target: OwnDevice, request: RemoveDeviceRequest) -> None:

@@ -39,7 +39,7 @@ def summarise_trusted_items(db: sqlite3.Connection, view: PeopleView, *, now: in
         kinds={str(kind): count for kind, count, _ in rows},
         since=min((time for _, _, time in rows), default=None),
         newest=tuple(body.title for body in bodies if isinstance(body, Item)),
-        friends=tuple(sorted(view.name(person)[0] for person in view.trusted)),
+        friends=tuple(sorted(view.label(person) for person in view.trusted)),
     )
 
 

@@ -38,7 +38,7 @@ class NewerReleases:
             holder = "another computer of yours"
             advice = "install it here in the same way"
         else:
-            holder = min(view.name(person)[0] for person in people_by_release[newest])
+            holder = min(view.label(person) for person in people_by_release[newest])
             advice = f"ask {holder} or your IT department where to get it, and install it over this one"
         # Without `next`, since an older release is no fault.
         return [Alert(NEWER_RELEASE, f"{holder} has pkn {newest}, newer than {VERSION} here; {advice}")]

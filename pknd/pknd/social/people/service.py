@@ -284,7 +284,7 @@ class People:
             is_blocked = trust is Trust.BLOCKED
             raise DomainError(
                 ErrorCode.CONFLICT,
-                f"{self.view.name(author)[0]} is not trusted" + (" but blocked" if is_blocked else ""),
+                f"{self.view.label(author)} is not trusted" + (" but blocked" if is_blocked else ""),
                 NextStep(Step.UNBLOCK_PERSON, {"person": did_key(author)}) if is_blocked else "",
             )
 
@@ -322,7 +322,7 @@ class People:
         self.check_not_removed()
         author = await self._resolve_person(ref)
         if self.view.trust(author) is not Trust.BLOCKED:
-            raise DomainError(ErrorCode.CONFLICT, f"{self.view.name(author)[0]} is not blocked")
+            raise DomainError(ErrorCode.CONFLICT, f"{self.view.label(author)} is not blocked")
         await self._env.store.write(lambda db: withdraw_opinion(db, author, self._env.now()))
         await self.refresh()
         await self.changed.notify()
@@ -334,7 +334,7 @@ class People:
         if not withdraw and self.view.trust(author) is not Trust.TRUSTED:
             raise DomainError(
                 ErrorCode.CONFLICT,
-                f"you do not trust {self.view.name(author)[0]} yourself",
+                f"you do not trust {self.view.label(author)} yourself",
                 NextStep(Step.TRUST_PERSON, {"person": did_key(author)}),
             )
         me = self._env.keys.author
@@ -457,9 +457,16 @@ def _describe_person(
     item_count: int,
     last_seen: Mapping[AuthorId, int],
 ) -> Person:
+    name = view.names.get(author) or relayed_name_of(db, author)
+    other_name = None if author == view.me else name
+    distinct_name = view.distinct_name(author, other_name) if other_name else name
+    namesakes = view.namesakes.given_to(other_name) - {author} if other_name else ()
     return Person(
         id=did_key(author),
-        name=view.names.get(author) or relayed_name_of(db, author),
+        name=name,
+        distinct_name=None if distinct_name == name else distinct_name,
+        namesakes=tuple(sorted(map(did_key, namesakes))),
+        known_by=tuple(map(did_key, view.leads.get(author, ()))),
         petname=view.petname(author),
         trust=view.trust(author),
         distance=view.distances.get(author),

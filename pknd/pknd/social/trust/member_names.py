@@ -8,6 +8,7 @@ from functools import lru_cache
 from itertools import count
 from unicodedata import normalize
 
+from pkn_protocol.naming import name_with_key
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.rosters import MEMBER_NAME_BYTES, member_name
 from pkn_protocol.teams.team import AnyCircle
@@ -57,23 +58,18 @@ def index_member_names(circles: Collection[AnyCircle], used_names: Collection[st
     display_names = {
         member: name
         for member, name in names
-        if by_name.get(normalise_name(name)) == {member} and not _contains_key(name)
+        if by_name.get(normalise_name(name)) == {member} and not contains_key(name)
     }
     people_by_name: dict[str, set[AuthorId]] = {}
     for member, name in names:
         people_by_name.setdefault(normalise_name(name), set()).add(member)
     for member, name in names:
         if member not in display_names and (
-            len(people_by_name[normalise_name(name)]) > 1 or _contains_key(name)
+            len(people_by_name[normalise_name(name)]) > 1 or contains_key(name)
         ):
-            display_names[member] = name_with_key(name, member)
+            display_names[member] = name_with_key(name, did_key(member))
             by_name[normalise_name(display_names[member])] = {member}
     return MemberNames(by_name, display_names)
-
-
-def name_with_key(name: str, person: AuthorId) -> str:
-    """Append the start of a person's key to a name, to distinguish people who have the same name."""
-    return f"{name} ({did_key(person)[8:20]})"
 
 
 def unused_name(circle: AnyCircle, requested_name: str) -> str:
@@ -88,7 +84,7 @@ def unused_name(circle: AnyCircle, requested_name: str) -> str:
     )
 
 
-def _contains_key(name: str) -> bool:
+def contains_key(name: str) -> bool:
     """Tell whether a name could pass for a result of `name_with_key`."""
     return "z6mk" in normalise_name(name)
 

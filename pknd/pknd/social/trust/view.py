@@ -10,6 +10,8 @@ from typing import Protocol
 
 from pkn_protocol.channel.messages import REMOVAL_BYTES
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.naming import PersonName, name_with_key
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.teams.sections import (
@@ -24,7 +26,8 @@ from pkn_protocol.trust.graph import HORIZON, distances, introducers, weights
 from pkn_protocol.trust.leads import Partners
 from pkn_protocol.trust.quotas import Quota, author_quotas
 from pkn_protocol.values import dataclass
-from pknd.social.trust.member_names import MemberNames, index_member_names
+from pknd.social.trust.member_names import SELF_NAMES, MemberNames, contains_key, index_member_names
+from pknd.social.trust.namesakes import Namesakes, name_skeleton
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted_authors
 from pknd.storage.store.records.admission.removed_devices import removals_by_device
@@ -35,6 +38,8 @@ from pknd.storage.store.social.circles import circle_choices
 from pknd.storage.store.social.people import Claims, Opinion, chosen_petnames, opinions, read_claims
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
 
+_MAX_CHARS_BEFORE_KEY = 48
+"""Length of a claimed name that leaves room for a key before screens cut the name."""
 _TRY_REACHING_NEW_MEMBER_MS = 30 * 24 * 3_600_000
 """Time for which an admin's device tries to reach a person whom the admin added to a section.
 
@@ -128,25 +133,63 @@ class PeopleView:
         return None if opinion is None else opinion.petname
 
     def name(self, author: AuthorId) -> tuple[str, bool]:
-        """Return a person's display name, and whether that name is only the person's own unverified claim."""
-        petname = self.petname(author)
-        if petname is not None:
-            return petname, False
-        if author != self.me and author in self.member_names.display_names:
-            return self.member_names.display_names[author], False
+        """Return a person's display name, and whether that name is only the person's own unverified claim.
+
+        These are the two fields of a reply. A sentence uses `label`, which cannot drop the second.
+        """
+        if author in self.given_names:
+            return self.given_names[author], False
         claimed_name = self.names.get(author)
         if claimed_name is None:
             return did_key(author)[8:20], False
-        return claimed_name, author != self.me
+        if author == self.me:
+            return claimed_name, False
+        return self.distinct_name(author, claimed_name), True
+
+    def label(self, person: AuthorId) -> str:
+        """Return a person's name for use in a sentence. A name that is only claimed is quoted."""
+        return str(PersonName(*self.name(person)))
 
     def peer_label(self, peer: AuthorId) -> str:
-        """Return a connected peer's name for use in a sentence. A name that is only claimed is quoted."""
-        name, is_self_chosen_name = self.name(peer)
-        return "your other computer" if peer == self.me else f"“{name}”" if is_self_chosen_name else name
+        """Return the `label` of a connected peer, which may be the user's own."""
+        return "your other computer" if peer == self.me else self.label(peer)
 
     def join_names(self, people: Iterable[AuthorId], separator: str = ", ") -> str:
         """Join the names of people in alphabetical order, for a message."""
-        return separator.join(sorted(self.name(person)[0] for person in people))
+        return separator.join(map(self.label, sorted(people, key=self.name)))
+
+    def contributor(self, person: AuthorId) -> Contributor:
+        """Describe a person for a reply."""
+        return Contributor(did_key(person), *self.name(person), own=person == self.me)
+
+    def distinct_name(self, person: AuthorId, claimed_name: str) -> str:
+        """Return a claimed name, with the start of the person's key if it could mean somebody else."""
+        is_shared = bool(self.namesakes.shown_as(claimed_name) - {person})
+        if is_shared or name_skeleton(claimed_name) in SELF_NAMES or contains_key(claimed_name):
+            return name_with_key(claimed_name[:_MAX_CHARS_BEFORE_KEY], did_key(person))
+        return claimed_name
+
+    def passed_on_name(self, name: str, signer: AuthorId | None) -> str:
+        """Return the name that `signer` states for the writer of some words, quoted if it could mislead."""
+        if signer == self.me and self.namesakes.given_to(name):
+            # The user knows whose words they have passed on.
+            return name
+        return str(PersonName(name, claimed=self.namesakes.could_mislead(name, SELF_NAMES)))
+
+    @cached_property
+    def given_names(self) -> Mapping[AuthorId, str]:
+        """The names that the user or a team has given to other people. A petname wins."""
+        names = {
+            person: name for person, name in self.member_names.display_names.items() if person != self.me
+        }
+        return names | {
+            person: opinion.petname for person, opinion in self.opinions.items() if opinion.petname
+        }
+
+    @cached_property
+    def namesakes(self) -> Namesakes:
+        others = {person: name for person, name in self.names.items() if person != self.me}
+        return Namesakes(self.given_names, others)
 
     @cached_property
     def trusted(self) -> frozenset[AuthorId]:

@@ -10,7 +10,8 @@ from datetime import UTC, date, datetime, timedelta
 from pkn_protocol import amounts
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Person, Trust
-from pkn_protocol.control.summaries import ItemSummary, kept_note_credit
+from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.naming import PersonName, name_person, name_writer
 from pkn_protocol.values import value_class
 
 _MONTHS = (
@@ -33,7 +34,7 @@ class Speaker:
     """A person as the views show them beside a text or a comment."""
 
     id: str
-    name: str
+    person: PersonName
     distance: int
     """How close the person is to the user, from 0 (the user) to `STRANGER_DISTANCE`."""
     note: str = ""
@@ -42,14 +43,23 @@ class Speaker:
     is_trusted: bool = False
     is_feed: bool = False
     carrier: Speaker | None = None
-    """The person who forwarded this speaker's words, if any. Nobody else vouches for the speaker's name."""
-    relation: str = ", through"
-    """The words between the speaker's name and the name of the `carrier`."""
+    """The person who signed this speaker's words, if any. Nobody else vouches for the speaker's name."""
+
+    @property
+    def name(self) -> str:
+        """The name with its mark, and with the people who passed the words on."""
+        return "You" if self.person.own else str(self.person)
 
     @property
     def short_name(self) -> str:
-        """The name without the suffix ", through …", which says who forwarded the words."""
-        return self.id if self.carrier else self.name
+        """The name without the people who passed the words on."""
+        return self.person.label() if self.carrier else self.name
+
+    @property
+    def relation(self) -> str:
+        """The words between the `short_name` and the name of the `carrier`."""
+        carrier = self.person.kept_by or self.person.through
+        return self.name.removeprefix(self.short_name).removesuffix(str(carrier)).rstrip()
 
     @property
     def label(self) -> str:
@@ -74,9 +84,9 @@ def credit_speaker(name: str | None, author: Speaker) -> Speaker:
     """
     if name is None:
         return author
-    forwarder_name = "you" if author.own else author.name
+    person = PersonName(name, through=author.person, passed_on=True)
     note = author.note if author.distance == STRANGER_DISTANCE else ""
-    return Speaker(name, f"{name}, through {forwarder_name}", max(author.distance, 1), note, carrier=author)
+    return Speaker(name, person, max(author.distance, 1), note, carrier=author)
 
 
 def credit_item(item: ItemSummary, owner: Speaker) -> Speaker:
@@ -84,16 +94,13 @@ def credit_item(item: ItemSummary, owner: Speaker) -> Speaker:
     writer = credit_speaker(item.speaker, owner)
     if item.speaker is None or item.kept_by is None:
         return writer
-    relation = kept_note_credit("", item.carrier, "").rstrip()
-    keeper_name = "you" if owner.own else owner.name
-    return replace(writer, name=kept_note_credit(item.speaker, item.carrier, keeper_name), relation=relation)
+    return replace(writer, person=replace(name_writer(item), kept_by=owner.person))
 
 
 def build_speaker(
     author: str,
-    name: str,
+    name: PersonName,
     *,
-    claimed: bool,
     trust: Trust,
     distance: int | None,
     voucher_name: str | None = None,
@@ -103,32 +110,31 @@ def build_speaker(
 ) -> Speaker:
     """Build a `Speaker` that says how the user knows a person.
 
-    `voucher_name` is the name of somebody who vouches for that person.
+    `voucher_name` names somebody who vouches for that person, or has them as a friend.
     """
     if trust is Trust.SELF:
-        return Speaker(author, "You", 0)
+        return Speaker(author, replace(name, own=True), 0)
     if trust is Trust.TRUSTED:
         return Speaker(author, name, 1, "trusted", is_trusted=True)
     if trust is Trust.BLOCKED:
-        return Speaker(author, f"“{name}”" if claimed else name, STRANGER_DISTANCE, "blocked")
+        return Speaker(author, name, STRANGER_DISTANCE, "blocked")
     if circles:
-        return Speaker(author, f"“{name}”" if claimed else name, 1, f"in {', '.join(circles)}")
+        return Speaker(author, name, 1, f"in {', '.join(circles)}")
     if distance is not None:
         return Speaker(author, name, 2, f"through {voucher_name}" if voucher_name else "through a friend")
     if met_in:
-        return Speaker(author, f"“{name}”" if claimed else name, 2, f"from {join_with_and(sorted(met_in))}")
+        return Speaker(author, name, 2, f"from {join_with_and(sorted(met_in))}")
+    if voucher_name and not former_circles:
+        return Speaker(author, name, STRANGER_DISTANCE, f"through {voucher_name}")
     note = f"formerly in {', '.join(former_circles)}" if former_circles else "a stranger"
-    return Speaker(author, f"“{name}”" if claimed else name, STRANGER_DISTANCE, note)
+    return Speaker(author, name, STRANGER_DISTANCE, note)
 
 
 def speaker_from_person(person: Person, voucher_name: str | None = None) -> Speaker:
     """Describe a person from the list of people as a `Speaker`."""
-    name = person.petname or person.member_name or person.name or person.id[-10:]
-    is_name_self_given = not (person.petname or person.member_name)
     return build_speaker(
         person.id,
-        name,
-        claimed=is_name_self_given,
+        name_person(person),
         trust=person.trust,
         distance=person.distance,
         voucher_name=voucher_name,
@@ -140,7 +146,7 @@ def speaker_from_person(person: Person, voucher_name: str | None = None) -> Spea
 
 def as_former_member(speaker: Speaker, circle: str) -> Speaker:
     """Label a person as a former member of a circle, for display beside a text that they wrote there."""
-    return Speaker(speaker.id, speaker.name, 1, f"formerly in {circle}", has_left=True)
+    return Speaker(speaker.id, speaker.person, 1, f"formerly in {circle}", has_left=True)
 
 
 def format_relative_time(time_ms: int, now_ms: int) -> str:

@@ -9,6 +9,7 @@ from markupsafe import Markup
 
 from pkn_protocol import news_words
 from pkn_protocol.control.news import ERASURE_LATE, LATE, NOTE_STAYS, OWN_LATE, News, NewsLine, NewsReason
+from pkn_protocol.naming import PersonName
 from pkn_protocol.news_words import Headline, Offer, PeopleSentence, Subject
 from pkn_protocol.values import value_class
 from pknd.faces.news_links import news_address
@@ -147,8 +148,7 @@ def _fill_in(sentence: PeopleSentence) -> Markup:
 def _link_person(subject: Subject) -> Markup:
     if subject.own:
         return Markup("You")
-    name = subject.name or "Somebody"
-    label = f"“{name}”" if subject.claimed else name
+    label = str(PersonName(subject.name, subject.claimed)) if subject.name else "Somebody"
     return Markup('<a class="name" href="/people/{}">{}</a>').format(subject.id, label)
 
 

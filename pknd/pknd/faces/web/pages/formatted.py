@@ -15,6 +15,7 @@ from markupsafe import Markup
 
 from pkn_protocol.control.items import ItemDetail, Linked
 from pkn_protocol.control.people import Trust
+from pkn_protocol.naming import name_author
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.memo import Slot
@@ -188,7 +189,7 @@ async def _load_merged_versions(face: Face, item: ItemDetail) -> tuple[MergedVer
     ]
     return tuple(
         MergedVersion(
-            "yours" if version.trust is Trust.SELF else f"{version.author_name}’s", version.text or ""
+            "yours" if version.trust is Trust.SELF else f"{name_author(version)}’s", version.text or ""
         )
         for version in versions
     )

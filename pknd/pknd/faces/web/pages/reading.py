@@ -9,7 +9,6 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode, http_status
 from pkn_protocol.control.items import ItemDetail, Version
-from pkn_protocol.control.people import Trust
 from pknd.base.errors import DomainError
 from pknd.faces.control.contents import read_byte_range, send_content
 from pknd.faces.web.common.events import send_changes
@@ -83,12 +82,7 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
         return redirect_to(f"/items/{detail.episode}")
     detail = without_preamble(detail)
     known_people = await face.known_people_for(detail)
-    author = known_people.speaker_by_id(
-        detail.author,
-        detail.author_name,
-        claimed=detail.author_claimed,
-        own=detail.trust is Trust.SELF,
-    )
+    author = known_people.signer(detail)
     has_changed_since_read = await mark_as_read(request, detail)
     document = await documents.render_document(face, detail)
     if detail.spoken and detail.media_type == "text/plain":

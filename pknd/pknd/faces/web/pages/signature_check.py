@@ -8,6 +8,7 @@ from aiohttp import web
 
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.sign_offs import APPROVED, CHECK_PROVES, READ, tally
+from pkn_protocol.naming import name_person
 from pkn_protocol.sign_offs.file_kinds import HEADER_BYTES, is_proof_file, is_readers_table
 from pkn_protocol.sign_offs.proof import MAX_FILE_BYTES, BadProof, CheckedProof, check_proof
 from pknd.base.errors import DomainError
@@ -74,7 +75,7 @@ async def _describe_known_person(face: Face, key: str) -> str | None:
         return None
     if person.trust is Trust.SELF:
         return "you"
-    name = person.petname or person.member_name or known_people.display_name(person)
+    name = person.petname or person.member_name or name_person(person).name
     if person.circles:
         return f"“{name}”, who is with you in {', '.join(person.circles)}"
     return f"“{name}”, whom you trust" if person.trust is Trust.TRUSTED else None

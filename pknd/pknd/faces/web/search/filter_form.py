@@ -83,7 +83,7 @@ def _people_labels(known_people: KnownPeople, author: Person | None) -> dict[str
         if person == known_people.me:
             labels[person.id] = "You"
         elif is_known or person == author:
-            labels[person.id] = person.petname or person.member_name or known_people.display_name(person)
+            labels[person.id] = known_people.display_name(person)
     return labels
 
 

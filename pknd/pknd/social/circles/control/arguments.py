@@ -67,7 +67,7 @@ def resolve_people(
             )
         if view.trust(person) is Trust.BLOCKED and not allow_blocked:
             raise conflict_error(
-                f"{view.name(person)[0]} is blocked",
+                f"{view.label(person)} is blocked",
                 NextStep(Step.UNBLOCK_PERSON, {"person": did_key(person)}),
             )
     return people

@@ -7,12 +7,12 @@ from collections.abc import Collection, Mapping, Sequence
 from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.naming import name_with_key
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.teams.disputes import disputed_people
 from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 from pknd.base.errors import DomainError
 from pknd.social.trust.audiences import full_circle_name
-from pknd.social.trust.member_names import name_with_key
 from pknd.social.trust.view import PeopleView
 
 _MAX_LISTED_NAMES = 20
@@ -103,7 +103,7 @@ def format_people(view: PeopleView, people: Collection[AuthorId], names: Mapping
             return "you"
         if view.petname(person) or person in view.member_names.display_names:
             return view.name(person)[0]
-        return name_with_key(names.get(person) or view.names.get(person, "no name"), person)
+        return name_with_key(names.get(person) or view.names.get(person, "no name"), did_key(person))
 
     return join_names(sorted(map(display_name, people))) or "nobody"
 

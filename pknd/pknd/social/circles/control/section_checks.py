@@ -151,8 +151,7 @@ def describe_other_memberships(
             audience_label(view, circle_id) for circle_id in view.circles if person in view.members(circle_id)
         ]:
             yield (
-                f"{view.name(person)[0]} is still in {', '.join(sorted(remaining))}, and goes on "
-                "reading there"
+                f"{view.label(person)} is still in {', '.join(sorted(remaining))}, and goes on reading there"
             )
 
 

@@ -200,7 +200,7 @@ class CircleService(SectionCommands, ParticipationCommands):
         other_members = circle.people.difference(people, [view.me])
         warnings += (
             f"you still trust {name}, who goes on reading what you publish to trusted people"
-            for name in sorted(view.name(person)[0] for person in view.trusted.intersection(people))
+            for name in sorted(view.label(person) for person in view.trusted.intersection(people))
         )
         if await env.store.read(lambda db: membership(circle).invitations(db, view.me, env.now())):
             warnings.append(

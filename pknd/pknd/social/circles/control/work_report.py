@@ -124,7 +124,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Col
         late_work_hint = Notice("", NextStep(Step.LIST_LATE_WORK, {"circle": name}))
         # `full_circles` names the circles whose texts did not fit on disk.
         if truncated or audience in full_circles:
-            subject = view.name(truncated[0])[0] if len(truncated) == 1 else f"{len(truncated)} people"
+            subject = view.label(truncated[0]) if len(truncated) == 1 else f"{len(truncated)} people"
             missing = f"older pages of {subject}" if truncated else "some texts"
             alerts.append(
                 Alert(
@@ -172,7 +172,7 @@ def _member_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[A
         ),
     ):
         if people:
-            names = sorted(view.name(person)[0] for person in people)[:MAX_LISTED_ENTRIES]
+            names = sorted(view.label(person) for person in people)[:MAX_LISTED_ENTRIES]
             yield Alert(code, f"{text}: {', '.join(names)}")
 
 

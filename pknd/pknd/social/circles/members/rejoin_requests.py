@@ -49,7 +49,7 @@ def rejoin_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
     return [
         Alert(
             "circle-return",
-            f"{view.name(person)[0]}, a former member of {name}, asks to come back",
+            f"{view.label(person)}, a former member of {name}, asks to come back",
             Notice("", NextStep(Step.ANSWER_RETURN, {"circle": name})),
         )
         for circle in view.circles.values()

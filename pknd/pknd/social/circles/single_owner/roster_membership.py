@@ -59,7 +59,7 @@ class RosterMembership:
         if owner != view.me:
             raise DomainError(
                 ErrorCode.NOT_YOURS,
-                f"only {view.name(owner)[0]}, who made {name}, can change who is in it",
+                f"only {view.label(owner)}, who made {name}, can change who is in it",
                 "make a team of your own",
             )
 
@@ -225,7 +225,7 @@ class RosterMembership:
         return frozenset({self.circle.owner})
 
     def approver_name(self, view: PeopleView) -> str:
-        return view.name(self.circle.owner)[0]
+        return view.label(self.circle.owner)
 
     def version(self) -> object:
         return self.circle.last.id

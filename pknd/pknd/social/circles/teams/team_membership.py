@@ -320,7 +320,7 @@ def refuse_if_any(
 ) -> None:
     """Raise the DomainError "NAME is `fact`", such as "Ann is not in Family", if `people` is not empty."""
     if people:
-        raise conflict_error(f"{view.name(min(people))[0]} is {fact}", hint)
+        raise conflict_error(f"{view.label(min(people))} is {fact}", hint)
 
 
 def confirmation_error(
