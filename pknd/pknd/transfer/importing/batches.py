@@ -1,4 +1,4 @@
-"""Second pass of an import: files become records, batch after batch.
+"""The writing of an import: files become records, batch after batch.
 
 Three batches are in progress at a time. One is analysed, the one before it is signed, and the one before that
 is stored. `BatchWriter.write` drives these steps, and `signing_order` decides the order of the files.
@@ -35,6 +35,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.sources.imports import add_imported_items, begin_import
 from pknd.transfer.importing.analysis_pool import AnalysisPool
+from pknd.transfer.importing.other_programs.vault_folders import VaultFolders
 from pknd.transfer.importing.reporting.sent_copies import sent_copy_notes
 from pknd.transfer.importing.scan import ImportScan, describe_failure
 from pknd.transfer.importing.structure.folder_planning import FolderPlan
@@ -91,6 +92,7 @@ class BatchWriter:
         self._plans = plans
         self._folder_plan = folder_plan
         self._keep_metadata = keep_metadata
+        self._vault_folders = VaultFolders()
         self._import_id: int | None = None
         self._link_handle_by_file: dict[int, bytes] = {}
         self.progress = WriteProgress()
@@ -191,7 +193,7 @@ class BatchWriter:
                 content = self._publisher.with_media_details(scan.parsed_content(number))
                 is_new_file = plan.source is None and plan.file.path == path
                 if is_new_file and number not in self._folder_plan.without_folder_names:
-                    content = scan.vault_folders.with_folder_tag(path, content)
+                    content = self._vault_folders.with_folder_tag(path, content)
                 contents[number] = content
             except DomainError as error:
                 self.progress.failed[number] = describe_failure(path, error)

@@ -16,7 +16,7 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary
 from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.transfer.folders.attachments import find_waiting_attachments
-from pknd.transfer.importing.scan import ImportScan
+from pknd.transfer.importing.file_scanner import FileScanner
 from tests.support.folders import KALE, write
 from tests.support.following import REST, Garden, following
 from tests.support.inside import until_so
@@ -191,14 +191,14 @@ async def test_a_picture_waits_for_a_note_that_changes_as_it_is_imported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with following(tmp_path, {"leek.md": LEEK}) as garden:
-        read = ImportScan.read
+        read = FileScanner.read
 
         def read_and_save(scan, db, files, paths):
             read(scan, db, files, paths)
-            monkeypatch.setattr(ImportScan, "read", read)
+            monkeypatch.setattr(FileScanner, "read", read)
             write(garden.folder, {"new/diary.md": DIARY + "More.\n"})
 
-        monkeypatch.setattr(ImportScan, "read", read_and_save)
+        monkeypatch.setattr(FileScanner, "read", read_and_save)
         write(tmp_path / "new", {"scan.png": PICTURE, "diary.md": DIARY}).rename(garden.folder / "new")
         await garden.becomes("Leek", "Diary", "scan.png")
         assert (await garden.items())["scan.png"].audience == "private"

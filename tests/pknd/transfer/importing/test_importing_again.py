@@ -200,7 +200,7 @@ async def test_what_an_earlier_program_read_wrongly_is_mended_and_what_was_said_
         with monkeypatch.context() as patched:
             patched.setattr("pknd.transfer.importing.other_programs.conversions.capture_file", as_before)
             patched.setattr("pknd.library.sources.publish.capture_file", as_before)
-            patched.setattr("pknd.transfer.importing.scan.hrefs_of", lambda captured: captured.links)
+            patched.setattr("pknd.transfer.importing.file_scanner.hrefs_of", lambda captured: captured.links)
             await daemon.library.items.publish(PublishRequest(path=str(notes / "named.md"), title="My leeks"))
             await daemon.library.items.publish(PublishRequest(path=str(notes / "tagged.md"), tags=("soup",)))
             await imported(ann, notes)

@@ -7,6 +7,7 @@ the file, and friends store no private items.
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Sequence
 from pathlib import Path
 
 from pkn_protocol.records.ids import AuthorId
@@ -14,14 +15,16 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.pause import RECOVERY, Rollback, last_rollback
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.own_settings import has_met_other_device
-from pknd.storage.store.sources.source_files import SourceFile, is_maybe_retracted, source_paths_below
+from pknd.storage.store.sources.source_files import Source, SourceFile, is_maybe_retracted, source_paths_below
 from pknd.transfer.importing.scan import ImportScan
 
 DOUBTED_REASON = "it may have been deleted or private before (this computer cannot tell)"
 _END_OF_TIME = 2**63 - 1
 
 
-def mark_doubted_files(db: sqlite3.Connection, scan: ImportScan, me: AuthorId) -> list[SourceFile]:
+def mark_doubted_files(
+    db: sqlite3.Connection, scan: ImportScan, matched_sources: Sequence[Source], me: AuthorId
+) -> list[SourceFile]:
     """Set `is_doubted` on new files that the user may have retracted or kept private before. Blocking.
 
     Only files that would be shared are considered. Return the files that must stay marked in later imports
@@ -43,7 +46,7 @@ def mark_doubted_files(db: sqlite3.Connection, scan: ImportScan, me: AuthorId) -
     lossy_rollback = (
         rollback if rollback is not None and _may_have_lost_privacy_choices(db, rollback, me) else None
     )
-    old_roots = _find_known_roots(db, scan, lossy_rollback, me)
+    old_roots = _find_known_roots(db, scan, matched_sources, lossy_rollback, me)
     for scanned in new_files:
         path = scan.path(scanned.number)
         is_in_old_root = any(
@@ -69,13 +72,16 @@ def _may_have_lost_privacy_choices(db: sqlite3.Connection, rollback: Rollback, m
 
 
 def _find_known_roots(
-    db: sqlite3.Connection, scan: ImportScan, lossy_rollback: Rollback | None, me: AuthorId
+    db: sqlite3.Connection,
+    scan: ImportScan,
+    matched_sources: Sequence[Source],
+    lossy_rollback: Rollback | None,
+    me: AuthorId,
 ) -> list[Path]:
     """List the import's root folders that may have been imported before a rollback, or on another machine.
 
     The files' modification times cannot tell that, since the files may be copies.
     """
-    matched_sources = [] if scan.item_matcher is None else scan.item_matcher.matched_sources
     if lossy_rollback is not None:
         versions = (get_record(db, source.record) for source in matched_sources)
         if any(version is not None and version.record.time <= lossy_rollback.time for version in versions):

@@ -91,7 +91,6 @@ class KeptBackCheck:
     """
 
     def __init__(self, scan: ImportScan, request: ImportRequest, selection: SelectedFiles | None) -> None:
-        self.kept_back: list[FileNote] = []
         self.shared_by_script: list[FileNote] = []
         """Warnings about the files that need consent, but are shared because a script started the import."""
         self._scan = scan
@@ -109,6 +108,7 @@ class KeptBackCheck:
         self._waiting_files_by_folder: dict[Path, list[Path]] = {}
         self._outgoing_pictures: dict[bytes, set[str]] = {}
         """The audiences that this import gives to each content because a note shows it."""
+        self._waiting_count = 0
         self._new_rows: list[KeptBackFile] = []
         self._new_texts: list[KeptText] = []
         self._waiting_files: list[tuple[Path, KeptBackFile]] = []
@@ -357,11 +357,11 @@ class KeptBackCheck:
     def _keep_back(
         self, scanned: ScannedFile, hashes: FileHashes, match: _MatchingRows, causes: Sequence[KeptBackFile]
     ) -> None:
-        scanned.is_kept_back = True
+        scanned.wait_reason = REASON_MESSAGES[causes[0].reason]
         self._paths_awaiting_approval.append(scanned.file.path)
-        self.kept_back.append(FileNote(format_path(scanned.file.path), REASON_MESSAGES[causes[0].reason]))
+        self._waiting_count += 1
         # Beyond the limit, the rows that matched go on holding the files.
-        if len(self.kept_back) > MAX_FOLDER_ENTRIES:
+        if self._waiting_count > MAX_FOLDER_ENTRIES:
             return
         path = scanned.file.path
         for folder in {folder for folder, row in match.folders if row.reason != Reason.TEMPLATE}:

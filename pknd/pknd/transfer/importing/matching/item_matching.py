@@ -21,7 +21,6 @@ from pkn_protocol.records.targets import hash_former_name, name_key
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import format_path
-from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.sources.canonical_paths import are_distinct_entries
 from pknd.library.sources.circle_items import (
     erased_names,
@@ -99,7 +98,7 @@ def match_existing_items(
             if source.digest != file.digest and (legacy_content := scan.read_as_legacy(scan.path(number))):
                 source = link_to_existing_item(db, state, file, legacy_content)
             sources[number] = source
-    is_upload = _is_upload(scan)
+    is_upload = scan.is_upload
     if is_upload:
         is_copy = _is_newer_upload(scan, plans, sources)
     for number, source in sources.items():
@@ -178,10 +177,6 @@ def _is_newer_copy_of_wiki(
         return False
 
 
-def _is_upload(scan: ImportScan) -> bool:
-    return any(is_uploaded(path / "-") for path in scan.named_paths)
-
-
 def _is_newer_upload(scan: ImportScan, plans: Mapping[int, FilePlan], sources: Mapping[int, Source]) -> bool:
     """Tell whether an upload is a newer copy of an imported wiki, judging by the versions' contents."""
     texts = {number for number in plans if not scan.files[number].is_attachment} or set(plans)
@@ -211,7 +206,7 @@ def _group_unknown_files(
 ) -> dict[str, dict[int, tuple[str, str]]]:
     """Group the files that have no item yet. Return {audience: {file number: (folder, name)}}."""
     unknown = defaultdict[str, dict[int, tuple[str, str]]](dict)
-    is_upload = _is_upload(scan)
+    is_upload = scan.is_upload
     for number, plan in plans.items():
         may_match_by_name = name_in(plan.audience) is not None or (is_upload and plan.audience == PRIVATE)
         scanned = scan.files[number]

@@ -26,6 +26,7 @@ from pknd.storage.store.sources.source_files import (
     source_paths_below,
     was_retracted,
 )
+from pknd.transfer.importing.file_scanner import FileScanner
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
 
 
@@ -39,7 +40,9 @@ class FolderMove(NamedTuple):
         return self.old / path.relative_to(self.new)
 
 
-def match_moved_folders(db: sqlite3.Connection, files: BlockFiles, scan: ImportScan) -> dict[Path, Path]:
+def match_moved_folders(
+    db: sqlite3.Connection, files: BlockFiles, scan: ImportScan, scanner: FileScanner
+) -> dict[Path, Path]:
     """Give the changed files of moved folders their items. Call this after all files are read.
 
     Return the former path of each file that has no item, and of the moved folders around it.
@@ -60,7 +63,7 @@ def match_moved_folders(db: sqlite3.Connection, files: BlockFiles, scan: ImportS
             continue
         if (source := source_at(db, old_path)) is None:
             former_paths.update(_list_former_paths(move, path))
-            if scan.retracted is not None and was_retracted(db, replace(scanned.file, path=old_path)):
+            if scanner.skips_retracted and was_retracted(db, replace(scanned.file, path=old_path)):
                 scanned.is_retracted = True
             continue
         usual_audience = scan.requested_audience or scan.default_audience
@@ -68,8 +71,8 @@ def match_moved_folders(db: sqlite3.Connection, files: BlockFiles, scan: ImportS
         # Names alone must not bring a text to more readers than a new file gets.
         if is_certain or audience == PRIVATE or not widens_audience(usual_audience, audience, scan.people):
             renamed[path] = old_path
-    scan.renamed = {**scan.renamed, **renamed}
-    scan.reread(db, files, [scanned.number for scanned in new_files if scanned.file.path in renamed])
+    scanner.matcher.renamed.update(renamed)
+    scanner.reread(db, files, [scanned.number for scanned in new_files if scanned.file.path in renamed])
     return former_paths
 
 

@@ -95,6 +95,11 @@ def _draft_redirects(
     ]
 
 
+def describe_old_items(plans: Mapping[int, FilePlan]) -> dict[int, LeftItem]:
+    """Describe the items that stay behind because their files get another audience, by file number."""
+    return {number: item for number, plan in plans.items() if (item := plan.describe_old_item()) is not None}
+
+
 def describe_left_item(left_item: LeftItem, people: PeopleView, *, moves: bool = False) -> LeftItem:
     """Prepare a file's old item for the import's summary.
 

@@ -57,15 +57,18 @@ def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -
     return notes
 
 
-def check_uncovered_pictures(scan: ImportScan, plans: dict[int, FilePlan]) -> list[FileNote]:
+def check_uncovered_pictures(
+    scan: ImportScan, plans: Mapping[int, FilePlan]
+) -> tuple[list[FileNote], set[int]]:
     """Return warnings about shared pages whose pictures would reveal what a shape covered in the original.
 
-    The automatic import of a followed folder cannot ask the user. In that case such a page is removed from
-    `plans` if it has new pictures, and is reported as failed.
+    The automatic import of a followed folder cannot ask the user. In that case such a page is reported as
+    failed if it has new pictures. The second result has the numbers of these pages and of their pictures.
     """
     conversions = scan.converted.conversions
     notes = []
-    for number, plan in list(plans.items()) if conversions.shape_warnings else ():
+    postponed: set[int] = set()
+    for number, plan in plans.items() if conversions.shape_warnings else ():
         if plan.audience == PRIVATE or not (warning := conversions.shape_warnings.get(plan.file.path)):
             continue
         links = (link for link in scan.files[number].links if isinstance(link, int) and link in plans)
@@ -73,11 +76,10 @@ def check_uncovered_pictures(scan: ImportScan, plans: dict[int, FilePlan]) -> li
         if scan.keeps_audience and any(plans[link].source is None for link in attached_files):
             problem = f"{warning}; to share it as it is, import its folder as pages"
             scan.failed.append(FailedFile(format_path(plan.file.path), problem))
-            for postponed_file in (number, *attached_files):
-                del plans[postponed_file]
+            postponed.update((number, *attached_files))
         else:
             notes.append(FileNote(format_path(plan.file.path), warning))
-    return notes
+    return notes, postponed
 
 
 def narrow_audience_notes(

@@ -1,0 +1,377 @@
+"""The first reading of each file of an import, which adds it to the scan.
+
+A file is matched to its earlier item at once, since its content may not stay in memory.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import deque
+from collections.abc import Container, Iterable, Mapping
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.control.steps import Notice
+from pkn_protocol.control.work import FailedFile, FileNote
+from pknd.base.errors import DomainError
+from pknd.formats.capture.exports.archive_privacy import is_kept_private
+from pknd.formats.capture.files.folder import FoundFile
+from pknd.formats.capture.files.media_types import OCTET_STREAM
+from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.files.unreadable import find_read_error, unreadable_error
+from pknd.formats.capture.notes.drawings import is_canvas, shown_files
+from pknd.formats.capture.notes.unsaved_fields import dropped_property_notices
+from pknd.formats.capture.parsed_content import ParsedContent
+from pknd.library.contents.fingerprints import FingerprintIndex
+from pknd.library.contents.payloads import retains_location
+from pknd.library.contents.saved_files import SavedFiles
+from pknd.library.links.targets import (
+    aliases_of,
+    hrefs_of,
+    private_hrefs,
+)
+from pknd.library.publishing.attachments import MARKUP_SUFFIXES
+from pknd.library.publishing.drafts import content_warnings
+from pknd.library.publishing.uploads import is_uploaded
+from pknd.library.sources.files import digest_of_file, snapshot_file
+from pknd.library.sources.planning import AudienceRules
+from pknd.social.trust.audiences import choose_audience, clamp_audience, widens_audience
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.items.audience_changes import is_withdrawn
+from pknd.storage.store.sources.source_files import (
+    Source,
+    SourceFile,
+    audience_of_source,
+    has_sources,
+    retracted_fingerprints,
+    source_at,
+    was_any_retracted,
+    was_retracted,
+)
+from pknd.storage.store.sources.standalone import is_standalone
+from pknd.storage.store.sources.uploads import withdrawn_items_outside
+from pknd.transfer.importing.job import ImportJob
+from pknd.transfer.importing.kept_back.merge_conflicts import find_merge_conflict
+from pknd.transfer.importing.matching.bookmark_merges import UNMERGED_BOOKMARK, prepare_merge
+from pknd.transfer.importing.matching.source_matcher import SourceMatcher
+from pknd.transfer.importing.round_trip.own_exports import ListedFile, ReadFile, SeparateCopy
+from pknd.transfer.importing.round_trip.unpacked_exports import (
+    SHARED_EARLY_NOTICE,
+    UnconvertedNotionFiles,
+    find_parts_shared_early,
+    match_converted_notion_file,
+)
+from pknd.transfer.importing.scan import MAY_BE_RENAMED, ImportScan, ScannedFile, describe_failure
+
+
+class FileScanner:
+    """Reader of the files of one import. All methods block."""
+
+    def __init__(self, db: sqlite3.Connection, job: ImportJob, scan: ImportScan) -> None:
+        request = job.request
+        self.matcher = SourceMatcher(db, scan, job.people, job.selection.renamed if job.selection else {})
+        self.new_chars = 0
+        """Length of all new or changed texts that were read."""
+        self._job = job
+        self._scan = scan
+        self._saved_files = SavedFiles(db)
+        self._unconverted_notion_files = UnconvertedNotionFiles(db, scan.converted)
+        self._retracted: FingerprintIndex[bool] | None = None
+        if not request.again and was_any_retracted(db):
+            self._retracted = FingerprintIndex((text, True) for text in retracted_fingerprints(db))
+        self._withdrawn: Container[tuple[str | None, str]] = ()
+        """The (file name, title) of each item that an upload must not give back to its earlier readers."""
+        if request.audience and request.audience != PRIVATE and scan.is_upload:
+            self._withdrawn = withdrawn_items_outside(db, request.audience)
+        self._may_have_conflicts = frozenset(job.selection.allowed if job.selection else ())
+        """Files that the user has agreed to publish even with the marks of a merge conflict."""
+        self._shared_early: set[Path] = set()
+        """Files of exports that went out before their export was recognised."""
+        self._interned_rules: dict[AudienceRules, AudienceRules] = {}
+        """One shared instance of each distinct `AudienceRules`, since most files have equal rules."""
+
+    @property
+    def skips_retracted(self) -> bool:
+        """Whether the user has retracted files, and does not want them imported again."""
+        return self._retracted is not None
+
+    def read(self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path]) -> None:
+        """Read a batch of files, and add them to the scan."""
+        self._read_files(db, files, paths, {})
+
+    def read_parts_shared_early(
+        self, db: sqlite3.Connection, files: BlockFiles, left_out: Iterable[FoundFile]
+    ) -> None:
+        """Add the unchanged files of a followed folder that now prove to be parts of an export.
+
+        They become private, and their shared items are reported until the user retracts them.
+        """
+        left_out_paths = {file.path for file in left_out}
+        for folder in self._scan.named_paths:
+            self._shared_early.update(
+                find_parts_shared_early(db, self._scan.converted, folder, left_out_paths)
+            )
+        if self._shared_early:
+            self._shared_early.difference_update(map(Path, self._scan.name_index.paths))
+            self.read(db, files, sorted(self._shared_early))
+
+    def reread(self, db: sqlite3.Connection, files: BlockFiles, numbers: Iterable[int]) -> None:
+        """Read files again, now that it is known where they have moved from."""
+        number_by_path = {self._scan.path(number): number for number in numbers}
+        for number in number_by_path.values():
+            self._scan.postpone(number)
+            self._scan.items.pop(number, None)
+            self._scan.written_links.hidden.pop(number, None)
+        self._read_files(db, files, number_by_path, number_by_path)
+
+    def _read_files(
+        self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path], numbers: Mapping[Path, int]
+    ) -> None:
+        scan = self._scan
+        has_any_source = has_sources(db)
+        pending_paths = deque(paths)
+        while pending_paths:
+            path = pending_paths.popleft()
+            if (
+                scan.sites.is_unused_scaffolding(path)
+                and source_at(db, scan.converted.stable_path(path)) is None
+            ):
+                scan.sites.unlinked_scaffolding.add(path)
+                continue
+            if path not in numbers and scan.sites.check_repeated_read(path):
+                continue
+            number = numbers[path] if path in numbers else scan.name_index.add(str(path))
+            try:
+                parsed = scan.parse_file(path)
+                choose_audience(None, parsed.audience, scan.default_audience)
+                stable_path = scan.converted.stable_path(path)
+                file = snapshot_file(stable_path, parsed, aliases_of(parsed))
+                hrefs = hrefs_of(parsed)
+                pending_paths += scan.sites.find_linked_extras(path, hrefs) if hrefs else ()
+                read = ReadFile(path, file, parsed, source_at(db, stable_path) if has_any_source else None)
+                exported = self._recognise_exported(db, files, read)
+            except (DomainError, OSError) as error:
+                problem = unreadable_error(path, error) if isinstance(error, OSError) else error
+                scan.failed.append(describe_failure(path, problem))
+                scan.written_links.record_read_error(path, find_read_error(error, path))
+                continue
+            scan.name_index.set_aliases(number, file.names)
+            if conflict := self._find_conflict(db, files, read):
+                scan.written_links.conflicted_notes.add(path)
+                scan.failed.append(FailedFile(format_path(path), conflict))
+            elif isinstance(exported, ListedFile):
+                self._add_listed_file(number, read, exported)
+            else:
+                self._add_file(db, files, number, read, exported, has_any_source=has_any_source)
+            if hrefs and number in scan.files:
+                scan.written_links.visible[number] = hrefs
+
+    def _add_file(
+        self,
+        db: sqlite3.Connection,
+        files: BlockFiles,
+        number: int,
+        read: ReadFile,
+        copy: SeparateCopy | None,
+        *,
+        has_any_source: bool,
+    ) -> None:
+        scan = self._scan
+        parsed = read.parsed
+        source, export_match = self.matcher.match(db, files, read, has_any_source=has_any_source)
+        if copy is not None and source is not None and source.item == copy.protected_item:
+            source = None
+        rules = self._audience_rules_for(db, parsed, source, read.path)
+        if source is not None and scan.converted.exports and read.path not in scan.team_files.by_path:
+            source = prepare_merge(db, files, source, read.file, parsed, rules)
+            if source is None:
+                scan.converted.omissions.add(UNMERGED_BOOKMARK, parsed.title)
+                return
+        scanned = ScannedFile(
+            number,
+            read.file,
+            parsed.size,
+            rules if copy is None else _limit_to_copy(rules, copy),
+            source,
+            read.stored_source,
+            notices=content_warnings(parsed),
+            stays_file=parsed.kind == "file",
+            is_drawing=parsed.is_drawing or is_canvas(read.path.name),
+            has_location=retains_location(parsed),
+            is_blank=parsed.text is not None and not parsed.text.strip(),
+            export_match=export_match,
+            stated_audience=parsed.audience,
+            is_separate_copy=copy is not None,
+        )
+        scan.files[number] = scanned
+        self._mark_if_retracted(db, scanned, read)
+        self._mark_if_attachment(scanned, read)
+        for kind, name in parsed.omissions:
+            scan.converted.omissions.add(kind, name or read.path.name)
+        if source is None:
+            old_audience = self._prepare_new_file(scanned, parsed)
+        else:
+            old_audience = self._prepare_known_file(db, scanned, read, source)
+        if shown_hrefs := shown_files(read.path, parsed.text or "", is_drawing=parsed.is_drawing):
+            scan.written_links.shown[number] = shown_hrefs
+        if hidden_hrefs := private_hrefs(parsed, old_audience):
+            scan.written_links.hidden[number] = hidden_hrefs
+        if scanned.is_changed:
+            scan.content_cache.put(number, parsed)
+            self.new_chars += len(parsed.text or "")
+
+    def _mark_if_retracted(self, db: sqlite3.Connection, scanned: ScannedFile, read: ReadFile) -> None:
+        parsed = read.parsed
+        if scanned.source is None and self._retracted is not None:
+            scanned.is_retracted = _was_retracted(db, read.file, parsed) or any(
+                self._retracted.find_matches(parsed.text)
+            )
+        if scanned.export_match:
+            scanned.is_retracted = scanned.source is None
+        elif (parsed.name, parsed.title) in self._withdrawn and (
+            is_uploaded(read.file.path) or read.path in self._scan.team_files.by_path
+        ):
+            scanned.is_retracted = scanned.is_withdrawn = True
+
+    def _mark_if_attachment(self, scanned: ScannedFile, read: ReadFile) -> None:
+        scan = self._scan
+        parsed = read.parsed
+        is_note = _is_markup(parsed) and not scan.converted.conversions.is_document(read.path)
+        scanned.is_attachment = (parsed.audience is None or is_kept_private(parsed)) and not is_note
+        if (
+            parsed.audience is None
+            and read.path not in scan.named_paths
+            and scan.converted.needs_link(read.path)
+        ):
+            scanned.is_attachment = scanned.needs_link = True
+
+    def _prepare_new_file(self, scanned: ScannedFile, parsed: ParsedContent) -> str | None:
+        """Complete the entry of a file without an item. Return the audience that it may have had before."""
+        selection = self._job.selection
+        if self._scan.keeps_audience:
+            # A followed folder shows no report of its later imports.
+            scanned.notices += dropped_property_notices(parsed)
+        if parsed.audience is None and selection is not None and scanned.file.path in selection.maybe_renamed:
+            scanned.rules = replace(scanned.rules, stated_in_file=PRIVATE, reason=MAY_BE_RENAMED)
+            return PRIVATE
+        return None
+
+    def _prepare_known_file(
+        self, db: sqlite3.Connection, scanned: ScannedFile, read: ReadFile, source: Source
+    ) -> str | None:
+        """Complete the entry of a file that has an item. Return the audience of that item."""
+        scan = self._scan
+        self.matcher.matched_paths.add(source.path)
+        scan.items[scanned.number] = source.item
+        scanned.old_audience = audience_of_source(db, source)
+        scanned.is_attachment = (
+            scanned.is_attachment and not scanned.export_match and not is_standalone(db, source.item)
+        )
+        if read.path in self._shared_early:
+            scan.notes.append(FileNote(format_path(read.path), SHARED_EARLY_NOTICE))
+        elif is_kept_private(read.parsed) and not scanned.is_changed and scanned.old_audience:
+            # The user may have shared this very archive. It keeps its readers, and gets no others.
+            scanned.rules = replace(scanned.rules, stated_in_file=scanned.old_audience)
+            scanned.is_shared_archive = scanned.old_audience != PRIVATE and (
+                read.path in scan.named_paths or not is_standalone(db, source.item)
+            )
+        return scanned.old_audience
+
+    def _recognise_exported(
+        self, db: sqlite3.Connection, files: BlockFiles, read: ReadFile
+    ) -> ListedFile | SeparateCopy | None:
+        if self._scan.own_exports is None or read.path in self._scan.team_files.by_path:
+            return None
+        exported = self._scan.own_exports.recognise(db, files, read)
+        if exported is not None or self._job.request.again:
+            return exported
+        if listed := self._unconverted_notion_files.match(db, read):
+            return listed
+        return match_converted_notion_file(db, self._scan.converted, read)
+
+    def _add_listed_file(self, number: int, read: ReadFile, listed: ListedFile) -> None:
+        """Add an exported file that stands for an item. The item keeps its readers, whatever is requested."""
+        source = listed.match.source
+        rules = AudienceRules(listed.audience, people=self._scan.people)
+        self._scan.files[number] = ScannedFile(
+            number,
+            read.file,
+            read.parsed.size,
+            self._interned_rules.setdefault(rules, rules),
+            source,
+            read.stored_source,
+            old_audience=None if source is None else listed.audience,
+            notices=content_warnings(read.parsed),
+            stays_file=read.parsed.kind == "file",
+            has_location=retains_location(read.parsed),
+            is_retracted=source is None,
+            export_match=listed.match,
+            is_own_export=True,
+            stated_audience=read.parsed.audience,
+        )
+        if hidden_hrefs := private_hrefs(read.parsed, listed.audience):
+            self._scan.written_links.hidden[number] = hidden_hrefs
+        if listed.notice is not None:
+            self._scan.notes.append(FileNote(format_path(read.file.path), listed.notice))
+        if source is not None:
+            self.matcher.matched_paths.add(source.path)
+            self._scan.items[number] = source.item
+
+    def _find_conflict(self, db: sqlite3.Connection, files: BlockFiles, read: ReadFile) -> Notice | None:
+        if not self._job.is_followed or read.path in self._may_have_conflicts:
+            return None
+        source = read.stored_source or self.matcher.find_renamed_source(db, read.file.path)
+        return find_merge_conflict(db, files, read.path, read.file, read.parsed, source, self._scan.people)
+
+    def _audience_rules_for(
+        self, db: sqlite3.Connection, parsed: ParsedContent, source: Source | None, path: Path
+    ) -> AudienceRules:
+        # The usual command for a whole folder must not undo a move to fewer readers.
+        keeps_narrowed_audience = (
+            source is not None
+            and path not in self._scan.named_paths
+            and is_withdrawn(db, source.item)
+            and widens_audience(
+                audience_of_source(db, source) or PRIVATE,
+                self._scan.requested_audience or PRIVATE,
+                self._scan.people,
+            )
+        )
+        rules = AudienceRules(
+            self._scan.default_audience,
+            self._scan.requested_audience,
+            parsed.audience,
+            parsed.audience_reason,
+            keeps_existing=self._scan.keeps_audience or keeps_narrowed_audience,
+            saved_from=None
+            if path in self._scan.team_files.by_path
+            else self._saved_files.audience_limit(db, parsed, source),
+            may_widen=bool(self._scan.may_widen),
+            people=self._scan.people,
+        )
+        return self._interned_rules.setdefault(rules, rules)
+
+
+def _limit_to_copy(rules: AudienceRules, copy: SeparateCopy) -> AudienceRules:
+    limit = clamp_audience(copy.audience, [rules.saved_from or copy.audience])
+    return replace(rules, saved_from=limit, saved_reason=copy.reason)
+
+
+def _is_markup(parsed: ParsedContent) -> bool:
+    """Tell whether a file is a note, which never becomes an attachment, even if another note links to it."""
+    name = (parsed.name or "").lower()
+    return not parsed.is_drawing and (parsed.media_type == "text/markdown" or name.endswith(MARKUP_SUFFIXES))
+
+
+def _was_retracted(db: sqlite3.Connection, file: SourceFile, parsed: ParsedContent) -> bool:
+    if was_retracted(db, file):
+        return True
+    if not parsed.media_type.startswith(("image/", "audio/")):
+        return False
+    # Earlier releases took a JPEG named .png for plain bytes, and the type is a part of the digest.
+    try:
+        digest = digest_of_file(file.path, replace(parsed, media_type=OCTET_STREAM))
+    except OSError:
+        return False  # The import reports a file that has gone.
+    return was_retracted(db, replace(file, digest=digest))

@@ -1,0 +1,50 @@
+"""The order for one import, which all its stages share."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import TypeVar
+
+from pkn_protocol.control.work import (
+    ImportRequest,
+)
+from pkn_protocol.values import value_class
+from pknd.library.publishing.publisher import Publisher
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.transfer.importing.file_selection import SelectedFiles
+from pknd.transfer.importing.other_programs.converted_exports import ConvertedExports
+
+_T = TypeVar("_T")
+
+
+@value_class
+class ImportJob:
+    """A request whose exports are converted, with the services that carry it out."""
+
+    env: Environment
+    publisher: Publisher
+    people: PeopleView
+    request: ImportRequest
+    """The request, with each export's path replaced by its temporary folder."""
+    named_paths: Sequence[Path]
+    """The files and folders as the user named them."""
+    converted: ConvertedExports
+    default_audience: str
+    selection: SelectedFiles | None = None
+
+    @property
+    def roots(self) -> list[Path]:
+        """The files and folders to read."""
+        return [Path(path) for path in self.request.paths]
+
+    @property
+    def is_followed(self) -> bool:
+        return self.selection is not None or self.request.as_followed
+
+    async def read_store(self, work: Callable[[sqlite3.Connection], _T]) -> _T:
+        """Read the database in a separate thread, for work that takes long or opens files."""
+        return await asyncio.to_thread(self.env.store.read_blocking, work)

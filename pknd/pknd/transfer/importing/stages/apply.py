@@ -1,0 +1,249 @@
+"""Fourth stage of an import: writing what the plan says. A dry run leaves it out."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import AsyncGenerator, Container, Iterable, Mapping, Sequence
+from contextlib import aclosing
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.steps import joined
+from pkn_protocol.control.work import (
+    FailedFile,
+    FileNote,
+    Progress,
+)
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.files.folder import FoundFile
+from pknd.formats.capture.files.reading import format_path
+from pknd.library.editing.filing import move_to_folders
+from pknd.library.sources.canonical_paths import ZIPPED_FOLDERS
+from pknd.library.sources.planning import FilePlan
+from pknd.storage.store.sources.source_files import (
+    mark_maybe_retracted,
+    move_source,
+    put_sources,
+    relocate_sources,
+    source_at,
+    update_source_details,
+)
+from pknd.storage.store.sources.standalone import mark_standalone
+from pknd.transfer.importing.analysis_pool import AnalysisPool
+from pknd.transfer.importing.batches import BatchWriter
+from pknd.transfer.importing.job import ImportJob
+from pknd.transfer.importing.kept_back.kept_back_rows import (
+    build_left_out_rows,
+    folders_to_remember,
+    single_files_to_remember,
+)
+from pknd.transfer.importing.kept_back.newly_private import (
+    find_earlier_drawings,
+    mark_newly_private,
+)
+from pknd.transfer.importing.reporting.left_behind import (
+    describe_old_items,
+    publish_redirects,
+)
+from pknd.transfer.importing.round_trip.team_wikis import restore_wikis
+from pknd.transfer.importing.scan import ImportScan
+from pknd.transfer.importing.stages.decide import Action, ImportPlan
+from pknd.transfer.importing.stages.match import MatchedFiles
+from pknd.transfer.importing.stages.read import ReadFiles
+from pknd.transfer.importing.structure.folder_planning import FolderPlan
+from pknd.transfer.importing.structure.ordering import apply_navigations
+from pknd.transfer.importing.structure.relinking import relink
+
+
+@value_class
+class AppliedImport:
+    """Result of writing an import."""
+
+    published: Mapping[int, FilePlan]
+    """The plans of the files whose versions are on disk."""
+    redirected: Container[int]
+    """The files whose old items now lead to their new ones."""
+    notes: Sequence[FileNote] = ()
+    failed: Sequence[FailedFile] = ()
+    relinked_count: int = 0
+
+
+async def remember_left_out(job: ImportJob, left_out: Sequence[FoundFile]) -> None:
+    """Remember the files and folders that are left out.
+
+    This comes before the files are read, since the user may rename an ignored file meanwhile.
+    """
+    store = job.env.store
+    rows = await asyncio.to_thread(
+        lambda: build_left_out_rows(
+            store, [*single_files_to_remember(left_out), *folders_to_remember(left_out)]
+        )
+    )
+    if rows:
+        await store.write(partial(rows.save, now=job.env.now()))
+
+
+async def apply_plan(
+    job: ImportJob, read: ReadFiles, matched: MatchedFiles, plan: ImportPlan, pool: AnalysisPool
+) -> AsyncGenerator[Progress | AppliedImport, None]:
+    """Carry out a plan. Yield progress, and the result last."""
+    store = job.env.store
+    scan = read.scan
+    to_write = plan.select_plans(Action.PUBLISH)
+    writer = BatchWriter(
+        job.env,
+        job.publisher,
+        pool,
+        scan,
+        to_write,
+        plan.folder_plan,
+        keep_metadata=job.request.keep_metadata,
+    )
+    written = writer.progress
+    started_at = job.env.now()
+    await _store_findings(job, matched, plan)
+    async for progress in _move_items(job, plan.folder_plan, written.notes):
+        yield progress
+    if scan.sites.addresses.has_changed:
+        await store.write(scan.sites.addresses.save)
+    if matched.relocated:
+        await store.write(lambda db: relocate_sources(db, list(matched.relocated)))
+    await _update_unchanged_sources(job, plan)
+    async with aclosing(writer.write(job.named_paths)) as steps:
+        async for progress in steps:
+            yield progress
+    published = {number: file_plan for number, file_plan in to_write.items() if number in written.stored}
+    await _mark_standalone(job, scan, published)
+    relinked_count = 0
+    replaced = {} if written.is_volume_full else plan.replaced
+    if not written.is_volume_full:
+        async for step in relink(job.env, job.publisher, scan, plan.to_relink):
+            relinked_count += step.relinked
+            written.notes += [_missing_links_note(path, error) for path, error in step.failed]
+            yield Progress(step.checked, len(plan.to_relink), "links")
+        redirects = [(published[number], old) for number, old in replaced.items() if number in published]
+        async for progress in publish_redirects(store, job.publisher, redirects):
+            yield progress
+        async with aclosing(_arrange_tree(job, scan, plan, writer, started_at)) as steps:
+            async for progress in steps:
+                yield progress
+    await _mark_named_once(job, read, plan, published)
+    yield AppliedImport(published, replaced, written.notes, list(written.failed.values()), relinked_count)
+
+
+async def _store_findings(job: ImportJob, matched: MatchedFiles, plan: ImportPlan) -> None:
+    store = job.env.store
+    if matched.kept_back_check.has_changes:
+        await store.write(partial(matched.kept_back_check.save, now=job.env.now()))
+    # Store the doubts first, since they may rest on the matched items that are stored next.
+    if plan.doubted:
+        await store.write(partial(mark_maybe_retracted, files=plan.doubted))
+    if matched.discovered_sources:
+        await store.write(lambda db: put_sources(db, matched.discovered_sources))
+
+
+async def _arrange_tree(
+    job: ImportJob, scan: ImportScan, plan: ImportPlan, writer: BatchWriter, started_at: int
+) -> AsyncGenerator[Progress, None]:
+    """Give the pages the order, front pages and settings that their site or wiki had."""
+    outline_roots = [*job.named_paths, *(ZIPPED_FOLDERS if job.converted.exports else ())]
+    if not outline_roots:
+        return
+    navigation_steps = apply_navigations(
+        job.env,
+        job.publisher,
+        scan,
+        outline_roots,
+        started_at,
+        makes_folders=job.request.pages and not plan.folder_plan.without_folder_names,
+        batch_id=writer.batch_id,
+    )
+    for phase in (navigation_steps, restore_wikis(job.env, job.publisher, job.converted, writer.batch_id)):
+        async with aclosing(phase):
+            async for event in phase:
+                if isinstance(event, Progress):
+                    yield event
+                else:
+                    writer.progress.notes.append(event)
+
+
+async def _mark_named_once(
+    job: ImportJob, read: ReadFiles, plan: ImportPlan, published: Mapping[int, FilePlan]
+) -> None:
+    left_items = describe_old_items(published)
+    drawings = await asyncio.to_thread(find_earlier_drawings, read.scan, left_items, read.left_out)
+    if plan.named_items or drawings:
+        await job.env.store.write(lambda db: mark_newly_private(db, plan.named_items, drawings))
+
+
+async def _move_items(
+    job: ImportJob, folder_plan: FolderPlan, notes: list[FileNote]
+) -> AsyncGenerator[Progress, None]:
+    """Move the items of unchanged files to their new folders.
+
+    This must happen while the database still has the files' old paths.
+    """
+    async for step in move_to_folders(job.env.store, job.publisher, folder_plan.moves):
+        if isinstance(step, Progress):
+            yield step
+        else:
+            notes.append(FileNote(step.title, f"it stays in its folder: {step.reason}"))
+    if folder_plan.roots:
+        await job.env.store.write(folder_plan.save_roots)
+
+
+async def _mark_standalone(job: ImportJob, scan: ImportScan, stored: Iterable[int]) -> None:
+    """Mark the pictures and documents that the user named explicitly as standalone, not attachments.
+
+    Files that a note embeds are not marked.
+    """
+    named_paths = set(job.named_paths)
+    files = (scan.files[number] for number in stored)
+    paths = [
+        scanned.file.path
+        for scanned in files
+        if scanned.is_attachment
+        and not scanned.rules.embedding_audiences
+        and scanned.file.path in named_paths
+    ]
+
+    def mark_items(db: sqlite3.Connection) -> None:
+        for path in paths:
+            if (source := source_at(db, path)) is not None:
+                mark_standalone(db, source.item)
+
+    if paths:
+        await job.env.store.write(mark_items)
+
+
+async def _update_unchanged_sources(job: ImportJob, import_plan: ImportPlan) -> None:
+    """Store the current paths and digests of unchanged files."""
+    unchanged = import_plan.select_plans(Action.KEEP)
+    old_and_new_paths = [
+        (plan.moved_from, plan.file.path) for plan in unchanged.values() if plan.moved_from is not None
+    ]
+    files_with_new_details = [
+        plan.file
+        for plan in unchanged.values()
+        if plan.source is not None
+        and (plan.source.file.content, plan.source.file.names) != (plan.file.content, plan.file.names)
+    ]
+
+    matched_sources = [
+        plan.source for number, plan in unchanged.items() if number in import_plan.continued and plan.source
+    ]
+
+    def update_sources(db: sqlite3.Connection) -> None:
+        put_sources(db, matched_sources)
+        for old, new in old_and_new_paths:
+            move_source(db, old, new)
+        update_source_details(db, files_with_new_details)
+
+    if old_and_new_paths or files_with_new_details or matched_sources:
+        await job.env.store.write(update_sources)
+
+
+def _missing_links_note(path: Path, error: DomainError) -> FileNote:
+    return FileNote(format_path(path), joined("imported, but some links are missing", error.line()))

@@ -1,0 +1,272 @@
+"""Third stage of an import: one decision for each file, with its readers and the reason."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from enum import Enum, auto
+from pathlib import Path
+
+from pkn_protocol.control.work import (
+    FileNote,
+)
+from pkn_protocol.values import value_class
+from pknd.formats.capture.files.reading import format_path
+from pknd.library.sources.erased_words import ERASED_NOTICE
+from pknd.library.sources.planning import FilePlan, plan_as_page, plan_file
+from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.sources.source_files import (
+    SourceFile,
+)
+from pknd.transfer.importing.job import ImportJob
+from pknd.transfer.importing.kept_back.doubted_files import DOUBTED_REASON, mark_doubted_files
+from pknd.transfer.importing.kept_back.newly_private import (
+    skip_named_archives,
+)
+from pknd.transfer.importing.matching.item_matching import keep_current_folders, match_existing_items
+from pknd.transfer.importing.reporting.left_behind import (
+    find_replaced_versions,
+)
+from pknd.transfer.importing.reporting.withheld import (
+    check_uncovered_pictures,
+    withheld_file_notes,
+)
+from pknd.transfer.importing.round_trip.own_exports import DELETED_REASON
+from pknd.transfer.importing.scan import ImportScan, ScannedFile
+from pknd.transfer.importing.stages.match import MatchedFiles
+from pknd.transfer.importing.stages.read import ReadFiles
+from pknd.transfer.importing.structure.folder_planning import FolderPlan, FolderPlanner
+from pknd.transfer.importing.structure.link_resolution import LinkResolver
+from pknd.transfer.importing.structure.relinking import may_lack_links
+
+_WITHDRAWN_REASON = (
+    "a page with its name and title was moved to other readers; share that one to undo the move"
+)
+
+
+class Action(Enum):
+    """What an import does with a file."""
+
+    PUBLISH = auto()
+    KEEP = auto()  # Its item is up to date.
+    WAIT = auto()  # It needs the user's consent.
+    SKIP = auto()  # It would bring back something that was deleted.
+
+
+@value_class
+class FileDecision:
+    """The decision on one file.
+
+    `plan` has the readers of a file that is published or kept, and `reason` explains them. For any other
+    file, `reason` says why it is not published.
+    """
+
+    path: Path
+    action: Action
+    reason: str
+    plan: FilePlan | None = None
+
+    @property
+    def note(self) -> FileNote:
+        return FileNote(format_path(self.path), self.reason)
+
+
+@value_class
+class ImportPlan:
+    """Result of deciding on all files. Files are identified by their numbers in the scan."""
+
+    decisions: Mapping[int, FileDecision]
+    folder_plan: FolderPlan
+    to_relink: Sequence[int]
+    """Unchanged files whose published versions may lack a link."""
+    old_paths: set[Path]
+    """The earlier paths of renamed files."""
+    doubted: Sequence[SourceFile]
+    """Files that look new, but that the user may have retracted or kept private before."""
+    continued: Mapping[int, FileNote]
+    """Unknown files that were matched to existing items, each with the name of the item's owner."""
+    unconfirmed: Sequence[FileNote]
+    """Files that match an existing item, but become new items since the user has not confirmed the match."""
+    replaced: Mapping[int, StoredRecord]
+    """The old items that end with a redirect to their file's new item."""
+    withheld: Sequence[FileNote]
+    """Notices on the files that get more readers only if the user agrees."""
+    named_items: Sequence[str]
+    """The shared items that `withheld` names only this once."""
+    picture_warnings: Sequence[FileNote]
+
+    def select_plans(self, action: Action) -> dict[int, FilePlan]:
+        return _select_plans(self.decisions, action)
+
+    def list_notes(self, action: Action) -> list[FileNote]:
+        return [decision.note for decision in self.decisions.values() if decision.action is action]
+
+
+def decide(job: ImportJob, read: ReadFiles, matched: MatchedFiles) -> ImportPlan:
+    """Decide on all files. Blocking.
+
+    The notes come first, because they limit the readers of their attachments.
+    """
+    store = job.env.store
+    scan = read.scan
+    links = LinkResolver(scan)
+    links.add_left_out(read.left_out)
+    store.read_blocking(lambda db: links.add_published(db, store.files, matched.matched_paths))
+    doubted = []
+    if not job.request.again:
+        doubted = store.read_blocking(
+            lambda db: mark_doubted_files(db, scan, matched.discovered_sources, job.people.me)
+        )
+    store.read_blocking(matched.kept_back_check.check_notes)
+    links.resolve_links()
+    store.read_blocking(matched.kept_back_check.check_attachments)
+    return store.read_blocking(lambda db: _Planner(db, job, scan, matched).plan(doubted))
+
+
+def _select_plans(decisions: Mapping[int, FileDecision], action: Action) -> dict[int, FilePlan]:
+    return {
+        number: decision.plan
+        for number, decision in decisions.items()
+        if decision.action is action and decision.plan is not None
+    }
+
+
+class _Planner:
+    """Maker of an import's plan, from one snapshot of the database."""
+
+    def __init__(
+        self, db: sqlite3.Connection, job: ImportJob, scan: ImportScan, matched: MatchedFiles
+    ) -> None:
+        self._db = db
+        self._job = job
+        self._scan = scan
+        self._matched = matched
+        self._decisions: dict[int, FileDecision] = {}
+        self._old_paths = set(matched.moves.values())
+
+    def plan(self, doubted: Sequence[SourceFile]) -> ImportPlan:
+        db, job, scan = self._db, self._job, self._scan
+        for number, scanned in scan.files.items():
+            self._decisions[number] = self._decide_file(scanned)
+        # A file finds its item by the folder that it would get as a new one.
+        folder_plan = self._plan_folders()
+        continued, unconfirmed = self._continue_existing_items(folder_plan)
+        to_relink = [
+            number
+            for number, plan in _select_plans(self._decisions, Action.KEEP).items()
+            if may_lack_links(db, scan, number, plan, job.people.me)
+        ]
+        # Nobody reads the summary of a followed folder's own import.
+        named_items = [] if scan.keeps_audience else skip_named_archives(db, scan)
+        withheld = withheld_file_notes(scan, job.people, strict=job.selection is None)
+        to_write = _select_plans(self._decisions, Action.PUBLISH)
+        picture_warnings, postponed = check_uncovered_pictures(scan, to_write)
+        for number in postponed:
+            del self._decisions[number], to_write[number]
+        return ImportPlan(
+            self._decisions,
+            folder_plan,
+            to_relink,
+            self._old_paths,
+            doubted,
+            continued,
+            unconfirmed,
+            find_replaced_versions(db, to_write, job.people),
+            withheld,
+            named_items,
+            picture_warnings,
+        )
+
+    def _decide_file(self, scanned: ScannedFile) -> FileDecision:
+        """Decide what happens to a file. The first rule that applies wins."""
+        path = scanned.file.path
+        if scanned.export_match and scanned.export_match.skip_reason:
+            return FileDecision(path, Action.SKIP, scanned.export_match.skip_reason)
+        if scanned.is_withdrawn:
+            return FileDecision(path, Action.SKIP, _WITHDRAWN_REASON)
+        if scanned.is_retracted:
+            return FileDecision(path, Action.SKIP, DELETED_REASON)
+        if scanned.is_doubted:
+            return FileDecision(path, Action.SKIP, DOUBTED_REASON)
+        if scanned.wait_reason is not None:
+            return FileDecision(path, Action.WAIT, scanned.wait_reason)
+        plan = self._plan_file(scanned)
+        if plan.moved_from is not None:
+            self._old_paths.add(plan.moved_from)
+        if plan.is_same:
+            return FileDecision(path, Action.KEEP, plan.reason, plan)
+        if plan.is_erased and not self._job.request.again:
+            return FileDecision(path, Action.SKIP, ERASED_NOTICE)
+        if plan.current_id is None:
+            # Links to the file mean the item that it becomes now.
+            self._scan.items.pop(scanned.number, None)
+        return FileDecision(path, Action.PUBLISH, plan.reason, plan)
+
+    def _plan_file(self, scanned: ScannedFile) -> FilePlan:
+        db, request, scan = self._db, self._job.request, self._scan
+        keep_metadata = request.keep_metadata and scan.path(scanned.number) == scanned.file.path
+        plan = plan_file(
+            db,
+            self._job.env.store.files,
+            scanned.file,
+            scanned.rules,
+            scanned.source,
+            scanned.stored_source,
+            self._job.people,
+            keep_metadata=keep_metadata,
+        )
+        if scanned.export_match and scanned.source and scanned.source.digest == scanned.file.digest:
+            plan = replace(plan, is_same=True, is_fixed=True)
+        elif scanned.export_match:
+            preconditions = plan.preconditions + scanned.export_match.preconditions
+            is_erased = plan.is_erased and not scanned.export_match.preconditions
+            plan = replace(
+                plan,
+                preconditions=preconditions,
+                is_erased=is_erased,
+                is_exported=True,
+                lacks_hidden_comments=not scanned.is_own_export,
+            )
+        # A followed folder does not turn an existing note into a page, since the user may have closed it
+        # to edits.
+        elif request.pages and not (scan.keeps_audience and plan.current_id is not None):
+            plan = plan_as_page(db, plan)
+        if scanned.file.path in self._matched.moves:
+            plan = replace(plan, is_relocated=True)
+        return plan
+
+    def _plan_folders(self) -> FolderPlan:
+        job = self._job
+        plans = _select_plans(self._decisions, Action.PUBLISH) | _select_plans(self._decisions, Action.KEEP)
+        planner = FolderPlanner(self._db, self._scan, job.request, job.people, job.env.now())
+        return planner.plan(
+            {number: plan for number, plan in plans.items() if not self._scan.files[number].export_match}
+        )
+
+    def _continue_existing_items(self, folder_plan: FolderPlan) -> tuple[dict[int, FileNote], list[FileNote]]:
+        """Decide again on the new files that a team already has. Return the continued and the unconfirmed."""
+        decisions = self._decisions
+        request = self._job.request
+        matches = match_existing_items(
+            self._db,
+            self._scan,
+            _select_plans(decisions, Action.PUBLISH),
+            folder_plan,
+            self._job.people,
+            confirmed=request.continues,
+            again=request.again,
+        )
+        blocked = {}
+        for number, reason in matches.blocked.items():
+            decisions[number] = FileDecision(decisions[number].path, Action.SKIP, reason)
+            blocked[number] = decisions[number].note
+        continued = {}
+        for number, note in matches.matched.items():
+            decisions[number] = self._decide_file(self._scan.files[number])
+            if (plan := decisions[number].plan) is None:
+                blocked[number] = note
+            elif plan.current_id is not None:
+                continued[number] = note
+        keep_current_folders(folder_plan, continued | blocked)
+        return continued, matches.unconfirmed
