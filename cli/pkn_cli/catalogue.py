@@ -138,7 +138,11 @@ COMMAND_HINTS = {
     "approve": "pkn signoff approve ITEM approves a version",
     "remind": "pkn signoff remind ITEM reminds those who have not signed",
     "delete": "pkn retract ITEM deletes your own item, and pkn trash add ITEM puts away a team's page",
-    "rename": "pkn edit ITEM --title TITLE renames an item, and pkn move FOLDER/ PATH renames a folder",
+    "name": "pkn config set name NAME changes your name, and pkn trust PERSON NAME a friend's",
+    "rename": "pkn edit ITEM --title TITLE renames an item, pkn move FOLDER/ PATH a folder, "
+    "pkn trust PERSON NAME a friend, and pkn config set name NAME yourself",
+    "readers": "pkn show ITEM names the readers of your item, and who has it",
+    "info": "pkn show ITEM describes an item, pkn people PERSON a person, and pkn status your daemon",
     "unshare": "pkn move ITEM --to private takes your item back from its readers",
     "undo": "pkn edit ITEM@N returns to version N, and pkn trash restore ITEM brings back a trashed item",
     "sync": "your daemon syncs by itself, and pkn status shows what has not been delivered",
@@ -149,6 +153,12 @@ COMMAND_HINTS = {
     "init": "pkn up makes your home at its first start",
     "grep": "pkn query WORDS searches all texts",
     "friends": "pkn people lists the people whom you know",
+}
+
+# Hints for a word too many, by command: what the user may want, and the command that takes the word.
+EXTRA_WORD_HINTS = {
+    "status": {"to see who has an item": "show {}"},
+    "share": {"to give them your item": "move ITEM --to {}", "to recommend another's": "share ITEM --to {}"},
 }
 
 NEVER_SUGGESTED = {name for name, entry in COMMANDS.items() if entry.section in ("Write", "Discuss")}

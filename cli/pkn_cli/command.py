@@ -12,10 +12,12 @@ from typing import Any
 
 import click
 
+from pkn_cli.catalogue import EXTRA_WORD_HINTS
 from pkn_cli.completing import COMPLETED_TYPES
 from pkn_cli.context import EDITOR_FILES_KEY, WRITTEN_TEXT_KEY, App, JsonPrinted
-from pkn_cli.failures import Failure, NotRunning
+from pkn_cli.failures import Exit, Failure, NotRunning
 from pkn_cli.line_numbers import is_line_number, item_at_line, person_at_line
+from pkn_cli.output.command_hints import typed as typed_command
 from pkn_protocol.control.references import without_address
 from pkn_system import system
 
@@ -130,7 +132,13 @@ class PknCommand(click.Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         # click drops the `--`, which tells a word from an unknown option.
         ctx.meta["behind_dashes"] = args[args.index("--") + 1 :] if "--" in args else []
-        return super().parse_args(ctx, args)
+        if self.name not in EXTRA_WORD_HINTS:
+            return super().parse_args(ctx, args)
+        ctx.allow_extra_args = True
+        extra_words = super().parse_args(ctx, args)
+        if extra_words and not ctx.resilient_parsing:
+            raise _extra_word_failure(self.name, " ".join(extra_words))
+        return extra_words
 
     def invoke(self, ctx: click.Context) -> Any:
         if self.name in _SHARING_COMMANDS:
@@ -203,6 +211,12 @@ def command(
     command's help: one imperative line, then what the user has to know.
     """
     return click.command(name, cls=cls, prints=prints, examples=examples, **options)
+
+
+def _extra_word_failure(command_name: str, words: str) -> Failure:
+    commands = EXTRA_WORD_HINTS[command_name]
+    hint = "; ".join(f"{purpose}: {typed_command(pattern, words)}" for purpose, pattern in commands.items())
+    return Failure("usage", f"got unexpected extra argument ({words})", hint, status=Exit.WRONG_USAGE)
 
 
 def _confirm_if_readers_outdated(ctx: click.Context) -> None:

@@ -130,7 +130,7 @@ def timeout(awaited_event: str, default: float, maximum: float = _MAX_TIMEOUT_SE
 
 
 def yes(help_text: str = "Do not ask.") -> _Decorator:
-    return combined(click.option("--yes", is_flag=True, help=help_text))
+    return combined(click.option("--yes", "-y", is_flag=True, help=help_text))
 
 
 petname = click.option(

@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 import click
 
 from pkn_cli.context import App
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.safe_text import sanitized
+
+_AUTHOR_GUESS = re.compile(r"(?:from|by):([^\s@]+)")
+"""Other programs' filter for an author. It stays a word here, since mails and code contain it."""
 
 
 def check_query_words(app: App, words: Sequence[str]) -> None:
@@ -25,24 +31,27 @@ def check_query_words(app: App, words: Sequence[str]) -> None:
         None,
     )
     if unknown_option is not None:
-        raise _build_unknown_option_error(unknown_option)
+        raise _build_unknown_option_error(unknown_option, words)
     if (option_lookalike := _find_option_lookalike(words)) is not None:
         word, option = option_lookalike
         app.note(
             f"pkn: {word} excludes the word '{word[1:]}'; did you mean {option}? A command goes in quotes."
         )
+    if person := next((match[1] for word in words if (match := _AUTHOR_GUESS.fullmatch(word))), None):
+        app.note(sanitized(f"pkn: to find only items by {person}, type author:{person}"))
 
 
-def _build_unknown_option_error(typed: str) -> click.NoSuchOption:
+def _build_unknown_option_error(option: str, words: Sequence[str]) -> click.NoSuchOption:
     import difflib
 
     context = click.get_current_context()
     known_options = _long_options(context)
-    name = typed.partition("=")[0]
+    name = option.partition("=")[0]
     if name in known_options:
         # After `--` everything is a word.
         raise click.UsageError(f"the option {name} must come before --", context)
-    message = f"No such option '{name}'. To search for a command, put it in quotes or behind --."
+    quoted_query = typed("query {}" if context.command.name == "query" else "watch for {}", " ".join(words))
+    message = f"No such option '{name}'. To search for a command, put it in quotes: {quoted_query}"
     return click.NoSuchOption(
         name, message, possibilities=difflib.get_close_matches(name, known_options, cutoff=0.75), ctx=context
     )

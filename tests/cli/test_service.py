@@ -20,7 +20,7 @@ import pytest
 from pkn_cli.service.launchd import build_agent_plist
 from pkn_cli.service.manager import daemon_command
 from pkn_cli.service.systemd import build_user_unit
-from tests.cli.conftest import REPOSITORY
+from tests.cli.conftest import REPOSITORY, Terminal
 
 Pkn = Callable[..., subprocess.CompletedProcess[str]]
 
@@ -141,3 +141,43 @@ def test_launchd_gets_the_command_as_it_is() -> None:
     command = daemon_command(REPOSITORY / "a & <b>")
     read = plistlib.loads(build_agent_plist("org.pkn.pknd", command, Path("/errors")))
     assert read["ProgramArguments"] == command and read["RunAtLoad"] is True
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="the stand-in is for systemd")
+@pytest.mark.parametrize(
+    ("folder", "typed", "is_asked", "is_installed"),
+    [("pkn", "\n", True, True), ("pkn", "n\n", True, False), ("trial", "", False, False)],
+)
+def test_the_first_start_in_the_default_home_offers_to_start_at_login(
+    pkn: Pkn,
+    on_terminal: Terminal,
+    tmp_path: Path,
+    folder: str,
+    typed: str,
+    is_asked: bool,
+    is_installed: bool,
+) -> None:
+    environment = {
+        "PATH": f"{tmp_path / 'bin'}:{os.environ['PATH']}",
+        "XDG_CONFIG_HOME": str(tmp_path),
+        "XDG_DATA_HOME": str(tmp_path),
+        "PKN_HOME": str(tmp_path / folder),
+    }
+    (tmp_path / folder).mkdir(mode=0o700)
+    (tmp_path / folder / "config.toml").write_text(
+        'listen = "127.0.0.1:0"\nmdns = false\nopen_port = false\n'
+    )
+
+    def type_command(*words: str) -> str:
+        status, shown = on_terminal(*words, typed=typed, with_progress=False, **environment)
+        assert status == 0, shown
+        return shown
+
+    try:
+        assert ("whenever you log in?" in type_command("up", "--name", "Anna")) is is_asked
+        assert (tmp_path / "systemd/user/pknd.service.enabled").exists() is is_installed
+        type_command("down")
+        assert "log in?" not in type_command("up")
+    finally:
+        type_command("down")

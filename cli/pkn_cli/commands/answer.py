@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.commenting import onward_option, tell_author_option, write_comment
 from pkn_cli.context import App
@@ -32,7 +33,7 @@ from pkn_protocol.control.enclosures import PreviewRequest
     help="Let the asker keep the copy for all who read the question, also later "
     "(default: ask on a terminal, else no).",
 )
-@click.option("--yes", is_flag=True, help="Send the copy without asking.")
+@options.yes("Send the copy without asking.")
 def answer(
     app: App,
     question: str,

@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.commands.signoff import comment_options, run_comment_options
 from pkn_cli.commenting import onward_option, tell_author_option, write_comment, write_mark, write_solution
@@ -54,7 +55,7 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
     is_flag=True,
     help="Offer to connect with the person behind a passed-on question or answer, or accept the offer ITEM.",
 )
-@click.option("--yes", is_flag=True, help="Connect without asking.")
+@options.yes("Connect without asking.")
 @comment_options
 def comment(
     app: App,

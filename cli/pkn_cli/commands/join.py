@@ -70,12 +70,7 @@ class _CommandAcceptingPastedMail(PknCommand):
     "--give-up", "number", type=click.IntRange(1), metavar="N", help="Give up a waiting invitation."
 )
 @click.option("--mailbox", metavar="PLACE", help="Join through the team's mailbox: see pkn team mailbox.")
-@click.option(
-    "--yes",
-    "-y",
-    is_flag=True,
-    help="Ask nothing: keep your notes shared, and follow a link to other admins.",
-)
+@options.yes("Ask nothing: keep your notes shared, and follow a link to other admins.")
 def join(
     app: App, words: tuple[str, ...], name: str | None, number: int | None, mailbox: str | None, yes: bool
 ) -> None:

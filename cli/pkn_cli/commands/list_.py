@@ -21,6 +21,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table, team_column_header
 from pkn_cli.trees import show_tree
 from pkn_protocol.control.collections import TreeRequest
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.summaries import ITEMS, ItemList, ListFilter
 
@@ -35,11 +36,13 @@ _PAGE_SIZE = 1_000
     prints="a table of items: reference, kind, title, author, age, size, audience and tags.",
     examples=[
         "pkn list --mine",
+        "pkn list ada recipes/",
         "pkn list --tag physics --since 7d",
         "pkn list --tree --team aero",
         "pkn list --drafts",
     ],
 )
+@click.argument("places", metavar="[PERSON] [FOLDER/]", nargs=-1)
 @options.filters(default_limit=DEFAULT_LIMIT, maximum=MAX_ITEMS)
 @options.dates()
 @options.audience_filter("Only items for this audience.")
@@ -58,6 +61,7 @@ _PAGE_SIZE = 1_000
 @options.pass_filters
 def list_items(
     app: App,
+    places: tuple[str, ...],
     filters: Filters,
     limit: int,
     audience: str | None,
@@ -70,8 +74,11 @@ def list_items(
 ) -> None:
     """List items, newest first.
 
-    The table leaves out the pictures and files that belong to a note; --kind and --json include them.
+    PERSON is short for --author, and FOLDER/ for --folder. The table leaves out the pictures and files that
+    belong to a note; --kind and --json include them.
     """
+    for place in places:
+        filters = _narrow_to(filters, place)
     if audience is not None:
         if filters.circle is not None:
             raise click.UsageError("--to and --team cannot be used together")
@@ -95,6 +102,8 @@ def list_items(
             app, replace(item_filter, attachments=app.json or filters.kind is not None), limit
         )
     except Failure as failure:
+        if places and failure.code == ErrorCode.NO_SUCH_PERSON and not failure.candidates:
+            failure.hint = _advise_on_unknown_place(places[0])
         if not failure.is_unknown_key("attachments"):
             raise
         reply = _fetch_pages(app, item_filter, limit)
@@ -106,6 +115,18 @@ def list_items(
     print_items(listing.items, numbered=remember_items(app.home, ids))
     if listing.cursor is not None:
         app.note(f"--limit N shows more than the newest {len(listing.items)}")
+
+
+def _narrow_to(filters: Filters, place: str) -> Filters:
+    """Add the filter that an argument stands for. A folder ends with a slash."""
+    is_folder = place.endswith("/") or place.startswith("/")
+    if (filters.folder if is_folder else filters.author) is not None:
+        raise click.UsageError("a list takes one person and one folder, which ends with /")
+    return replace(filters, folder=place) if is_folder else replace(filters, author=place)
+
+
+def _advise_on_unknown_place(place: str) -> str:
+    return f"for a folder: {typed('list {}', place + '/')}; for a team: {typed('list --team {}', place)}"
 
 
 def show_trash(app: App, team: str | None, limit: int) -> None:

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import click
 
+from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.context import App
+from pkn_cli.failures import Failure
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.people import describe_last_seen, known_name, print_person, relationship_label
 from pkn_cli.output.references import person_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import PEOPLE, PERSON, People, Person, Trust
 
 
@@ -27,9 +30,22 @@ def people(app: App, person: str | None) -> None:
     A name that people gave themselves is marked as unverified.
     """
     if person is not None:
-        print_person(app.call_for_result(PERSON.of(person)))
+        print_person(app.read_result(Person, _look_up(app, person)))
     else:
         _print_people(app, app.call_for_result(PEOPLE))
+
+
+def _look_up(app: App, reference: str) -> JsonObject:
+    """Look up a person. A friend's new name will do here, since showing them gives nobody a right."""
+    try:
+        return app.client.json(PERSON.of(reference))
+    except Failure as failure:
+        if failure.code != ErrorCode.NO_SUCH_PERSON or len(failure.candidates) != 1:
+            raise
+        claimant = app.client.json(PERSON.of(failure.candidates[0].ref))
+        if claimant["trust"] != Trust.TRUSTED:
+            raise
+        return claimant
 
 
 def _print_people(app: App, listing: People) -> None:

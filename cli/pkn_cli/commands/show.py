@@ -87,6 +87,7 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
             local_options, fetch_options = replace(local_options, page=0), replace(fetch_options, page=0)
             reply = app.client.json(ITEM.of(item), local_options)
         else:
+            _advise_if_person(app, item, failure)
             raise
     detail = read(ItemDetail, reply)
     if not local and _should_fetch_via_intermediary(detail) and split_version(item)[1] is None:
@@ -180,6 +181,19 @@ def _print_paging_hints(app: App, detail: ItemDetail, page: int) -> None:
             advice = typed("show {} --page {}", shown_version_ref(detail), next_page)
             next_page_hint = f"; for older ones: {advice}" if (next_page - 1) * PAGE_LENGTH < total else ""
             app.note(f"there are {total} {noun}{next_page_hint}")
+
+
+def _advise_if_person(app: App, reference: str, failure: Failure) -> None:
+    """Let a failure name the right commands, if the reference that matched no item means a person."""
+    if failure.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE):
+        return
+    from pkn_cli.person_lookup import people_called
+
+    if people_called(app, reference):
+        failure.message = f"{reference!r} is a person, not an item"
+        failure.hint = (
+            f"{typed('people {}', reference)} shows them, {typed('list {}', reference)} their items"
+        )
 
 
 def _should_fetch_via_intermediary(detail: ItemDetail) -> bool:

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import click
 
+from pkn_cli import options
 from pkn_cli.command import DefaultGroup
 from pkn_cli.confirmation import confirm, send_with_confirmation
 from pkn_cli.context import App
@@ -55,7 +56,7 @@ from pkn_protocol.control.mailboxes import DECIDE_GUEST, MAILBOX, GuestDecision,
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, SET_ROLE, RoleRequest
 from pkn_protocol.naming import PersonName
 
-_YES_OPTION = click.option("--yes", "-y", is_flag=True, help="Do not ask.")
+_YES_OPTION = options.yes()
 
 
 @click.group("team", cls=DefaultGroup, default="list")

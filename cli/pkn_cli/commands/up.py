@@ -17,6 +17,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.recovery_words import prompt_recovery_words
 from pkn_cli.service.manager import system_unit_of
+from pkn_cli.service.offer import offer_start_at_login
 from pkn_cli.service.ownership import take_over_command
 from pkn_cli.sharing_review import print_sharing_paused
 from pkn_cli.starting import is_new_home, start_daemon
@@ -60,7 +61,8 @@ def up(
     """Start your daemon in the background.
 
     The command returns when the daemon answers. A running one takes only a missing name. --listen and
-    --no-mdns apply until it stops; pkn config set listen and pkn config set mdns keep them.
+    --no-mdns apply until it stops; pkn config set listen and pkn config set mdns keep them. On a
+    terminal, the first start in the default home offers to start at each login, as pkn service install does.
 
     --join is for a second computer. pkn device invite on the first one prints the invitation. Your name,
     items, people and settings then come from there. A copy of your home gets a key of its own by it.
@@ -79,9 +81,12 @@ def up(
     if web and app.json and has_no_identity_options and is_new_home(app.home):
         # No browser is opened, which would start the web interface.
         options.append("--web")
+    is_first_start = not (app.home / "pkn.db").exists()
     _start(app, options, recover=recover, new_key=new_key, invitation=invitation, browser_asks_name=web)
     if web and not app.json:
         open_page(app.client.call(OPEN_BROWSER).url or "", help_command=typed("--help"))
+    if is_first_start:
+        offer_start_at_login(app)
 
 
 def _start(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable
 
@@ -19,9 +20,20 @@ from pkn_cli.output.references import key_ref, name_of, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import line_number
 from pkn_cli.output.terminal import dim, is_piped, is_terminal
-from pkn_protocol.control.discovering import DEFAULT_EXPERTS, MAX_EXPERTS, WHO, Expert, FarExpert, WhoRequest
+from pkn_protocol.control.discovering import (
+    DEFAULT_EXPERTS,
+    MAX_EXPERTS,
+    WHO,
+    Expert,
+    Experts,
+    FarExpert,
+    WhoRequest,
+)
 from pkn_protocol.control.people import Trust
 from pkn_protocol.naming import name_by_id, name_far_expert
+
+_ITEM_REFERENCE = re.compile(r"(?=.*\d)[a-z2-7]{10}|\d{1,2}")
+"""A short reference or a line number. A word of ten letters is neither."""
 
 
 @command(
@@ -67,8 +79,17 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
         app.note(f"no item on this computer is about {result.query!r}")
     if is_empty or is_terminal(sys.stdout):
         app.note(f"no other computer was asked; {typed('query')} asks them")
+    if _names_own_item(result):
+        app.note(f"to see who can read your item, and who has it: {typed('show {}', result.query)}")
     if result.meaning_problem:
         app.note(sanitized(result.meaning_problem))
+
+
+def _names_own_item(result: Experts) -> bool:
+    """Tell whether the words are an item's reference, or the title of one of the user's items."""
+    own_items = (item for expert in result.people if expert.trust is Trust.SELF for item in expert.items)
+    is_reference = not result.people and _ITEM_REFERENCE.fullmatch(result.query) is not None
+    return is_reference or any(item.title == result.query for item in own_items)
 
 
 def _print_expert(app: App, expert: Expert, prefix: str) -> None:

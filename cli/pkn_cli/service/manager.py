@@ -34,11 +34,15 @@ def installed_service(home: Path) -> ServiceManager | None:
     return manager if manager.file.exists() else None
 
 
-def service_name(home: Path) -> str:
-    """Return the name of a home's service: `pknd` for the default home, and `pknd-HASH` for any other."""
+def is_default_home(home: Path) -> bool:
     from platformdirs import user_data_dir
 
-    if home == Path(user_data_dir("pkn", appauthor=False)).resolve():
+    return home == Path(user_data_dir("pkn", appauthor=False)).resolve()
+
+
+def service_name(home: Path) -> str:
+    """Return the name of a home's service: `pknd` for the default home, and `pknd-HASH` for any other."""
+    if is_default_home(home):
         return "pknd"
     return f"pknd-{hashlib.sha256(bytes(home)).hexdigest()[:8]}"
 

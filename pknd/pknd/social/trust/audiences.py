@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
-from pknd.social.trust.member_names import RESERVED_NAMES, SELF_NAMES
+from pknd.social.trust.member_names import RESERVED_NAMES, SELF_NAMES, normalise_name
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 
@@ -133,6 +133,10 @@ def find_audience(view: PeopleView, typed: str, *, match_members: bool = True) -
         return circles[0].id
     if person is None and match_members and not match_circles(view.joinable_circles, view, text):
         person = find_member(view, text)
+    if person is None and (friends := _friends_claiming(view, text)):
+        # A friend could take any name, and so get the notes that were meant for another.
+        labels = " or ".join(person_label(view, friend) for friend in friends)
+        raise DomainError(ErrorCode.BAD_REQUEST, explain_friends_claim(view, text, friends), f"type {labels}")
     if person is None:
         left_circles = match_circles(view.left_circles, view, text)
         hint = NextStep(Step.LIST_CIRCLES) if left_circles else _AUDIENCE_HINT
@@ -144,6 +148,22 @@ def find_audience(view: PeopleView, typed: str, *, match_members: bool = True) -
             "join that team first" if match_circles(view.joinable_circles, view, text) else hint,
         )
     return PRIVATE if person == view.me else circle_of_one(person)
+
+
+def _friends_claiming(view: PeopleView, name: str) -> list[AuthorId]:
+    """List the friends who call themselves `name`, and have another name here."""
+    friends = (
+        friend
+        for friend in view.trusted
+        if normalise_name(view.names.get(friend, "")) == normalise_name(name)
+    )
+    return sorted((friend for friend in friends if view.petname(friend)), key=view.name) if name else []
+
+
+def explain_friends_claim(view: PeopleView, name: str, friends: Sequence[AuthorId]) -> str:
+    """Say whose own name the user has typed."""
+    noun = "friend" if len(friends) == 1 else "friends"
+    return f"{name!r} is only the name claimed by your {noun} {view.join_names(friends, ' and ')}"
 
 
 def find_member(view: PeopleView, typed: str) -> AuthorId | None:

@@ -13,7 +13,7 @@ from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
 from pknd.base.errors import DomainError
-from pknd.social.trust.audiences import find_member
+from pknd.social.trust.audiences import explain_friends_claim, find_member
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.people import (
     authors_by_device_prefix,
@@ -76,6 +76,13 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
     # A partner's leads must not make the name of a listed person ambiguous.
     listed_names = {author: view.names[author] for author in listed_authors(db) & view.names.keys()}
     if claimants := _match_claimed_name(listed_names, text) or _match_claimed_name(view.names, text):
+        if friends := [claimant for claimant in claimants if claimant in view.trusted]:
+            raise DomainError(
+                ErrorCode.NO_SUCH_PERSON,
+                explain_friends_claim(view, text, friends),
+                "type the name that you gave them, or their key",
+                tuple(_build_person_candidate(view, author) for author in claimants[:10]),
+            )
         key = short_key(claimants[0]) if len(claimants) == 1 else "KEY"
         raise DomainError(
             ErrorCode.NO_SUCH_PERSON,
