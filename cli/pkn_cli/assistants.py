@@ -38,6 +38,8 @@ from pkn_protocol.control.references import item_link
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.control.verdicts import Verdict
+from pkn_protocol.search.passage_lines import shown_lines
+from pkn_protocol.search.weak_hits import with_weak_marks, words_missing_in_all
 
 MAX_RESULTS = 50
 _MAX_LISTED_NOTES = 100
@@ -130,7 +132,9 @@ class _Tools:
         )
         # The hint depends on whether anything was found, a private note too.
         hints = [result.hint] if self._permissions.private and result.hint else []
-        notes = self._visible_summaries(result.hits, limit)
+        # Weak hits and missing words are judged anew, since the hidden hits must not show in them.
+        hits = with_weak_marks([hit for hit in result.hits if self._may_see_item(hit)][:limit])
+        notes = [_item_summary_json(hit) for hit in hits]
         for suggestion in dict.fromkeys((*result.corrected, *result.did_you_mean)):
             if self._may_suggest_word(suggestion.instead):
                 verb = "searched for" if suggestion in result.corrected else "try"
@@ -141,7 +145,10 @@ class _Tools:
             hints.append(_KEYWORD_SEARCH_ONLY_HINT)
         if result.arriving:
             hints.append("notes are still arriving; ask again in a moment")
-        return {"notes": notes, "hint": "; ".join(hints + result.gaps())}
+        reply: JsonObject = {"notes": notes, "hint": "; ".join(hints + result.gaps())}
+        if missing_words := words_missing_in_all(hits):
+            reply["missing_words"] = missing_words
+        return reply
 
     def read(self, note: str, skip: int | None = None, passage: str = "") -> JsonObject:
         """Read a note by its id, address or exact title, with its comments.
@@ -395,15 +402,22 @@ def _item_summary_json(item: ItemSummary | ItemDetail) -> JsonObject:
         "kind": item.kind,
         "tags": item.tags,
         "passage": (isinstance(item, Hit) and item.passage) or item.excerpt,
-        **(
-            {"at": format_duration(item.seconds)}
-            if isinstance(item, Hit) and item.seconds is not None
-            else {}
-        ),
-        **({"by_meaning": True} if isinstance(item, Hit) and item.by_meaning else {}),
+        **(_hit_json(item) if isinstance(item, Hit) else {}),
         **_citation(item.item, item.time, item.audience),
         **({"verdicts": list(map(_verdict_json, item.verdicts))} if item.verdicts else {}),
     }
+
+
+def _hit_json(hit: Hit) -> JsonObject:
+    """Return the JSON fields that only a search result has, without those that say nothing."""
+    lines = shown_lines(hit) if hit.passage_lines else []
+    hit_fields: JsonObject = {
+        "passage_lines": [{"code" if line.is_code else "text": line.text} for line in lines],
+        "at": None if hit.seconds is None else format_duration(hit.seconds),
+        "by_meaning": hit.by_meaning,
+        "weak": hit.weak,
+    }
+    return {key: value for key, value in hit_fields.items() if value}
 
 
 def _transcript_line(paragraph: TimedParagraph) -> str:

@@ -11,13 +11,14 @@ from hypothesis import strategies as st
 
 from pkn_cli.output.amounts import format_age, format_duration, format_time, size
 from pkn_cli.output.detail import detail_lines
-from pkn_cli.output.hits import highlight_passage
+from pkn_cli.output.passages import passage_rows
 from pkn_cli.output.references import author_name, item_ref, key_ref, person_ref
 from pkn_cli.output.safe_text import REPLACEMENT, sanitized
 from pkn_cli.output.terminal import clip, display_width
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.control.items import TimedParagraph
 from pkn_protocol.control.query import Mark
+from pkn_protocol.search.passage_lines import ShownLine
 from tests.cli.shapes import ADA, DETAIL, ITEM
 
 
@@ -90,6 +91,10 @@ def test_a_claimed_name_is_never_taken_for_a_chosen_one() -> None:
     assert author_name(ADA, "Ann", claimed=False, own=False) == "Ann"
     assert author_name(ADA, "", claimed=True, own=False) == "haXgBZDvot"
     assert author_name(ADA, "Ada", claimed=False, own=True) == "you"
+
+
+def highlight_passage(passage: str, marks: list[Mark]) -> list[str]:
+    return passage_rows([ShownLine(passage, tuple(marks))])
 
 
 def test_matched_words_are_marked() -> None:

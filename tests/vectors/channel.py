@@ -128,6 +128,17 @@ def _messages() -> list[tuple[str, m.Message]]:
             ),
         ),
         (
+            "answers with a line of code",
+            m.Answers(
+                (
+                    m.AnswerHit(
+                        CID, 1500, "Type: ls", (6, 8), False, m.HitDetail(9, lines=((0, False), (6, True)))
+                    ),
+                ),
+                1,
+            ),
+        ),
+        (
             "answers with details",
             m.Answers(
                 tuple(

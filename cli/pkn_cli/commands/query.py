@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from contextlib import suppress
 
 import click
@@ -15,12 +16,14 @@ from pkn_cli.failures import Failure
 from pkn_cli.line_numbers import remember_items
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.hits import preview_hits, print_hit
+from pkn_cli.output.first_screen import all_hits, first_screen
+from pkn_cli.output.hits import preview_hits
 from pkn_cli.output.items import listed_id
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.query_report import report_lines
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import can_ask, is_piped
+from pkn_cli.output.terminal import can_ask, is_piped, terminal_height
+from pkn_cli.output.wrapping import wrap_for_stream
 from pkn_cli.query_words import check_query_words
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.query import (
@@ -33,6 +36,10 @@ from pkn_protocol.control.query import (
     QueryResult,
     Scope,
 )
+from pkn_protocol.search.weak_hits import describe_missing_words
+
+_RESERVED_ROWS = 3
+"""The rows of the typed command, of the gap below the results, and of the next prompt."""
 
 
 @command(
@@ -75,8 +82,11 @@ def query(
 ) -> None:
     """Search what you and the people around you know.
 
-    -WORD excludes a word. Double quotes make a phrase; put single quotes around them for the shell. tag:T,
-    author:PERSON, kind:K and since:WHEN work like the options.
+    A terminal shows the best results that fit, and folds weak ones away. With --limit it shows all.
+
+    -WORD excludes a word, unless a text has it as an option, such as -p. Double quotes make a phrase; put
+    single quotes around them for the shell. tag:T, author:PERSON, kind:K and since:WHEN work like
+    the options.
 
     Your own disk answers first. Then your daemon asks the people within your horizon of trust, and
     your colleagues (see pkn team searches). They ask their friends. With --team only its readers are asked.
@@ -97,17 +107,19 @@ def query(
         words_only=words_only,
         as_typed=as_typed,
         timeout_ms=max(round(timeout * 1000), 1),
-        patient=timeout * 1000 == DEFAULT_TIMEOUT_MS
-        and click.get_current_context().get_parameter_source("timeout") is not ParameterSource.DEFAULT,
+        patient=timeout * 1000 == DEFAULT_TIMEOUT_MS and _is_given("timeout"),
     )
     result = app.read_result(QueryResult, _wait_for_final_result(app, filters.applied_to(request)))
-    _print_hits(app, result)
     has_nobody_to_ask = scope is Scope.HORIZON and filters.circle is None and not result.peers_asked
     trust_advice = _fetch_advice_on_strangers(app) if has_nobody_to_ask else ""
-    for line in report_lines(result, app.home, local=local, timeout=timeout, trust_advice=trust_advice):
-        app.note(line)
+    report = report_lines(result, app.home, local=local, timeout=timeout, trust_advice=trust_advice)
+    _print_result(app, result, report, fits_screen=not _is_given("limit"))
     if result.offered_teams and can_ask() and not is_piped():
         _ask_to_search_teams(app, result.offered_teams)
+
+
+def _is_given(option: str) -> bool:
+    return click.get_current_context().get_parameter_source(option) is not ParameterSource.DEFAULT
 
 
 def _fetch_advice_on_strangers(app: App) -> str:
@@ -134,22 +146,25 @@ def _ask_to_search_teams(app: App, teams: tuple[str, ...]) -> None:
 def _wait_for_final_result(app: App, request: QueryRequest) -> JsonObject:
     """Run a query, and return its final result.
 
-    During the wait, a terminal shows the hits of the first interim result. If the daemon goes on to rank the
-    hits by meaning, the terminal shows them in their ranking by words until then.
+    During the wait, a terminal shows the titles of the hits so far.
     """
     events = app.client.lines(QUERY, request)
     with StatusLine("searching", enabled=not app.json):
         event = next(events)
     while event["event"] != "final":
         hits = () if app.json else read(QueryResult, event["result"]).hits
-        with preview_hits(hits), StatusLine("", enabled=not app.json) as status_line:
-            while True:
+        strong_hits = [hit for hit in hits if not hit.weak]
+        with preview_hits(strong_hits), StatusLine("", enabled=not app.json) as status_line:
+            shown_ids = _hit_ids(event["result"])
+            while event["event"] != "final" and _hit_ids(event["result"]) == shown_ids:
                 status_line.update(_describe_progress(event["result"]))
                 event = next(events)
-                if event["event"] == "final" or event["result"].get("ordering"):
-                    break
     result: JsonObject = event["result"]
     return result
+
+
+def _hit_ids(result: JsonObject) -> list[str]:
+    return [hit["id"] for hit in result["hits"]]
 
 
 def _describe_progress(result: JsonObject) -> str:
@@ -161,11 +176,24 @@ def _describe_progress(result: JsonObject) -> str:
     )
 
 
-def _print_hits(app: App, result: QueryResult) -> None:
-    remember_items(app.home, [listed_id(hit) for hit in result.hits])
-    for rank, hit in enumerate(result.hits, 1):
-        if rank > 1:
-            app.say()
-        print_hit(rank, hit)
-    if result.hits and not is_piped():
+def _print_result(app: App, result: QueryResult, report: list[str], *, fits_screen: bool) -> None:
+    """Print the missing words, the hits and the `report`. With `fits_screen`, all fit a terminal at once."""
+    # The report names the words for which it suggests another spelling.
+    misspelt_words = {suggestion.word for suggestion in result.did_you_mean}
+    notice = describe_missing_words([word for word in result.missing_words if word not in misspelt_words])
+    height = terminal_height()
+    if fits_screen and height is not None:
+        notes = [wrap_for_stream(sys.stdout, line) for line in (notice, *report) if line]
+        note_rows = sum(note.count("\n") + 1 for note in notes)
+        screen = first_screen(result.hits, height - note_rows - _RESERVED_ROWS)
+    else:
+        screen = all_hits(result.hits)
+    remember_items(app.home, [listed_id(hit) for hit in screen.hits])
+    if notice:
+        app.note(notice)
+    for row in screen.rows:
+        app.say(row)
+    if screen.rows and not is_piped():
         app.say()
+    for line in report:
+        app.note(line)

@@ -21,7 +21,7 @@ from pkn_cli.context import App
 from pkn_cli.demo.signals import defer_interrupts, interrupt_on_signals
 from pkn_cli.failures import Failure
 from pkn_cli.output.references import item_ref
-from pkn_cli.output.terminal import bold
+from pkn_cli.output.terminal import SCREEN_WORDING_VARIABLE, bold
 from pkn_cli.service.manager import installed_service
 from pkn_cli.starting import stop_daemon_when_ready
 from pkn_client.process import find_daemon_pid
@@ -139,8 +139,9 @@ class Person:
         """
         click.echo(bold(f"{self.name} $ {self._format_command(words)}"))
         # Not detached, which on Windows would give the command a hidden console of its own.
+        environment = {**self.environment, SCREEN_WORDING_VARIABLE: "1"}
         process = subprocess.Popen(
-            [*self.program, *words], env=self.environment, stdin=subprocess.PIPE, stderr=subprocess.PIPE
+            [*self.program, *words], env=environment, stdin=subprocess.PIPE, stderr=subprocess.PIPE
         )
         status, _, errors = self._finish(process, words, "")
         if status != 0:

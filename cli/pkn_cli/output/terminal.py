@@ -10,12 +10,14 @@ import click
 
 from pkn_system import system
 
+SCREEN_WORDING_VARIABLE = "PKN_SCREEN_WORDING"
+"""The variable by which the demo has its commands use a terminal's words in a pipe too."""
 # Without a terminal nothing is cut, but prose is still wrapped.
 _DEFAULT_PROSE_COLUMNS = 100
 _MIN_COLUMNS = 40
 _MAX_PROSE_COLUMNS = 120
 _FIRST_COMBINING_CHAR = "\u0300"
-_SINGLE_WIDTH_SYMBOLS = frozenset("‐–—‘’‚“”„•…‹›€→└")
+_SINGLE_WIDTH_SYMBOLS = frozenset("‐–—‘’‚“”„•…‹›€→└│")
 _ZERO_WIDTH_JOINER = "\u200d"  # makes one emoji of several
 
 
@@ -25,7 +27,7 @@ def is_terminal(stream: TextIO) -> bool:
 
 def is_piped() -> bool:
     """Tell whether stdout goes to a pipe or a file, where columns and fields keep their released form."""
-    return not is_terminal(sys.stdout)
+    return not is_terminal(sys.stdout) and not os.environ.get(SCREEN_WORDING_VARIABLE)
 
 
 def can_ask() -> bool:
@@ -48,6 +50,15 @@ def terminal_width(stream: TextIO | None = None) -> int | None:
     import shutil
 
     return max(shutil.get_terminal_size().columns, _MIN_COLUMNS)
+
+
+def terminal_height() -> int | None:
+    """Return the number of the terminal's rows; None when stdout is no terminal."""
+    if not is_terminal(sys.stdout):
+        return None
+    import shutil
+
+    return shutil.get_terminal_size().lines
 
 
 def prose_width() -> int:

@@ -47,6 +47,8 @@ MAX_ONIONS = 16
 MAX_SLACK_MS = 10_000
 MAX_LISTENERS = 6
 MAX_WAIT_MS = 2000
+MAX_PASSAGE_LINES = 8
+"""Limit on a passage's lines, so that no hit fills a screen."""
 PASSAGE_BYTES = 1024
 REASON_BYTES = 256
 REMOVAL_BYTES = 640
@@ -601,6 +603,8 @@ class HitDetail:
     page: int | None = None
     seconds: int | None = None
     corrected: tuple[tuple[str, str], ...] = ()
+    lines: tuple[tuple[int, bool], ...] = ()
+    """The start of each line of the hit's passage, and whether the line is code."""
 
 
 @value_class

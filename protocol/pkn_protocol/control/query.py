@@ -87,6 +87,14 @@ class Mark:
     end: int
 
 
+@dataclass(frozen=True, slots=True)
+class PassageLine:
+    """A line of a passage. It runs from the code point `start` of `passage` to the next line."""
+
+    start: int
+    code: bool = False
+
+
 MAX_VARIANTS = 50
 """The maximum number of variants of one hit, so that a text with a thousand copies gives no huge reply."""
 
@@ -112,6 +120,7 @@ class FoundComment(Comment):
 
     passage: str = ""
     marks: tuple[Mark, ...] = ()
+    passage_lines: tuple[PassageLine, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,6 +160,12 @@ class Hit(ItemSummary):
     """The number of the page or slide with the passage, in a PDF or a presentation."""
     seconds: int | None = None
     """The time in a recording at which the passage's paragraph begins."""
+    passage_lines: tuple[PassageLine, ...] = ()
+    """The lines of a passage that has code, a list, a table or a heading. `passage` has them on one line."""
+    missing_words: tuple[str, ...] = ()
+    """The query's words that the item is known to lack. Of a long text that is not here, none are known."""
+    weak: bool = False
+    """Whether the hit lacks a word and scores far below the best, so that screens fold it away."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -237,6 +252,8 @@ class QueryResult:
 
     The next result ranks the hits from peers by meaning.
     """
+    missing_words: tuple[str, ...] = ()
+    """The query's words that all hits are known to lack."""
 
     def reach(self) -> list[str]:
         """Return clauses that tell the user who got the query."""

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 from itertools import accumulate, pairwise
 from math import fsum
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.search.phrases import has_phrases as has_phrases
@@ -38,6 +38,13 @@ _WHITESPACE_EXCEPT_SPACE = re.compile(r"[^\S ]")
 _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
 
 
+class Line(NamedTuple):
+    """A line of a passage, by its offset in the passage's text."""
+
+    start: int
+    is_code: bool
+
+
 @value_class
 class Passage:
     """An excerpt of a text that a search result shows."""
@@ -57,9 +64,11 @@ class Passage:
     """The number of the page or slide that has the excerpt."""
     seconds: int | None = None
     """The excerpt's time in a recording."""
+    lines: tuple[Line, ...] = ()
+    """The excerpt's lines, unless it is one line of prose. A space stands before each further line."""
 
 
-_Hit: TypeAlias = tuple[int, int, int]
+WordMatch: TypeAlias = tuple[int, int, int]
 """A matching word: its start and end in the text, and the index of the query term that it matches."""
 
 
@@ -80,16 +89,17 @@ def best_passage(
             matching = {*matching, *tokens_with(text.rsplit(maxsplit=1)[-1:], lang, query.stems)}
     if matching is None:
         matching = tokens_with(set(text.split()), lang, query.stems)
-    hits = _find_hits(text, lang, query, matching)
+    hits = find_matches(text, lang, query, matching)
     if not hits:
         return None
-    begin = _passage_start(text, _best_window_start(hits, weights))
+    begin = _passage_start(text, best_window_start(hits, weights))
     end = _passage_end(text, begin, min(len(text), begin + PASSAGE_CHARS))
     marks = [(start - begin, stop - begin) for start, stop, _ in hits if begin <= start and stop <= end]
-    return Passage(_to_one_line(text[begin:end]), begin, tuple(_merge_highlight_spans(marks)))
+    return Passage(to_one_line(text[begin:end]), begin, merged_spans(marks))
 
 
-def _find_hits(text: str, lang: str, query: Query, matching_tokens: Collection[str]) -> list[_Hit]:
+def find_matches(text: str, lang: str, query: Query, matching_tokens: Collection[str]) -> list[WordMatch]:
+    """List the query's words in a text, in order. `matching_tokens` are the tokens that have any."""
     term_by_stem = query.term_index_by_stem
     # Texts repeat themselves: each distinct token is read once.
     hits_by_token = {
@@ -128,7 +138,7 @@ def _find_token_offsets(text: str, tokens: Collection[str]) -> Iterator[tuple[in
                 yield start - 1, token
 
 
-def _best_window_start(hits: Sequence[_Hit], weights: Sequence[float]) -> int:
+def best_window_start(hits: Sequence[WordMatch], weights: Sequence[float]) -> int:
     """Return the position of the best window's first word, using a sliding window."""
     window_chars = PASSAGE_CHARS - _MAX_CHARS_BEFORE_HIGHLIGHT
     # Count adjacent pairs of different terms up to each word. Bigrams of one run overlap.
@@ -184,22 +194,17 @@ def _passage_end(text: str, begin: int, max_end: int) -> int:
     return max_end
 
 
-def _merge_highlight_spans(marks: list[tuple[int, int]]) -> Iterator[tuple[int, int]]:
-    """Merge highlighted spans that overlap, as the spans of adjacent bigrams do."""
-    begin = -1
-    end = -1
-    for start, stop in marks:
-        if start < end:
-            end = max(end, stop)
-            continue
-        if end > 0:
-            yield begin, end
-        begin = start
-        end = stop
-    if end > 0:
-        yield begin, end
+def merged_spans(spans: Sequence[tuple[int, int]]) -> tuple[tuple[int, int], ...]:
+    """Merge sorted spans that overlap, as those of adjacent bigrams do."""
+    merged: list[tuple[int, int]] = []
+    for start, end in spans:
+        if merged and start < merged[-1][1]:
+            merged[-1] = merged[-1][0], max(merged[-1][1], end)
+        else:
+            merged.append((start, end))
+    return tuple(merged)
 
 
-def _to_one_line(text: str) -> str:
-    # Keep the length, so that the marks keep their positions.
+def to_one_line(text: str) -> str:
+    """Replace line breaks and tabs with spaces, one for one, so that marks keep their positions."""
     return _WHITESPACE_EXCEPT_SPACE.sub(" ", text)

@@ -37,7 +37,10 @@ STEPS = {
     "Anna and Bruno trust each other": ("Bruno", "Carla", "trusted"),
     "One question, answered from all three gardens": ("How a wing makes lift", "Bruno", "Carla"),
     "Bruno's note on the kingfisher is for those": ("in none of Carla's",),
-    "Bea works elsewhere, and only Carla knows her": ("~Bea (claimed) · through Carla", "behind the panel"),
+    "Bea works elsewhere, and only Carla knows her": (
+        "“Bea” (unverified) · through Carla",
+        "behind the panel",
+    ),
     "Anna's search does not help": ("pkn ask", 'Bea may know (wrote "Saturday")'),
     "Bea's pkn shows her a private note": (
         'your note "Workshop log"',
@@ -106,7 +109,7 @@ def test_pkn_demo_shows_peers_a_note_and_a_far_answer_on_one_screen(tmp_path: Pa
         shown = demo.communicate(timeout=MAX_SECONDS)[0]
     assert demo.returncode == 0 and len(shown.splitlines()) <= 20, "a terminal adds four lines"
     _, peers, published, far = shown.split(" $ pkn ")
-    assert peers.count("trusted  online") == 2
+    assert len(re.findall(r"friend +online", peers)) == 2
     assert "Sourdough  (note" in published
     assert "Sourdough" in far and "~Bea (claimed) · through Carla" in far
 

@@ -18,6 +18,7 @@ from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.fanout import AskPeer, Effect, FanOut, TopChanged
 from pkn_protocol.search.query import Query, excluded_parts
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.weak_hits import words_missing_in_all
 from pknd.base.services import QueryUpdate
 from pknd.finding.search.far_reranking import FarReranker, PausedQueries, RerankTiming, hits_to_collect
 from pknd.finding.search.local_search import LocalSearch
@@ -302,6 +303,7 @@ class Queries:
             peers_answered=planner.answers,
             elapsed_ms=(self._env.monotonic() - run.started_at) * 1000,
             hits=shown.hits,
+            missing_words=words_missing_in_all(shown.hits),
             hint=hint_for(state.query, has_results=has_hits, is_sent_to_peers=planner.asked > 0),
             excluded=excluded_parts(state.query.text),
             did_you_mean=shown.suggestions,

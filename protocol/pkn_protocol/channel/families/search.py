@@ -150,6 +150,13 @@ def _read_correction(value: Value) -> tuple[str, str]:
     )
 
 
+def _read_line(value: Value) -> tuple[int, bool]:
+    start, is_code = checked_list(value, "lines", 2, 2)
+    if not isinstance(is_code, bool):
+        raise BadField("lines: true or false is expected")
+    return checked_integer(start, "lines", 0, m.PASSAGE_BYTES), is_code
+
+
 def _read_hits(fields: Fields) -> tuple[m.AnswerHit, ...]:
     """Read the hits, and attach their details.
 
@@ -163,6 +170,7 @@ def _read_hits(fields: Fields) -> tuple[m.AnswerHit, ...]:
             detail_fields.optional_integer("page", 1, _MAX_HIT_PAGE_OR_SECOND),
             detail_fields.optional_integer("seconds", 0, _MAX_HIT_PAGE_OR_SECOND),
             tuple(map(_read_correction, listed(detail_fields, "corrected", _MAX_CORRECTIONS))),
+            tuple(map(_read_line, listed(detail_fields, "lines", m.MAX_PASSAGE_LINES))),
         )
         hits[position] = replace(hits[position], detail=detail)
     return tuple(hits)
@@ -177,6 +185,7 @@ def _write_hit_details(answers: m.Answers) -> dict[str, Value]:
                 "page": detail.page,
                 "seconds": detail.seconds and min(detail.seconds, _MAX_HIT_PAGE_OR_SECOND),
                 "corrected": [list(pair) for pair in detail.corrected] or None,
+                "lines": [list(line) for line in detail.lines] or None,
             }
         )
         for position, hit in enumerate(answers.hits)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import random
 from dataclasses import replace
 
 import pytest
 
+from pkn_protocol.channel.messages import MAX_PASSAGE_LINES, PASSAGE_BYTES
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
@@ -15,9 +17,11 @@ from pknd.finding.search.passages.plain_passages import TextPart, plain_passages
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
 
 
-def passage(text: str, asked: str, media_type: str = "text/markdown") -> Passage | None:
+def passage(
+    text: str, asked: str, media_type: str = "text/markdown", name: str | None = None
+) -> Passage | None:
     query = parse_query(asked, {"en"})
-    item = Item("Note", lang="en", payload=Payload(media_type, len(text), SOME_CID, None))
+    item = Item("Note", lang="en", name=name, payload=Payload(media_type, len(text), SOME_CID, None))
     return plain_passages([TextPart(text, item)], query, [1.0] * len(query.terms))[0]
 
 
@@ -30,9 +34,9 @@ def passage(text: str, asked: str, media_type: str = "text/markdown") -> Passage
             "**drag** and *lift*, __drag__ and _lift_, ~~wing~~ `drag`",
             "drag and lift, drag and lift, wing drag",
         ),
-        ("# Drag\n\n> quoted\n> > twice\n\n- one\n- [x] two", "Drag  quoted twice  one two"),
+        ("# Drag\n\n> quoted\n> > twice\n\n- one\n- [x] two", "Drag quoted twice • one • two"),
         ("Drag\n====\n\n```c\ndrag = 1\n```", "Drag   drag = 1 "),
-        ("| drag | lift |\n|---|:--|\n| 1 | 2 |", "| drag | lift |  | 1 | 2 |"),
+        ("| drag | lift |\n|---|:--|\n| 1 | 2 |", "drag · lift 1 · 2"),
         (r"<https://drag.example> and \*drag\*", "https://drag.example and *drag*"),
         ("2 * 3 * 4, drag_of_a_wing, a*b*c and 5 - 4", "2 * 3 * 4, drag_of_a_wing, a*b*c and 5 - 4"),
     ],
@@ -68,10 +72,11 @@ def test_the_best_place_of_a_long_text_is_still_the_best() -> None:
     assert [found.text[start:end] for start, end in found.marks] == ["drag", "wing"]
 
 
-def test_a_word_that_stands_in_an_address_alone_is_shown_where_it_is() -> None:
-    found = passage("See [this](https://example.com/drag/table.html).", "drag")
+def test_a_word_that_stands_in_an_address_alone_marks_the_text_of_its_link() -> None:
+    found = passage("See [this *table*](https://example.com/drag/table.html).", "drag")
     assert found is not None
-    assert [found.text[start:end] for start, end in found.marks] == ["drag"]
+    assert found.text == "See this table."
+    assert [found.text[start:end] for start, end in found.marks] == ["this table"]
 
 
 def test_a_passage_begins_at_a_sentence_or_a_word_also_inside_of_a_link() -> None:
@@ -82,3 +87,88 @@ def test_a_passage_begins_at_a_sentence_or_a_word_also_inside_of_a_link() -> Non
     found = passage("word " * 60 + "[some words that go on and on and on about the drag](x.md) of it", "drag")
     assert found is not None
     assert "](" not in found.text
+
+
+def lines_of(text: str, asked: str, *arguments: str) -> list[str]:
+    """The passage's lines, with a bar before code."""
+    found = passage(text, asked, *arguments)
+    assert found is not None
+    assert "\n" not in found.text and "\r" not in found.text
+    lines = found.lines or [(0, False)]
+    ends = [start for start, _ in lines[1:]] + [len(found.text)]
+    return [
+        "| " * is_code + found.text[start:end].rstrip()
+        for (start, is_code), end in zip(lines, ends, strict=True)
+    ]
+
+
+FILLING = "Nothing of interest is said in this sentence of the note.\n" * 20
+
+
+@pytest.mark.parametrize("line_end", ["\n", "\r\n"])
+@pytest.mark.parametrize("media_type", ["text/markdown", "text/plain"])
+def test_a_passage_begins_with_its_sentence_in_a_wrapped_text(line_end: str, media_type: str) -> None:
+    sentence = (
+        "When the workshop is cold, e.g. on a Monday morning in\n"
+        "January, and nobody has lit the stove, Dr. Weber warms\n"
+        "the mould first.\n"
+    )
+    text = (FILLING + sentence + FILLING).replace("\n", line_end)
+    assert lines_of(text, "mould", media_type)[0].startswith(" ".join(sentence.split()))
+
+
+@pytest.mark.parametrize(
+    ("listing", "shown"),
+    [
+        ("```sh\nssh -O exit\n  --now\n\nthird\nfourth\n```", ["| ssh -O exit", "|   --now", "| third"]),
+        ("~~~\n# not a heading\n[a](b)\n~~~", ["| # not a heading", "| [a](b)"]),
+        ("    ssh -O exit\n    pkill ssh", ["| ssh -O exit", "| pkill ssh"]),
+        ("> ```\n> ssh -O exit\n> ```", ["| ssh -O exit"]),
+        ("#+begin_src sh\nssh -O exit\n#+end_src", ["| ssh -O exit"]),
+        ("- Log *out*.\n  Then wait.\n- Two\n- Three\n- Four", ["• Log out. Then wait.", "• Two", "• Three"]),
+        ("1. Log out.\n2. Wait.", ["1. Log out.", "2. Wait."]),
+        ("Key | Act\n--- | ---\n[~.](keys.md) | ends it", ["Key · Act", "~. · ends it"]),
+    ],
+)
+def test_a_passage_has_the_first_lines_of_what_it_introduces(listing: str, shown: list[str]) -> None:
+    text = f"{FILLING}\nClose the tunnel like this:\n\n{listing}\n\nThat is all.\n"
+    assert lines_of(text, "tunnel") == ["Close the tunnel like this:", *shown]
+    assert lines_of(text.replace("\n", "\r\n"), "tunnel") == ["Close the tunnel like this:", *shown]
+
+
+def test_a_passage_skips_to_the_command_of_its_section_but_not_beyond_a_heading() -> None:
+    text = "A tunnel stays open.\n" + FILLING[:580] + "\n{}Type this:\n\n```\nssh -O exit\n```\n"
+    prose, code = lines_of(text.format(""), "tunnel")
+    assert prose.startswith("A tunnel stays open.") and prose.endswith("… Type this:")
+    assert code == "| ssh -O exit"
+    assert len(lines_of(text.format("## Other things\n\n"), "tunnel")) == 1
+
+
+def test_a_match_deep_in_a_block_of_code_is_code() -> None:
+    code = "".join(f"step_{number} = run({number})\n\n" for number in range(200))
+    text = f"Run it:\n\n```python\n{code}close(tunnel)\ndone()\n```\n\nThe end.\n"
+    assert lines_of(text, "tunnel") == ["| step_199 = run(199)", "| close(tunnel)", "| done()"]
+    assert lines_of("def close():\n    tunnel.end()\n", "tunnel", "text/plain", "tool.py") == [
+        "| def close():",
+        "|     tunnel.end()",
+    ]
+
+
+def test_a_match_late_in_an_endless_sentence_is_shown() -> None:
+    [line] = lines_of("and so on " * 500 + "the tunnel " + "and so on " * 500, "tunnel")
+    assert line.startswith("… ") and line.endswith("…") and "the tunnel" in line
+
+
+def test_any_text_gives_a_passage_that_peers_accept() -> None:
+    signs = ["tunnel", "Word", "界" * 90, "x" * 150, "\n", "\n\n", "\r\n", "\f", "\t", " ", " ", ". ", "    "]
+    signs += ["```", "~~~", "- ", "1. ", "> ", "# ", "|", "---", "[", "](", ")", "`", "**", "<b>", "。"]
+    chance = random.Random(7)
+    for _ in range(400):
+        text = "".join(chance.choices(signs, k=chance.randrange(1, 120)))
+        found = passage(text, "tunnel", chance.choice(["text/markdown", "text/plain", "text/html"]))
+        if found is not None:
+            starts = [line.start for line in found.lines]
+            assert found.text.isprintable(), text
+            assert len(found.text.encode()) <= PASSAGE_BYTES and len(starts) <= MAX_PASSAGE_LINES, text
+            assert starts == sorted(set(starts)) and all(start < len(found.text) for start in starts), text
+            assert all(0 <= start < end <= len(found.text) for start, end in found.marks), text

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import fields, replace
+from collections.abc import Container, Iterator, Mapping, Sequence
+from dataclasses import replace
+from heapq import nlargest
 from itertools import islice
 from typing import TypeAlias, cast
 
-from pkn_protocol.control.query import MAX_FOUND_COMMENTS, FoundComment, Mark
 from pkn_protocol.control.verdicts import mark_note
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
@@ -22,25 +22,27 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.records.quotes import text_without_quote
 from pkn_protocol.search.believed import analysed_as
-from pkn_protocol.search.comments import language_of_comments, may_bring_up
-from pkn_protocol.search.passages import best_passage
+from pkn_protocol.search.comments import may_bring_up
 from pkn_protocol.search.phrases import has_any_phrase, has_phrases
-from pkn_protocol.search.query import Query
+from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, comment_share
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
-from pknd.finding.search.matching.exact_matches import check_phrases
+from pknd.finding.search.matching.command_options import Exclusions
+from pknd.finding.search.matching.exact_matches import (
+    ExactPattern,
+    check_phrases,
+    code_patterns,
+    option_patterns,
+)
 from pknd.finding.search.matching.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.local import LocalHit, rank_hit
 from pknd.finding.search.matching.outsiders import OutsiderRanker
 from pknd.finding.search.matching.ratings import Ratings
 from pknd.finding.search.matching.texts import TextLoader
-from pknd.formats.capture.syntax.markdown_stripping import plain_markdown
-from pknd.library.remarks.views import describe_comments
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.index.comments import CommentScore, matching_comments
+from pknd.storage.store.index.comments import CommentScore, comments_with_any, matching_comments
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.items.version_list import VersionIds
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_clauses, get_by_rowid
 from pknd.storage.store.rows import select_in
 
@@ -60,6 +62,8 @@ _MAX_COMMENT_MATCHED_ITEMS = 100
 
 The items with the best comments are taken.
 """
+_MAX_COMMENTS_READ = 100
+"""Maximum number of comments that are read to find one identifier or option. The best are read."""
 _SELECT_VISIBLE_COMMENTS = (
     "SELECT rowid, author, item, time, expires, audience FROM record WHERE kind = 'comment' AND shown AND"
 )
@@ -82,6 +86,8 @@ class ScoredComment:
     If the user trusts the author directly, this is the author. It is None for the user's own comments, and
     for comments written in the user's circles.
     """
+    codes: frozenset[tuple[str, ...]] = frozenset()
+    """The query's identifiers that the comment has exactly and may lift its item by, each as its words."""
 
 
 CommentsByItem: TypeAlias = Mapping[Cid, Sequence[ScoredComment]]
@@ -108,17 +114,25 @@ def merge_comment_matches(
     Return the merged hits, and for each item the comments that have a query word. These comments are not
     checked for quoted phrases.
     """
-    scores = matching_comments(index, query, statistics) if len(query.terms) <= _MAX_QUERY_TERMS else None
+    if len(query.terms) > _MAX_QUERY_TERMS:
+        return list(hits), {}
+    # Only a comment's text tells an option from an excluded word.
+    options = option_patterns(query)
+    excluded = tuple(term for term in query.excluded if term not in options)
+    scores = matching_comments(index, replace(query, excluded=excluded), statistics)
     if not scores:
         return list(hits), {}
     by_item = _group_by_item(db, scores, item_filter.now, view, rank_weights)
+    by_item = _drop_excluded(db, index, by_item, options)
+    by_item = _with_codes(db, index, by_item, query)
+    exclusions = Exclusions(index, query)
     by_id = {hit.stored.record.id: hit for hit in hits}
     colleagues = view.colleagues
     collision_check = CollisionCheck(query)
     ratings = Ratings(db, view.distances, view.weights, item_filter.now, colleagues)
     for item, best in islice(_best_comment_per_item(by_item, hits), _MAX_COMMENT_MATCHED_ITEMS):
         version = _newest_visible_version(db, item, item_filter)
-        if version is None or (comment := _load_if_matching(db, best, query)) is None:
+        if version is None or (comment := load_if_matching(db, best, query)) is None:
             continue
         body = cast(Comment, comment.record.body)
         lang = analysed_as(body_of(version.record))
@@ -128,7 +142,7 @@ def merge_comment_matches(
         if existing_hit is not None:
             if existing_hit.rank.text < best.score:
                 by_id[version.record.id] = replace(existing_hit, rank=existing_hit.rank.with_text(best.score))
-        elif not _is_excluded(db, index, version, query, text_of):
+        elif not _is_excluded(db, exclusions, version, query, text_of):
             hit = LocalHit(version, best.score, True, Rank(best.score, 1.0, 1.0, 1.0))
             rank = rank_hit(
                 db,
@@ -171,10 +185,79 @@ def _group_by_item(
     return by_item
 
 
+def _drop_excluded(
+    db: sqlite3.Connection, index: IndexReader, by_item: CommentsByItem, options: Mapping[Term, ExactPattern]
+) -> CommentsByItem:
+    """Drop the comments that have an excluded word, unless they have it as an option such as `-p`."""
+    excluded_rowids = set[int]()
+    for term, option in options.items():
+        rowids = set(comments_with_any(index, term.stems).tolist())
+        excluded_rowids |= rowids - {comment.rowid for _, comment in _having(db, by_item, rowids, option)}
+    if not excluded_rowids:
+        return by_item
+    return {
+        item: [comment for comment in comments if comment.rowid not in excluded_rowids]
+        for item, comments in by_item.items()
+    }
+
+
+def _with_codes(
+    db: sqlite3.Connection, index: IndexReader, by_item: CommentsByItem, query: Query
+) -> CommentsByItem:
+    """Note in each comment which of the query's identifiers it has, unless it is part of a crowd."""
+    codes_by_rowid = defaultdict[int, set[tuple[str, ...]]](set)
+    for code in code_patterns(query):
+        terms = [term for term in query.content_terms if term.word in code.words]
+        rowid_sets = [set(comments_with_any(index, term.stems).tolist()) for term in terms]
+        matches = _having(db, by_item, set.intersection(*rowid_sets) if rowid_sets else set(), code)
+        # Items that are hits already count too, since a crowd could otherwise lift them all.
+        pairs = {(item, comment.introducer) for item, comment in matches}
+        item_counts = Counter(introducer for _, introducer in pairs)
+        for _, comment in matches:
+            if _may_count(comment, item_counts):
+                codes_by_rowid[comment.rowid].add(code.words)
+    if not codes_by_rowid:
+        return by_item
+
+    def noted(comment: ScoredComment) -> ScoredComment:
+        codes = codes_by_rowid.get(comment.rowid)
+        return replace(comment, codes=frozenset(codes)) if codes else comment
+
+    return {
+        item: sorted(map(noted, comments), key=lambda comment: not comment.codes)
+        for item, comments in by_item.items()
+    }
+
+
+def _having(
+    db: sqlite3.Connection, by_item: CommentsByItem, rowids: Container[int], pattern: ExactPattern
+) -> list[tuple[Cid, ScoredComment]]:
+    """List (item id, comment) for the best of the comments in `rowids` whose text has a pattern."""
+    candidates = [
+        (item, comment)
+        for item, comments in by_item.items()
+        for comment in comments
+        if comment.rowid in rowids
+    ]
+    best = nlargest(_MAX_COMMENTS_READ, candidates, key=lambda pair: pair[1].score)
+    return [
+        (item, comment)
+        for item, comment in best
+        if (stored := get_by_rowid(db, comment.rowid))
+        and isinstance(stored.record.body, Comment)
+        and pattern.occurs_in(text_without_quote(stored.record.body))
+    ]
+
+
+def _may_count(comment: ScoredComment, item_counts: Mapping[AuthorId | None, int]) -> bool:
+    """Tell whether a comment may raise its item, given how many items each introducer's people would."""
+    return comment.introducer is None or may_bring_up(comment.trust_factor, item_counts[comment.introducer])
+
+
 def _best_comment_per_item(
     by_item: CommentsByItem, hits: Sequence[LocalHit]
 ) -> list[tuple[Cid, ScoredComment]]:
-    """List (item id, best comment) for each item with a comment that has all query words.
+    """List (item id, best comment) for each item with a comment that has all query words, or a code.
 
     The list is sorted by score, the best first. To keep spam out, a comment that has an `introducer` (the
     friend who connects the user to its author) must also pass `may_bring_up`.
@@ -189,10 +272,7 @@ def _best_comment_per_item(
     best = []
     for item, comments in by_item.items():
         for comment in comments:
-            if comment.has_all_words and (
-                comment.introducer is None
-                or may_bring_up(comment.trust_factor, new_item_counts[comment.introducer])
-            ):
+            if comment.codes or (comment.has_all_words and _may_count(comment, new_item_counts)):
                 best.append((item, comment))
                 break
     return sorted(best, key=lambda entry: (-entry[1].score, entry[0]))
@@ -224,7 +304,7 @@ def _newest_visible_version(
     return None if row is None else get_by_rowid(db, row[0])
 
 
-def _load_if_matching(db: sqlite3.Connection, scored: ScoredComment, query: Query) -> StoredRecord | None:
+def load_if_matching(db: sqlite3.Connection, scored: ScoredComment, query: Query) -> StoredRecord | None:
     """Load a comment. Return None if it lacks a phrase of the query or has an excluded phrase."""
     stored = get_by_rowid(db, scored.rowid)
     if stored is None or not isinstance(stored.record.body, Comment):
@@ -235,47 +315,14 @@ def _load_if_matching(db: sqlite3.Connection, scored: ScoredComment, query: Quer
 
 
 def _is_excluded(
-    db: sqlite3.Connection, index: IndexReader, stored: StoredRecord, query: Query, text_of: TextLoader
+    db: sqlite3.Connection, exclusions: Exclusions, stored: StoredRecord, query: Query, text_of: TextLoader
 ) -> bool:
     """Tell whether the item itself has a word or phrase that the query excludes."""
     item = stored.record.body
     if not isinstance(item, Item):
         return True
-    if any(stored.rowid in index.documents_with_any(term.stems) for term in query.excluded):
+    if exclusions.applies_to(db, stored, text_of):
         return True
     if not query.excluded_phrases:
         return False
     return check_phrases(db, stored, replace(query, phrases=()), text_of) is False
-
-
-def present_comments(
-    db: sqlite3.Connection,
-    stored: StoredRecord,
-    scored_comments: Sequence[ScoredComment],
-    query: Query,
-    statistics: Statistics,
-    view: PeopleView,
-) -> tuple[FoundComment, ...]:
-    """Return the best matching comments to show below a hit, each with its matching passage."""
-    loaded_comments = (
-        comment for scored in scored_comments if (comment := _load_if_matching(db, scored, query)) is not None
-    )
-    best = list(islice(loaded_comments, MAX_FOUND_COMMENTS))
-    if not best:
-        return ()
-    item = stored.record.body
-    lang = language_of_comments(item if isinstance(item, Item) else None)
-    found_comments = []
-    for comment in best:
-        for described in describe_comments(
-            db, [comment], view, versions=VersionIds(db, stored.record.item_id)
-        ):
-            passage = best_passage(plain_markdown(described.text), lang, query, statistics.weights())
-            # The word may stand in the target of a link alone.
-            if passage is None or not passage.marks:
-                passage = best_passage(described.text, lang, query, statistics.weights())
-            values = {field.name: getattr(described, field.name) for field in fields(described)}
-            marks = () if passage is None else tuple(Mark(*mark) for mark in passage.marks)
-            text = "" if passage is None else passage.text
-            found_comments.append(FoundComment(**values, passage=text, marks=marks))
-    return tuple(found_comments)

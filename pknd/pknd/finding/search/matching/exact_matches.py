@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import pairwise
 from typing import NamedTuple
@@ -16,7 +16,7 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.phrases import has_phrases
-from pkn_protocol.search.query import Query, excluded_parts, wanted_text
+from pkn_protocol.search.query import Query, Term, excluded_parts, wanted_text
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.passage_index import PassageIndex, PassageStarts
 from pkn_protocol.text.word_hashes import phrase_hashes
@@ -76,6 +76,23 @@ def _build_identifier_patterns(query_text: str) -> tuple[ExactPattern, ...]:
         for code in codes[:_MAX_IDENTIFIERS_PER_QUERY]
         if len(words := tuple(plain_words(code))) > 1
     )
+
+
+def option_patterns(query: Query) -> Mapping[Term, ExactPattern]:
+    """Map the excluded words that may be a command's options, such as `-p`, to their form with the dash."""
+    if not query.excluded or len(query.excluded) > _MAX_TERMS:
+        return {}
+    patterns: dict[Term, ExactPattern] = {}
+    for part in excluded_parts(query.text):
+        option = _COMMAND_OPTION_PATTERN.match(f"-{part}")
+        if option is None or f'-"{part}"' in query.text:
+            continue
+        words = tuple(plain_words(option[0]))
+        occurs_in = re.compile(rf"(?i)(?<![\w-]){re.escape(option[0])}(?!\w)").search
+        pattern = ExactPattern(words, phrase_hashes(words), occurs_in)
+        typed_words = plain_words(part)
+        patterns |= {term: pattern for term in query.excluded if term.word in typed_words}
+    return patterns
 
 
 def as_typed_pattern(query: Query) -> ExactPattern:

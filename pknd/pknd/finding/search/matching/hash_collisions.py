@@ -7,6 +7,7 @@ from functools import cached_property, partial
 
 from pkn_protocol.search.believed import analysed_as, counted_sketch
 from pkn_protocol.search.bookmarks import has_page
+from pkn_protocol.search.folders import folder_text
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.analysis import UNSPACED
 from pkn_protocol.text.forms import umlauts
@@ -26,6 +27,7 @@ from pknd.finding.search.matching.texts import (
     indexed_item,
     load_full_text,
 )
+from pknd.storage.store.index.folder_words import folder_of
 from pknd.storage.store.index.term_vectors import vector_and_passages
 from pknd.storage.store.index.vocabulary import has_substring
 from pknd.storage.store.records.lookup import StoredRecord
@@ -61,6 +63,8 @@ class CollisionCheck:
         roots = self._word_roots(analysed_as(item))
         title = item.title.lower()
         if any(root in title for root in roots) or has_substring(db, stored.rowid, roots):
+            return True
+        if self.text_has_word(folder_text(folder_of(db, stored.rowid)), analysed_as(item)):
             return True
         if self._false_match_count >= _MAX_FALSE_MATCHES:
             return False

@@ -17,6 +17,7 @@ from pkn_protocol.search.rank import Weights
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES
 from pkn_protocol.values import value_class
+from pknd.finding.search.matching.command_options import find_option_hits
 from pknd.finding.search.matching.comments import CommentsByItem, merge_comment_matches
 from pknd.finding.search.matching.compound_parts import CompoundFinder, find_compound_hits
 from pknd.finding.search.matching.compounds import add_split_compound_hits
@@ -134,14 +135,19 @@ class Matcher:
         filters = replace(filters, leads=self.finds_leads)
         statistics = statistics_of(db, query, index, self.excluded)
         ranker = self._make_ranker(statistics, filters, limit)
-        hits = ranker(query)
-        if rescore:
-            hits = rescore_by_full_texts(
+
+        def rescored(hits: list[LocalHit]) -> list[LocalHit]:
+            if not rescore:
+                return hits
+            return rescore_by_full_texts(
                 db, hits, query, statistics, text_of=text_of, doubted=self._doubted_authors(), index=index
             )
+
+        hits = rescored(ranker(query))
         spelling_check = SpellingCheck(query, statistics, text_of)
         wide_ranker = self._make_ranker(statistics, filters, MAX_EXAMINED_MATCHES)
         hits = spelling_check.add_displaced_hits(db, hits, wide_ranker, limit)
+        hits += find_option_hits(db, index, query, statistics, ranker, text_of, rescored)
         hits = add_split_compound_hits(db, hits, parsed_query.split_compounds, query, statistics, ranker)
         hits, compound_docs = self._add_compound_hits(hits, parsed_query, ranker, limit)
         hits = WordOrderBooster(query, statistics).boost_hits(db, index, hits, text_of, ranker)
@@ -149,7 +155,7 @@ class Matcher:
         comments: CommentsByItem = {}
         if in_comments:
             hits, comments = self._add_comment_hits(hits, query, statistics, filters)
-        hits = boost_exact_codes(db, hits, query, text_of, ranker)
+        hits = boost_exact_codes(db, hits, query, text_of, ranker, comments)
         return MatchResult(hits, statistics, compound_docs, comments, spelling_check)
 
     def _add_compound_hits(

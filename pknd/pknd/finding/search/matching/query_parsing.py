@@ -22,6 +22,7 @@ from pknd.finding.search.matching import dictionary
 from pknd.finding.search.matching.accents import accented_stems, with_accent_variants
 from pknd.finding.search.matching.affixes import with_affixed_forms
 from pknd.finding.search.matching.compounds import SplitCompound, add_joined_spellings, find_split_compounds
+from pknd.finding.search.matching.folder_names import with_folder_names
 from pknd.finding.search.matching.local import filter_documents
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.storage.store.index.comments import any_comment_has
@@ -216,6 +217,7 @@ def parse_and_expand(
     query = replace(query, expansion_words=tuple(chain(*completions.values())))
     query = with_affixed_forms(query, langs, index)
     query = add_joined_spellings(index, with_accent_variants(query, langs, index), langs)
+    query = with_folder_names(db, query)
     index.prefetch((*query.keys, name_key(hash_title(query_text))))
     unknown = unknown_words(query, index)
     split_compounds = find_split_compounds(db, index, query, langs, unknown[:MAX_CORRECTED_WORDS], text_of)
@@ -235,7 +237,8 @@ def parse_and_expand(
     whole_words = [word for word in candidates if word.suggestion.word not in completions]
     corrections = _pick_corrections(query, whole_words) if may_correct else ()
     for typo in corrections:
-        alternatives = {typo.word: parse_query(typo.instead, langs).stems}, [typo.instead]
+        corrected_query = with_folder_names(db, parse_query(typo.instead, langs))
+        alternatives = {typo.word: corrected_query.stems}, [typo.instead]
         query = query.also_matching(*alternatives)
         widened_query = widened_query and widened_query.also_matching(*alternatives)
     return ParsedQuery(

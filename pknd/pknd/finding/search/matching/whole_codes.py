@@ -11,7 +11,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pkn_protocol.search.query import Query
-from pknd.finding.search.matching.exact_matches import code_patterns, item_has_pattern
+from pkn_protocol.search.rank import COMMENT_SHARE
+from pknd.finding.search.matching.comments import CommentsByItem, ScoredComment
+from pknd.finding.search.matching.exact_matches import ExactPattern, code_patterns, item_has_pattern
 from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.texts import TextLoader, no_text
 
@@ -28,8 +30,11 @@ def boost_exact_codes(
     query: Query,
     text_of: TextLoader,
     ranker: Ranker,
+    comments: CommentsByItem,
 ) -> list[LocalHit]:
     """Boost the hits that contain an email address or identifier ("v1.2") exactly as in the query.
+
+    It may stand in the item or in one of its matching `comments`.
 
     `ranker` is a function that runs a search. It is called with the identifier as a quoted phrase, to find
     exact matches that are not yet among `hits`.
@@ -43,11 +48,21 @@ def boost_exact_codes(
         phrase_hits = ranker(replace(query, phrases=(*query.phrases, code.words)), text_of=text_loader)
         for row, candidate in ({hit.stored.rowid: hit for hit in (*phrase_hits, *hits)}).items():
             if item_has_pattern(db, candidate.stored, code, text_of):
+                gain = boost
+            else:
+                gain = boost * _share_by_comments(comments.get(candidate.stored.record.item_id, ()), code)
+            if gain:
                 hit = hits_by_row.get(row) or replace(
                     candidate, confirmed=candidate.confirmed or not query.phrases
                 )
-                score = hit.text_score + boost
+                score = hit.text_score + gain
                 hits_by_row[row] = replace(
-                    hit, text_score=score, rank=hit.rank.with_text(hit.rank.text + boost)
+                    hit, text_score=score, rank=hit.rank.with_text(hit.rank.text + gain)
                 )
     return list(hits_by_row.values())
+
+
+def _share_by_comments(comments: Sequence[ScoredComment], code: ExactPattern) -> float:
+    """Return the share of a code's boost that comments earn their item. A friend's comment earns all."""
+    trust_factors = (comment.trust_factor for comment in comments if code.words in comment.codes)
+    return max(trust_factors, default=0.0) / COMMENT_SHARE

@@ -20,7 +20,7 @@ from pknd.finding.search.matching.texts import ItemTextReader
 from pknd.finding.search.meaning.model import Model
 from pknd.finding.search.meaning.unchanged import PassageEmbedding, find_unchanged_passages
 from pknd.finding.search.meaning.vectors import pack_vector, sentence_dtype
-from pknd.finding.search.passages.plain_passages import markup_stripper
+from pknd.finding.search.passages.plain_text import markup_stripper
 from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.embeddings import PASSAGES_STAGE, QueuedDocument

@@ -222,30 +222,29 @@ class QueryEmbedding:
             ):
                 return keyword_passage
         item = stored.record.body
-        starts = self._offsets_to_best_sentence(db, stored.rowid)
-        if not starts or not isinstance(item, Item) or (text := text_of(db, stored)) is None:
+        start = self._offset_of_best_sentence(db, stored.rowid)
+        if start is None or not isinstance(item, Item) or (text := text_of(db, stored)) is None:
             return keyword_passage
-        passage = passage_at(without_title_heading(text, item.title), starts, item, query)
+        passage = passage_at(without_title_heading(text, item.title), start, item, query)
         return (
             keyword_passage
             if passage is None
-            else add_section_name(db, stored, replace(passage, start=starts[-1]), text, item)
+            else add_section_name(db, stored, replace(passage, start=start), text, item)
         )
 
-    def _offsets_to_best_sentence(self, db: sqlite3.Connection, doc: int) -> list[int]:
+    def _offset_of_best_sentence(self, db: sqlite3.Connection, doc: int) -> int | None:
         """Find the sentence of a document that is nearest in meaning to the query.
 
-        Only the passage nearest in meaning is searched. Return the text offsets of that passage's sentences,
-        up to and including the best sentence.
+        Only the passage nearest in meaning is searched. Return the sentence's offset in the text.
         """
         vectors = self.index.load_vectors(db, [doc]).get(doc)
         width = self.index.width
         if vectors is None or len(vectors) < 2:
-            return []
+            return None
         rows = np.frombuffer(embeddings.sentences_of(db, doc), sentence_dtype(width))
         rows = rows[rows["vector"] == 1 + np.argmax(vectors[1:] @ self._vector)]
         best = np.argmax(np.unpackbits(rows["signs"], axis=1, count=width) @ self._vector)
-        return list(map(int, rows["start"][: best + 1]))
+        return int(rows["start"][best])
 
     def _boost_nearest(self, hits: list[LocalHit]) -> None:
         """Raise the text score of the hit nearest in meaning, so that it ranks third (`SURE_PLACE`).

@@ -9,6 +9,7 @@ from collections.abc import Collection, Sequence
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.scoring import Statistics
+from pknd.finding.search.matching.command_options import add_option_terms
 from pknd.finding.search.matching.compounds import SplitCompound, add_part_terms
 from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.query_parsing import ParsedQuery
@@ -37,6 +38,7 @@ def matching_passages(
         query, statistics_with_parts = add_part_terms(
             widened_query or parsed_query.query, split_compounds, statistics
         )
+        query, statistics_with_parts = add_option_terms(query, statistics_with_parts)
         keyword_passages = select_passages(db, group, query, statistics_with_parts, text_of)
         for stored, passage in zip(group, keyword_passages, strict=True):
             if embedding:

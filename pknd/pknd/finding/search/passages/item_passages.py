@@ -12,7 +12,6 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pkn_protocol.file_formats import PAGE_BREAK
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
@@ -27,6 +26,7 @@ from pknd.finding.search.matching.exact_matches import (
     code_patterns,
     find_passages,
     is_indexed_text,
+    option_patterns,
     phrase_pattern,
 )
 from pknd.finding.search.matching.texts import TextLoader, indexed_item, load_full_text
@@ -40,8 +40,6 @@ _BATCH_SIZE = 20
 """Number of texts that are in memory at the same time."""
 _MAX_EXACT_OCCURRENCES_TRIED = 8
 """Maximum number of places with a query word exactly as typed that `_choose_window` tries as the snippet."""
-_MIN_SNIPPET_CHARS = 140
-"""Minimum length of a snippet. A shorter one is extended by the passage that follows it."""
 
 
 class _IndexedText(NamedTuple):
@@ -85,7 +83,11 @@ def _select_for_batch(
     text_of: TextLoader,
 ) -> list[Passage | None]:
     # Each step runs for all items in turn, which keeps its code in the CPU's cache.
-    patterns = [*map(phrase_pattern, query.phrases[:1]), *code_patterns(query)]
+    patterns = [
+        *map(phrase_pattern, query.phrases[:1]),
+        *code_patterns(query),
+        *option_patterns(query).values(),
+    ]
     if not query.phrases and (len(query.words) > 1 or query.text.startswith("-") or not query.content_terms):
         patterns.insert(0, as_typed_pattern(query))
     texts = [text_of(db, stored) for stored in items]
@@ -208,41 +210,38 @@ def _choose_span(
         ):
             window = span
             break
-    if window is None:
-        return None
-    first = window[0]
-    end_passage_number = window[1] + 1
-    while (
-        chars(end_passage_number) < min(len(indexed_text.text), chars(-1), chars(first) + _MIN_SNIPPET_CHARS)
-        and not starts.headings[end_passage_number]
-        and indexed_text.text[chars(end_passage_number) - 1] != PAGE_BREAK
-    ):
-        end_passage_number += 1
-    return first, end_passage_number
+    return None if window is None else (window[0], window[1] + 1)
 
 
 def _extract_passages(
     indexed_text: _IndexedText, first: int, after: int, positions: Sequence[int]
 ) -> TextPart:
-    """Return the text of the passages from number `first` to just before number `after`.
+    """Return the range of the passages from number `first` to just before number `after`.
 
-    The result also lists the tokens in that text that match the query. `positions` says where the query's
+    The result also lists the tokens in that range that match the query. `positions` says where the query's
     stems occur in the whole text.
     """
     starts = indexed_text.starts
-    text = indexed_text.text[starts.chars.item(first) : starts.chars.item(after)].strip()
-    tokens = text.split()
+    [headings] = starts.headings[: first + 1].nonzero()
+    section_start = starts.chars.item(headings.item(-1) if len(headings) else 0)
+    part = TextPart(
+        indexed_text.text,
+        indexed_text.item,
+        starts.chars.item(first),
+        starts.chars.item(after),
+        section_start,
+    )
+    tokens = part.text[part.begin : part.end].split()
     sizes = indexed_text.vector.token_sizes()[starts.tokens.item(first) : starts.tokens.item(after)]
     if len(tokens) != len(sizes):
-        return TextPart(text, indexed_text.item)
+        return part
     bounds = list(accumulate(sizes.tolist(), initial=starts.stems.item(first)))
     inner_positions = positions[bisect_left(positions, bounds[0]) : bisect_left(positions, bounds[-1])]
     if not inner_positions:
         # Only a language without stop words and stemming can mark this phrase.
-        return TextPart(text, replace(indexed_text.item, lang=""))
-    return TextPart(
-        text, indexed_text.item, {tokens[bisect_right(bounds, position) - 1] for position in inner_positions}
-    )
+        return part._replace(item=replace(indexed_text.item, lang=""))
+    matching_tokens = {tokens[bisect_right(bounds, position) - 1] for position in inner_positions}
+    return part._replace(matching_tokens=matching_tokens)
 
 
 def add_section_name(
@@ -255,5 +254,6 @@ def add_section_name(
     passages = passages_of(db, stored, with_words=False)
     if passages is None or not is_indexed_text(text, starts := passages.unpack()):
         return passage
-    next_passage_number = starts.chars.searchsorted(starts.chars.item(0) + passage.start, "right")
+    passage = replace(passage, start=starts.chars.item(0) + passage.start)
+    next_passage_number = starts.chars.searchsorted(passage.start, "right")
     return with_section(passage, text, item, starts, int(next_passage_number) - 1)

@@ -1,147 +1,137 @@
-"""Passages (snippets) for search results, without Markdown and HTML markup."""
+"""Passages for search results: whole sentences without markup, and the code that they introduce."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Sequence
+from bisect import bisect_right
+from collections.abc import Collection, Sequence
+from itertools import accumulate
 from typing import NamedTuple
 
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
+from pkn_protocol.search.passages import (
+    PASSAGE_CHARS,
+    Passage,
+    best_passage,
+    best_window_start,
+    find_matches,
+    merged_spans,
+)
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.whole import tokens_with
+from pknd.finding.search.passages.layout import Anchor, lay_out
+from pknd.finding.search.passages.pieces import Piece, pieces_around
+from pknd.finding.search.passages.plain_text import PlainPieces, syntax_of
 from pknd.finding.search.passages.sections import words_around
-from pknd.formats.capture.syntax.entities import unescape
-from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
-from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
 
-_MAX_CHARS_BEFORE_HIGHLIGHT = 120
-"""Maximum number of characters in a snippet before its first highlighted word.
-
-More would push that word out of the two lines that the browser shows.
-"""
-_EXTRA_CHARS_FOR_MARKUP = 480
-"""Extra characters read after a passage, since removing markup makes room for more words."""
-
-_NEXT_HEADING = re.compile(r"[.!?]\s*\n(?=#{1,6} )")
-_INCOMPLETE_HTML_TAG_PATTERN = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
-_HTML_TAG_PATTERN = re.compile(r"<[^<>]*>")
+_MAX_FOCUS_CHARS = 720
+"""Length of the longest range whose words are all read. In a longer one the source decides where to look."""
+_LINK = re.compile(r"\[([^\[\]]{1,300}+)\](\([^()\s]++)")
 
 
 class TextPart(NamedTuple):
-    """Part of an item's text, or the item's excerpt, from which a snippet is made."""
+    """The range of an item's text, or of its excerpt, in which a passage's best words are sought."""
 
     text: str
     item: Item
+    begin: int = 0
+    end: int | None = None
+    section_start: int = 0
+    """An offset at or before `begin` that lies outside code. No passage begins before it."""
     matching_tokens: Collection[str] | None = None
-    """The tokens of `text` that contain a query word, or None if they are not known."""
+    """The tokens of the range that contain a query word, or None if they are not known."""
 
 
 def plain_passages(parts: Sequence[TextPart], query: Query, weights: Sequence[float]) -> list[Passage | None]:
-    """Find the best matching passage in each of `parts`, and remove the passage's markup.
-
-    `weights` has one weight for each of the query's terms.
-    """
-    parts = [_shorten_part(part, query, weights) for part in parts]
-    plain = [_plain_text(part) for part in parts]
-    matching = [_find_matching_tokens(part, text, query) for part, text in zip(parts, plain, strict=True)]
-    return [_highlight_passage(*row, query, weights) for row in zip(parts, plain, matching, strict=True)]
+    """Make the best matching passage of each of `parts`. `weights` has one for each of the query's terms."""
+    quoters = [_Quoter(_narrowed(part, query, weights), query) for part in parts]
+    anchors = [quoter.find_anchor(weights) for quoter in quoters]
+    return [anchor and quoter.quote(anchor) for quoter, anchor in zip(quoters, anchors, strict=True)]
 
 
-def _shorten_part(part: TextPart, query: Query, weights: Sequence[float]) -> TextPart:
-    max_chars = PASSAGE_CHARS + _EXTRA_CHARS_FOR_MARKUP
-    if len(part.text) <= max_chars:
-        return part
-    passage = best_passage(part.text, part.item.lang or "", query, weights, part.matching_tokens)
-    return TextPart(
-        "" if passage is None else part.text[passage.start : passage.start + max_chars], part.item
-    )
+def passage_at(text: str, start: int, item: Item, query: Query) -> Passage | None:
+    """Make the passage of the sentence at the offset `start`, and highlight the query's words."""
+    quoter = _Quoter(TextPart(text, item, start, start + PASSAGE_CHARS), query)
+    number = next(iter(quoter.focus), None)
+    return None if number is None else quoter.quote(Anchor(number, 0, 1))
 
 
-def _plain_text(part: TextPart) -> str:
-    text, item, _ = part
-    if text == item.excerpt and item.payload is not None and item.payload.type == MARKDOWN:
-        # Its code has lost the backticks that would protect it.
-        return plain_excerpt(text, MARKDOWN)
-    return markup_stripper(item)(text)
+def _narrowed(part: TextPart, query: Query, weights: Sequence[float]) -> TextPart:
+    source = part.text[part.begin : part.end]
+    if len(source) <= _MAX_FOCUS_CHARS:
+        return part._replace(end=part.begin + len(source))
+    window = best_passage(source, part.item.lang or "", query, weights, part.matching_tokens)
+    if window is None:
+        return part._replace(end=part.begin)
+    begin = part.begin + window.start
+    return part._replace(begin=begin, end=begin + len(window.text))
 
 
-def _find_matching_tokens(part: TextPart, plain: str, query: Query) -> list[str]:
-    # Skip tokens known not to match. Only tokens that have lost their markup are new.
-    non_matching_tokens = (
-        () if part.matching_tokens is None else set(part.text.split()).difference(part.matching_tokens)
-    )
-    return tokens_with(set(plain.split()).difference(non_matching_tokens), part.item.lang or "", query.stems)
+class _Quoter:
+    """Maker of one passage."""
 
-
-def _highlight_passage(
-    part: TextPart, plain: str, matching: Collection[str], query: Query, weights: Sequence[float]
-) -> Passage | None:
-    lang = part.item.lang or ""
-    if (passage := best_passage(plain, lang, query, weights, matching)) is None:
-        # The words stand in the markup, such as the address of a link.
-        return (
-            None
-            if part.text == part.item.excerpt
-            else best_passage(part.text, lang, query, weights, part.matching_tokens)
+    def __init__(self, part: TextPart, query: Query) -> None:
+        text, item, begin, end, section_start, matching_tokens = part
+        end = len(text) if end is None else end
+        self._text = text
+        self._query = query
+        self._lang = item.lang or ""
+        self._pieces = pieces_around(text, begin, end, syntax_of(item, text), section_start)
+        self._plain = PlainPieces(text, item, self._pieces)
+        self._other_tokens = (
+            set() if matching_tokens is None else set(text[begin:end].split()).difference(matching_tokens)
         )
-    start, end = (passage.start + mark_offset for mark_offset in (*passage.marks, (0, 0))[0])
-    chars_before_mark = start - passage.start
-    dropped_chars = (
-        passage.text.find(" ", chars_before_mark - _MAX_CHARS_BEFORE_HIGHLIGHT // 2, chars_before_mark) + 1
-        if chars_before_mark > _MAX_CHARS_BEFORE_HIGHLIGHT
-        else 0
-    )
-    marks = tuple((begin - dropped_chars, stop - dropped_chars) for begin, stop in passage.marks)
-    return Passage(
-        passage.text[dropped_chars:],
-        passage.start + dropped_chars,
-        marks,
-        target=words_around(plain, start, end),
-    )
+        self._link_text = ""
+        self.focus = [
+            number
+            for number, piece in enumerate(self._pieces)
+            if begin < piece.end and piece.start < end and self._plain[number]
+        ]
+        """The numbers of the pieces that the range touches."""
 
+    def find_anchor(self, weights: Sequence[float]) -> Anchor | None:
+        """Find the word with which the best matching words begin."""
+        texts = [self._plain[number] for number in self.focus]
+        matches = self._find_matches(" ".join(texts))
+        if not matches:
+            return self._find_anchor_in_markup()
+        start = best_window_start(matches, weights)
+        end = next(end for begin, end, _ in matches if begin == start)
+        offsets = list(accumulate((len(text) + 1 for text in texts), initial=0))
+        position = bisect_right(offsets, start) - 1
+        return Anchor(self.focus[position], start - offsets[position], end - offsets[position])
 
-def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Passage | None:
-    """Make a search result's snippet around one sentence of `text`, and highlight the query's words.
+    def quote(self, anchor: Anchor) -> Passage:
+        layout = lay_out(self._pieces, self._plain, anchor)
+        spans = [(start, end) for start, end, _ in self._find_matches(layout.text)]
+        if self._link_text and (start := layout.text.find(self._link_text)) >= 0:
+            spans.append((start, start + len(self._link_text)))
+        return Passage(
+            layout.text,
+            layout.start,
+            merged_spans(sorted(spans)),
+            target=words_around(self._plain[anchor.piece].replace(" · ", " | "), anchor.start, anchor.end),
+            lines=layout.lines,
+        )
 
-    `starts` are the offsets of consecutive sentences. The last of these sentences is always shown. The
-    earlier ones are shown if there is room. The snippet stops at the next heading.
-    """
-    start = starts[-1]
-    strip_markup = markup_stripper(item)
-    end = start + PASSAGE_CHARS + _EXTRA_CHARS_FOR_MARKUP
-    if heading := _NEXT_HEADING.search(text, start, end):
-        end = heading.end()
-    plain = " ".join(strip_markup(text[start:end]).split())
-    for earlier_start in starts[-2::-1]:
-        if (
-            len(plain) > PASSAGE_CHARS
-            or len(extended_text := " ".join(strip_markup(text[earlier_start:end]).split())) > PASSAGE_CHARS
-        ):
-            break
-        start = earlier_start
-        plain = extended_text
-    if len(plain) > PASSAGE_CHARS:
-        plain = plain[: plain.rfind(" ", PASSAGE_CHARS // 2, PASSAGE_CHARS) + 1 or PASSAGE_CHARS].rstrip()
-    marked = best_passage(plain, item.lang or "", query, [1.0] * len(query.terms))
-    target = words_around(strip_markup(text[starts[-1] : end]).lstrip(), 0, 1)
-    if not plain:
+    def _find_matches(self, text: str) -> list[tuple[int, int, int]]:
+        # Stemming is slow, and the index has told of most tokens that they do not match.
+        tokens = tokens_with(set(text.split()) - self._other_tokens, self._lang, self._query.stems)
+        return find_matches(text, self._lang, self._query, tokens)
+
+    def _find_anchor_in_markup(self) -> Anchor | None:
+        """Find the piece whose markup has a query word. Of a link's address, the link's text is marked."""
+        for number in self.focus:
+            source = self._source(self._pieces[number])
+            for link in _LINK.finditer(source):
+                link_text = self._plain.strip_markup(link[1])
+                start = self._plain[number].find(link_text)
+                if link_text and start >= 0 and self._find_matches(link[2]):
+                    self._link_text = link_text
+                    return Anchor(number, start, start + len(link_text))
+            if self._find_matches(source):
+                return Anchor(number, 0, 1)
         return None
-    marks = () if marked is None else marked.marks
-    return Passage(plain, start, marks, target=target)
 
-
-def markup_stripper(item: Item) -> Callable[[str], str]:
-    """Return the function that removes the markup of an item's format, such as Markdown or HTML."""
-    media_type = "" if item.payload is None else item.payload.type.partition(";")[0].strip()
-    return _MARKUP_STRIPPERS.get(media_type, without_conflict_marks)
-
-
-def _strip_html(text: str) -> str:
-    return unescape(_HTML_TAG_PATTERN.sub(" ", _INCOMPLETE_HTML_TAG_PATTERN.sub(" ", text)))
-
-
-_MARKUP_STRIPPERS: dict[str, Callable[[str], str]] = {
-    "text/markdown": plain_markdown,
-    "text/html": _strip_html,
-}
+    def _source(self, piece: Piece) -> str:
+        return self._text[piece.start : piece.end]

@@ -50,9 +50,7 @@ def with_section(
     browser to this passage.
     """
     if isinstance(text, Transcript):
-        return with_timestamp(
-            passage, text.seconds_at(first_mark_offset(passage, text, starts.chars.item(passage_number)))
-        )
+        return with_timestamp(passage, text.seconds_at(first_mark_offset(passage, text, passage.start)))
     [headings] = starts.headings[: passage_number + 1].nonzero()
     section = ""
     section_anchor = ""
@@ -81,7 +79,9 @@ def with_section(
         target = ""
     if section == item.title and heading_offset < _MAX_HEADING_DISTANCE_CHARS:
         section = section_anchor = ""
-    passage = Passage(passage.text, begin, passage.marks, section, section_anchor, target)
+    passage = Passage(
+        passage.text, begin, passage.marks, section, section_anchor, target, lines=passage.lines
+    )
     return (
         with_page_number(passage, item, text.count(PAGE_BREAK, 0, begin) + 1)
         if PAGE_BREAK in text
@@ -102,7 +102,7 @@ def first_mark_offset(passage: Passage, text: str, begin: int) -> int:
     `text` is the plain text that contains the passage. The search starts at the offset `begin`.
     """
     start, end = passage.marks[0] if passage.marks else (0, 0)
-    leading_words = passage.text[:start].split()
+    leading_words = passage.text[:start].removeprefix("… ").split()
     pattern = r"\s*".join(map(re.escape, leading_words)) + rf"\s*({re.escape(passage.text[start:end])})"
     match = re.compile(pattern).search(text, begin, begin + _MAX_WINDOW_CHARS)
     return match.start(1) if match else begin
@@ -110,7 +110,7 @@ def first_mark_offset(passage: Passage, text: str, begin: int) -> int:
 
 def with_timestamp(passage: Passage, seconds: int) -> Passage:
     """Label a passage with its time in a recording."""
-    return Passage(passage.text, passage.start, passage.marks, format_duration(seconds), seconds=seconds)
+    return replace(passage, section=format_duration(seconds), anchor="", target="", seconds=seconds)
 
 
 def url_fragment(passage: Passage) -> str:

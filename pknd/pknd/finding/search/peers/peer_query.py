@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Iterable, Sequence
 from contextlib import aclosing
-from dataclasses import fields
+from dataclasses import fields, replace
 from hashlib import blake2b
 from typing import Any
 
@@ -17,7 +17,7 @@ from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.model import Device, Item, Record
 from pkn_protocol.search.budget import Budget
-from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.passages import Line, Passage, to_one_line
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.whole import heard
@@ -184,6 +184,8 @@ def build_answer_hit(
     if passage is None or len(passage.text.encode()) > m.PASSAGE_BYTES:
         passage = Passage("", 0, ())
     marks = tuple(offset for mark in passage.marks[:_MAX_HIGHLIGHTS] for offset in mark)
+    if detail is not None:
+        detail = replace(detail, lines=passage.lines)
     return m.AnswerHit(cid, int(score * 1000), passage.text, marks, confirmed, detail)
 
 
@@ -288,8 +290,11 @@ def _decode_passage(hit: m.AnswerHit, item: Item) -> Passage | None:
         return None
     pairs = zip(hit.marks[::2], hit.marks[1::2], strict=False)
     marks = tuple((start, end) for start, end in pairs if start < end <= len(hit.passage))
-    passage = Passage(hit.passage, 0, marks)
     detail = hit.detail or m.HitDetail(0)
+    starts = [start for start, _ in detail.lines]
+    are_lines_valid = starts[:1] == [0] and starts == sorted({*starts}) and starts[-1] < len(hit.passage)
+    lines = tuple(Line(*line) for line in detail.lines) if are_lines_valid else ()
+    passage = Passage(to_one_line(hit.passage), 0, marks, lines=lines)
     if detail.seconds is not None:
         return with_timestamp(passage, detail.seconds)
     return with_page_number(passage, item, detail.page) if detail.page else passage

@@ -32,7 +32,7 @@ def hint_for(query: Query, *, has_results: bool, is_sent_to_peers: bool = False)
         return "on other computers * needs three letters before it, and works for up to three words"
     if excluded := excluded_parts(query.text):
         words = [f'"{part}"' for part in excluded]
-        return f"the minus leaves out texts with {' or '.join(words)}, unless they have the query as typed"
+        return f"the minus leaves out texts with {' or '.join(words)}, unless they have it with the minus"
     if has_results:
         return ""
     words = list(dict.fromkeys(term.word for term in query.terms))

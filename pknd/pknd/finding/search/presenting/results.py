@@ -9,7 +9,6 @@ from typing import Any
 from pkn_protocol.control.query import (
     MAX_VARIANTS,
     Hit,
-    Mark,
     QueryRequest,
     Suggestion,
     Variant,
@@ -18,11 +17,13 @@ from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.variants import VariantGroup
+from pkn_protocol.search.weak_hits import with_weak_marks
 from pkn_protocol.values import value_class
 from pknd.finding.search.hit_source import HitSource
-from pknd.finding.search.matching.comments import present_comments
 from pknd.finding.search.passages.hit_passages import matching_passages
-from pknd.finding.search.passages.sections import url_fragment
+from pknd.finding.search.presenting.found_comments import present_comments
+from pknd.finding.search.presenting.missing_words import find_missing_words
+from pknd.finding.search.presenting.passage_fields import hit_fields
 from pknd.finding.search.query_state import QueryState
 from pknd.library.reading.item_location import parent_note
 from pknd.library.reading.summaries import SourceDevices, summary_fields, summary_of, supplier_name
@@ -64,7 +65,7 @@ class Presenter:
         )
         corrections = self.state.list_corrections(ids)
         suggestions = self.state.remaining_suggestions(corrections) if final else ()
-        return DisplayedResults(hits, suggestions, corrections)
+        return DisplayedResults(with_weak_marks(hits), suggestions, corrections)
 
     def _find_passages(self, db: sqlite3.Connection, ids: Sequence[Cid]) -> None:
         """Select local passages for the hits that need one, and cache them in the query's state."""
@@ -95,17 +96,20 @@ class Presenter:
         comments = state.comments.get(item_id, ())
         embedding = state.embedding
         place = place_of(db, item_id)
+        folder = place.path if place and place.path else TOP
+        remarks = present_comments(db, stored, comments, state.query, state.statistics, self.view)
         return Hit(
             **summary,
-            folder=place.path if place and place.path else TOP,
+            folder=folder,
             attached_to=parent_note(db, item_id) if place and place.is_attached else None,
             score=rank.score,
-            **_passage_fields(self._choose_passage(cid)),
+            **hit_fields(self._choose_passage(cid)),
             explain=rank.explained() if self.request.explain else None,
             confirmed=cid in state.confirmed,
             by_meaning=embedding is not None and embedding.is_found_by_meaning_only(cid),
             text_parts=embedding.explain_score(cid) if embedding and self.request.explain else None,
-            remarks=present_comments(db, stored, comments, state.query, state.statistics, self.view),
+            remarks=remarks,
+            missing_words=find_missing_words(db, state, stored, folder, remarks),
             variants=self._build_variants(db, group),
         )
 
@@ -146,19 +150,5 @@ class Presenter:
         name = hit_source.claimed_name
         fields["through"] = supplier_name(self.view, hit_source.supplier) or fields["through"]
         if name and author not in self.view.names and author not in self.view.known_people:
-            fields["author_name"] = name
+            fields["author_name"] = self.view.distinct_name(author, name)
             fields["author_claimed"] = True
-
-
-def _passage_fields(passage: Passage | None) -> dict[str, Any]:
-    """Return the fields of a `Hit` that describe its passage."""
-    if passage is None:
-        return {"passage": None, "marks": (), "section": "", "fragment": "", "page": None, "seconds": None}
-    return {
-        "passage": passage.text,
-        "marks": tuple(Mark(start, end) for start, end in passage.marks),
-        "section": passage.section,
-        "fragment": url_fragment(passage),
-        "page": passage.page,
-        "seconds": passage.seconds,
-    }

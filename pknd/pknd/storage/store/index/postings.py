@@ -144,6 +144,16 @@ def _pack_doc_and_public_flag(doc: int, *, public: bool) -> int:
     return doc << _DOC_NUMBER_BIT_SHIFT | (_PUBLIC_FLAG if public else 0)
 
 
+def entries_of(docs: Uint32Array, public_flags: Uint32Array) -> Uint32Array:
+    """Build the entries of a stem that each of the documents has once."""
+    return (docs << _DOC_NUMBER_BIT_SHIFT | public_flags * _PUBLIC_FLAG).astype(np.uint32)
+
+
+def as_tag_entries(entries: Uint32Array) -> Uint32Array:
+    """Turn the result of `entries_of` into name postings. The role of a tag has the number 0."""
+    return entries | np.uint32(_NAME_FLAG)
+
+
 def postings_of(documents: Sequence[IndexedTerms]) -> Postings:
     """Build the documents' postings. Raises ValueError for a document number above `MAX_DOCUMENT_NUMBER`."""
     stems: list[int] = []

@@ -27,6 +27,7 @@ from pkn_protocol.text.inflection import LOCAL_STEMMERS
 from pkn_protocol.text.languages import primary
 from pknd.base import log
 from pknd.storage.store.engine.erasure import schedule_erasure
+from pknd.storage.store.index.folder_words import folder_of, put_folder_words
 from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.records.admission.former_members import is_withheld
 from pknd.storage.store.records.admission.ingest import store_waiting_remarks
@@ -189,6 +190,15 @@ def _put_first_states(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> 
     put_new_items(db, items)
 
 
+def _index_folders(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
+    items = [
+        (version.rowid, folder_of(db, version.rowid), body)
+        for version in batch
+        if isinstance(body := version.record.body, Item)
+    ]
+    put_folder_words(db, items)
+
+
 def _index_remark(db: sqlite3.Connection, remark: StoredRecord) -> None:
     """Index a remark. If an earlier release kept the remark after its retraction, delete it instead."""
     if (retraction := remark_retraction(db, remark.record)) is not None:
@@ -329,5 +339,8 @@ RECOMPUTATIONS = {
     ),
     "tells": Recomputation(f"{_ROWIDS_WHERE} kind = 'comment' AND audience IS NULL", _refill_field_columns),
     "read_marks": Recomputation(_SINGLE_EMPTY_BATCH_SQL, _convert_read_marks),
+    "folder_words": Recomputation(
+        "SELECT record FROM item_state WHERE filed AND folder <> '/'", _index_folders
+    ),
 }
 """All recomputations, in the order in which they run. Each may rely on the rows of earlier ones."""

@@ -18,6 +18,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.values import value_class
+from pknd.storage.store.index.folder_words import put_folder_words
 from pknd.storage.store.records.items.states import encode_state, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.rows import insert_rows, select_from_values
@@ -135,6 +136,7 @@ def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Ite
         for rowid, record, item in items
     ]
     insert_rows(db, _INSERT_ITEM_STATE_SQL, _COLUMN_COUNT, rows)
+    put_folder_words(db, ((rowid, item.path, item) for rowid, _, item in items))
     _attach_pictures(db, [cid for _, record, item in items for cid in _candidate_picture_ids(record, item)])
 
 
@@ -153,6 +155,7 @@ def put_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | Non
             _COLUMN_COUNT,
             [(*_state_columns(lead.rowid, state, item), *batch, encode_state(state))],
         )
+        put_folder_words(db, [(lead.rowid, state.path, item)])
         _attach_pictures(db, _candidate_picture_ids(lead.record, item))
 
 

@@ -1,0 +1,92 @@
+"""The words of a text's pieces as readers see them, without the markup of Markdown, HTML and Org."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+
+from pkn_protocol.file_formats import document_format, text_format
+from pkn_protocol.records.model import Item
+from pknd.finding.search.passages.pieces import Kind, Piece, Syntax
+from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
+from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
+from pknd.formats.capture.syntax.transcripts import Transcript
+
+_INCOMPLETE_HTML_TAG_PATTERN = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
+_HTML_TAG_PATTERN = re.compile(r"<[^<>]*>")
+_ORG_LINK = re.compile(r"\[\[[^\[\]]*+\]\[([^\[\]]*+)\]\]")
+_CELL_BORDER = re.compile(r"(?<![\\|])\|(?![^\[\]]{0,200}+\]\])")
+_BULLET = re.compile(r"\s*+[-*+•]\s++")
+_TAB_COLUMNS = 4
+
+
+class PlainPieces:
+    """The plain text of each piece, by its number. A piece loses its markup when it is first read."""
+
+    def __init__(self, text: str, item: Item, pieces: Sequence[Piece]) -> None:
+        self._text = text
+        self._pieces = pieces
+        self._texts: dict[int, str] = {}
+        self._stripper = markup_stripper(item)
+        if text == item.excerpt and _media_type(item) == MARKDOWN:
+            # Its code has lost the backticks that would protect it.
+            self._stripper = lambda excerpt: plain_excerpt(excerpt, MARKDOWN)
+
+    def __getitem__(self, number: int) -> str:
+        if number not in self._texts:
+            self._texts[number] = self._read(self._pieces[number])
+        return self._texts[number]
+
+    def strip_markup(self, source: str) -> str:
+        return " ".join(self._stripper(source).split())
+
+    def _read(self, piece: Piece) -> str:
+        source = self._text[piece.start : piece.end]
+        if piece.kind is Kind.BREAK:
+            return ""
+        if piece.kind is Kind.CODE:
+            code = source.lstrip()
+            indentation = source[: len(source) - len(code)].expandtabs(_TAB_COLUMNS)
+            return re.sub(r"\s", " ", indentation + code)
+        if piece.kind is Kind.ROW:
+            return " · ".join(filter(None, map(self.strip_markup, _CELL_BORDER.split(source))))
+        text = self.strip_markup(source)
+        if piece.kind is Kind.ITEM and (bullet := _BULLET.match(text)):
+            return text[bullet.end() :]
+        return text
+
+
+def syntax_of(item: Item, text: str) -> Syntax:
+    """Tell by which rules an item's text, or its excerpt, is divided."""
+    media_type = _media_type(item)
+    if text == item.excerpt or isinstance(text, Transcript) or document_format(media_type, item.name):
+        return Syntax.PROSE
+    if media_type == MARKDOWN:
+        return Syntax.MARKDOWN
+    is_data = media_type != "text/html" and text_format(item.name or "").reader == "data"
+    return Syntax.CODE if is_data and media_type.startswith(("text/", "application/")) else Syntax.PROSE
+
+
+def markup_stripper(item: Item) -> Callable[[str], str]:
+    """Return the function that removes the markup of an item's format, such as Markdown or HTML."""
+    return _MARKUP_STRIPPERS.get(_media_type(item), without_conflict_marks)
+
+
+def _media_type(item: Item) -> str:
+    return "" if item.payload is None else item.payload.type.partition(";")[0].strip()
+
+
+def _strip_html(text: str) -> str:
+    return unescape(_HTML_TAG_PATTERN.sub(" ", _INCOMPLETE_HTML_TAG_PATTERN.sub(" ", text)))
+
+
+def _strip_plain_text(text: str) -> str:
+    return without_conflict_marks(_ORG_LINK.sub(r"\1", text))
+
+
+_MARKUP_STRIPPERS: dict[str, Callable[[str], str]] = {
+    MARKDOWN: plain_markdown,
+    "text/html": _strip_html,
+    "text/plain": _strip_plain_text,
+}

@@ -1,0 +1,54 @@
+"""The matching comments that are shown below a hit."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+from dataclasses import fields
+from itertools import islice
+
+from pkn_protocol.control.query import MAX_FOUND_COMMENTS, FoundComment
+from pkn_protocol.records.model import Item, Payload
+from pkn_protocol.search.comments import language_of_comments
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.scoring import Statistics
+from pknd.finding.search.matching.command_options import add_option_terms
+from pknd.finding.search.matching.comments import ScoredComment, load_if_matching
+from pknd.finding.search.passages.plain_passages import TextPart, plain_passages
+from pknd.finding.search.presenting.passage_fields import text_fields
+from pknd.formats.capture.syntax.excerpts import MARKDOWN
+from pknd.library.remarks.views import describe_comments
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.items.version_list import VersionIds
+from pknd.storage.store.records.lookup import StoredRecord
+
+
+def present_comments(
+    db: sqlite3.Connection,
+    stored: StoredRecord,
+    scored_comments: Sequence[ScoredComment],
+    query: Query,
+    statistics: Statistics,
+    view: PeopleView,
+) -> tuple[FoundComment, ...]:
+    """Return the best matching comments to show below a hit, each with its matching passage."""
+    loaded_comments = (
+        comment for scored in scored_comments if (comment := load_if_matching(db, scored, query)) is not None
+    )
+    best = list(islice(loaded_comments, MAX_FOUND_COMMENTS))
+    if not best:
+        return ()
+    item = stored.record.body
+    lang = language_of_comments(item if isinstance(item, Item) else None)
+    query, statistics = add_option_terms(query, statistics)
+    # A comment is read as a note in Markdown is.
+    as_note = Item("", lang=lang, payload=Payload(MARKDOWN, 0, stored.record.id, None))
+    found_comments = []
+    for comment in best:
+        for described in describe_comments(
+            db, [comment], view, versions=VersionIds(db, stored.record.item_id)
+        ):
+            [passage] = plain_passages([TextPart(described.own_words, as_note)], query, statistics.weights())
+            values = {field.name: getattr(described, field.name) for field in fields(described)}
+            found_comments.append(FoundComment(**values, **text_fields(passage)))
+    return tuple(found_comments)

@@ -1,0 +1,103 @@
+"""The words of a query that a hit is known to lack (SPEC, Search, Weak hits)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+
+from pkn_protocol.control.query import MAX_FOUND_COMMENTS, FoundComment
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import analysed_as, counted_sketch
+from pkn_protocol.search.bookmarks import has_page
+from pkn_protocol.search.comments import comment_terms
+from pkn_protocol.search.folders import folder_stems
+from pkn_protocol.search.names import names_of
+from pkn_protocol.search.query import Query
+from pkn_protocol.text.asked import asked_words
+from pkn_protocol.text.normal import normal_form
+from pkn_protocol.text.sketch import MAX_STEMS, BadSketch, decode_sketch
+from pknd.finding.search.matching.texts import PartialText
+from pknd.finding.search.query_state import QueryState
+from pknd.storage.store.index.term_vectors import vector_of
+from pknd.storage.store.records.lookup import StoredRecord
+
+_MAX_TERMS = 32
+"""Of a pasted paragraph every hit lacks some words, and naming them helps nobody."""
+
+
+def find_missing_words(
+    db: sqlite3.Connection,
+    state: QueryState,
+    stored: StoredRecord,
+    folder: str,
+    comments: Sequence[FoundComment],
+) -> tuple[str, ...]:
+    """List the query's words, except stop words, that neither an item nor its folder or comments have.
+
+    The list is empty if the item may have words that this computer does not know.
+    """
+    has_further_comments = len(state.comments.get(stored.record.item_id, ())) > MAX_FOUND_COMMENTS
+    if len(state.query.terms) > _MAX_TERMS or has_further_comments:
+        return ()
+    item = body_of(stored.record)
+    query = state.query
+    if stored.rowid in state.compound_docs:
+        query = state.parsed_query.widened_query or query
+    stems = _stems_in_text(db, state, stored, query)
+    is_summary = stems is None
+    if stems is None:
+        query = state.multilingual_query or query
+        stems = _stems_in_summary(stored)
+    if stems is None:
+        return ()
+    words = _words_without(query, stems)
+    if words:
+        # A peer's hit has no state here, so only its record names the folder.
+        path = folder if stored.rowid else item.path or ""
+        other_stems = {*names_of(item), *folder_stems(path, analysed_as(item))}
+        other_stems.update(*(comment_terms(comment.text, item).stems for comment in comments))
+        words = _words_without(query, {*stems, *other_stems})
+    doubtful = {word.word for word in state.parsed_query.split_compounds if stored.rowid in word.docs}
+    if is_summary:
+        doubtful.update(_words_that_a_summary_may_hide(state, stored, item, words))
+    return tuple(word for word in words if word not in doubtful)
+
+
+def _words_without(query: Query, stems: Collection[int]) -> list[str]:
+    """List the words of which no term has one of the `stems`. A word without spaces has many terms."""
+    found_words = {term.word for term in query.terms if not term.stems.isdisjoint(stems)}
+    return [*dict.fromkeys(term.word for term in query.content_terms if term.word not in found_words)]
+
+
+def _stems_in_text(
+    db: sqlite3.Connection, state: QueryState, stored: StoredRecord, query: Query
+) -> Collection[int] | None:
+    """Return the query's stems that an item's text has, or None unless the index has read all of it."""
+    text = state.text_of(db, stored) if stored.rowid else None
+    if not text or isinstance(text, PartialText):
+        return None
+    vector = vector_of(db, stored)
+    return None if vector is None else set(vector.find(query.stems)[1])
+
+
+def _stems_in_summary(stored: StoredRecord) -> Collection[int] | None:
+    """Return the stems of an item's sketch, or None unless the sketch had room for all."""
+    sketch = None if has_page(stored.record) else counted_sketch(body_of(stored.record))
+    with suppress(BadSketch):
+        if sketch is not None and len(stems := decode_sketch(sketch).classes) < MAX_STEMS:
+            return stems.keys()
+    return None
+
+
+def _words_that_a_summary_may_hide(
+    state: QueryState, stored: StoredRecord, item: Item, words: Sequence[str]
+) -> set[str]:
+    """Return the words that the text may have in a form that its sketch lacks, such as a compound."""
+    cid = stored.record.id
+    passage = state.peer_passages.get(cid)
+    visible_text = normal_form(f"{item.title} {item.excerpt} {passage.text if passage else ''}")
+    prefixes = {word.word for word in asked_words(state.query.text) if word.is_beginning}
+    corrected_words = {word for word, _ in state.peer_claims.get(cid, ())}
+    return {word for word in words if word in visible_text} | prefixes | corrected_words

@@ -1,0 +1,33 @@
+"""The fields of the control API that describe a passage."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pkn_protocol.control.query import Mark, PassageLine
+from pkn_protocol.search.passages import Passage
+from pknd.finding.search.passages.sections import url_fragment
+
+
+def text_fields(passage: Passage | None) -> dict[str, Any]:
+    """Return the fields for a passage's text, which hits and found comments share."""
+    if passage is None:
+        return {}
+    return {
+        "passage": passage.text,
+        "marks": tuple(Mark(start, end) for start, end in passage.marks),
+        "passage_lines": tuple(PassageLine(start, is_code) for start, is_code in passage.lines),
+    }
+
+
+def hit_fields(passage: Passage | None) -> dict[str, Any]:
+    """Return the fields for a hit's passage and its place in the item."""
+    if passage is None:
+        return {}
+    return {
+        **text_fields(passage),
+        "section": passage.section,
+        "fragment": url_fragment(passage),
+        "page": passage.page,
+        "seconds": passage.seconds,
+    }

@@ -1,0 +1,32 @@
+"""The lines in which screens show a hit's passage."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from typing import NamedTuple
+
+from pkn_protocol.control.query import FoundComment, Hit, Mark, PassageLine
+
+
+class ShownLine(NamedTuple):
+    """A line of a passage, with the marks of its matching words."""
+
+    text: str
+    marks: tuple[Mark, ...] = ()
+    is_code: bool = False
+
+
+def shown_lines(found: Hit | FoundComment) -> list[ShownLine]:
+    """Split a passage into its lines, without a heading that the hit's title line shows already."""
+    passage = found.passage or ""
+    lines = []
+    for line, next_line in pairwise([*(found.passage_lines or [PassageLine(0)]), PassageLine(len(passage))]):
+        text = passage[line.start : next_line.start].rstrip()
+        marks = tuple(
+            Mark(mark.start - line.start, mark.end - line.start)
+            for mark in found.marks
+            if line.start <= mark.start and mark.end <= line.start + len(text)
+        )
+        lines.append(ShownLine(text, marks, line.code))
+    repeats_section = isinstance(found, Hit) and len(lines) > 1 and lines[0].text == found.section
+    return lines[1:] if repeats_section else lines

@@ -1,0 +1,35 @@
+"""The rules for weak hits, and for the words that no hit has (SPEC, Search, Weak hits)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from pkn_protocol.control.query import Hit
+
+WEAK_SHARE = 0.3
+"""A hit that lacks a word is weak below this share of the best score."""
+
+
+def with_weak_marks(hits: Sequence[Hit]) -> tuple[Hit, ...]:
+    """Mark the hits that are known to lack a word and score far below the best. The first is never weak."""
+    threshold = WEAK_SHARE * max((hit.score for hit in hits), default=0.0)
+    marked_hits = []
+    for position, hit in enumerate(hits):
+        is_weak = position > 0 and bool(hit.missing_words) and hit.score < threshold
+        marked_hits.append(hit if hit.weak == is_weak else replace(hit, weak=is_weak))
+    return tuple(marked_hits)
+
+
+def describe_missing_words(words: Sequence[str]) -> str:
+    """Word the result of `words_missing_in_all`, or return "" if it is empty."""
+    if not words:
+        return ""
+    *first_words, last_word = words
+    return f"No result mentions {', '.join(first_words)}{' or ' if first_words else ''}{last_word}"
+
+
+def words_missing_in_all(hits: Sequence[Hit]) -> tuple[str, ...]:
+    """List the words that every hit is known to lack, in the typed order."""
+    words = hits[0].missing_words if hits else ()
+    return tuple(word for word in words if all(word in hit.missing_words for hit in hits))
