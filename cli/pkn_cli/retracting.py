@@ -18,6 +18,7 @@ from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.deliveries import add_undelivered_changes, note_deletions
 from pkn_cli.output.items import title_of
+from pkn_cli.output.readership import note_absent_holders
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask, clip
@@ -203,6 +204,7 @@ def _print_single_result(app: App, result: Retracted, *, erase: bool, was_asked:
         app.say(f"{item_ref(result.id)}  {_describe_deletion(result.act, result.versions)}")
     if result.moved_to is not None:
         app.note(f"its new item stays; to retract that too: {typed('retract {}', item_ref(result.moved_to))}")
+    note_absent_holders(app, result.holders)
     print_former_readers(app, result.former_readers)
     notes = () if was_asked else result.warnings if result.archived and not erase else result.notes
     for line in (*map(sanitized, notes), *attachment_lines(result.attachments)):
@@ -224,6 +226,7 @@ def _print_summary(app: App, summary: RetractSummary, *, erase: bool, was_asked:
     for line in erased_word_lines(replace(summary, items=()) if was_asked else summary):
         app.note(line)
     print_trashed_items(app, [item.id for item in summary.items if item.archived], is_erased=erase)
+    note_absent_holders(app, summary.holders)
     print_former_readers(app, summary.former_readers)
     for item in () if was_asked else summary.items if erase else deleted_items:
         for note in item.notes:

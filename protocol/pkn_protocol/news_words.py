@@ -10,7 +10,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.news import REMARK_ACTS, MemberChange, News, NewsLine, NewsReason
+from pkn_protocol.control.news import REMARK_ACTS, DeletedFile, MemberChange, News, NewsLine, NewsReason
 
 NEWEST = "newest:"
 """The word between a phrase that counts several items and the one title that is shown."""
@@ -139,6 +139,9 @@ class Offer(Enum):
     TRUST = auto()
     UNTRUST = auto()
     EXPLAIN_DEPARTURE = auto()
+    RETRACT = auto()
+    TRASH = auto()
+    LIST_FOLDERS = auto()
 
 
 class PeopleSentence(NamedTuple):
@@ -170,6 +173,18 @@ def people_sentences(news: News, teams_of_two: Container[str] = ()) -> Iterator[
     for truster in news.trusting:
         subject = Subject(truster.id, truster.name, claimed=True)
         yield PeopleSentence("{who} trusts you", [subject], {}, Offer.TRUST)
+    if news.deleted_files:
+        yield _deleted_files_sentence(news.deleted_files)
+
+
+def _deleted_files_sentence(files: Sequence[DeletedFile]) -> PeopleSentence:
+    first, *others = files
+    facts = {"path": first.path, "item": first.id, "more": f"{len(others):,}"}
+    if others:
+        pattern = "{path} and {more} more were deleted from a followed folder, and are still shared"
+        return PeopleSentence(pattern, [], facts, Offer.LIST_FOLDERS)
+    pattern = "{path} was deleted from a followed folder, and is still shared"
+    return PeopleSentence(pattern, [], facts, Offer.TRASH if first.in_circle else Offer.RETRACT)
 
 
 def _member_sentences(

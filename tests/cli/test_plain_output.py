@@ -49,13 +49,17 @@ def cells(line: str) -> list[str]:
 
 def test_peers_begins_with_names_and_says_how_and_when(daemon: FakeDaemon, screen: Screen, run: Run) -> None:
     friend = replace(PEER, petname="Bea", trust=Trust.TRUSTED, way="relayed", through="Carla")
+    friend = replace(friend, items=311, trusted_you=True, in_step=True)
     absent = replace(friend, petname="Emil", state=PeerState.OFFLINE, last_seen=TWO_DAYS_AGO)
+    absent = replace(absent, items=0, trusted_you=False, in_step=False, last_in_step=TWO_DAYS_AGO)
     daemon.on("GET", "/v1/peers", Peers((friend, absent), (), Announcement.SEEN))
-    assert [cells(line)[:4] for line in screen("peers")] == [
-        ["name", "relation", "connection", "last seen"],
-        ["Bea", "friend", "online, through Carla", "now"],
-        ["Emil", "friend", "not connected", "2 days ago"],
+    lines = screen("peers")
+    assert [cells(line) for line in lines[:3]] == [
+        ["name", "relation", "trusted you", "notes", "connection", "in step"],
+        ["Bea", "friend", "yes", "311", "online, through Carla", "yes"],
+        ["Emil", "friend", "not yet", "0", "seen 2 d ago", "until 2 d ago"],
     ]
+    assert lines[3].startswith("Emil has not trusted you yet (last connected 2 days ago)")
     header, _, piped = map(cells, run("peers").stdout.splitlines())
     assert header == ["device", "name", "person", "trust", "state", "rtt", "items", "found"]
     assert piped[3:5] == ["trusted", "seen 2 d ago"]

@@ -16,11 +16,29 @@ from pkn_cli.output.people import advice_on_strangers, known_name, relationship_
 from pkn_cli.output.piped import wording
 from pkn_cli.output.reach import describe_connection, describe_reach, reach_fields
 from pkn_cli.output.references import device_ref, key_ref
+from pkn_cli.output.relationships import (
+    advice_on_missing_trust,
+    advice_on_trusting_back,
+    describe_step,
+    describe_their_trust,
+    is_awaiting_trust,
+    short_ago,
+)
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.people import PEER, PEERS, Announcement, Found, Peer, PeerAddress, Peers, PeerState
+from pkn_protocol.control.people import (
+    PEER,
+    PEERS,
+    Announcement,
+    Found,
+    Peer,
+    PeerAddress,
+    Peers,
+    PeerState,
+    Trust,
+)
 
 _TEXT_BY_ANNOUNCEMENT_STATE = {
     Announcement.OFF: "off ({command} turns it on)",
@@ -38,15 +56,18 @@ _TEXT_BY_DISCOVERY = {
 
 @command(
     "peers",
-    prints="a table: name, relation to you, connection, when last seen, and the person's id (the "
-    "computer's, if they have several). A pipe gets "
-    "device, name, person, trust, state, round-trip time, number of items, and how your daemon found them. "
-    "With PERSON or DEVICE, all details of those computers.",
+    prints="a table: name, relation to you, whether they have trusted you, how many of their notes are here, "
+    "connection, whether you are in step, and the person's id (the computer's, if they have several). "
+    "A pipe gets device, name, person, trust, state, round-trip time, number of items, and how your "
+    "daemon found them. With PERSON or DEVICE, all details of those computers.",
     examples=["pkn peers", "pkn peers Carla"],
 )
 @click.argument("device", required=False, metavar="[PERSON|DEVICE]")
 def peers(app: App, device: str | None) -> None:
     """List the other computers that yours knows.
+
+    Two computers are in step when they have the same records of all that they share. "Trusted you" says that
+    a person once did: nobody is told when trust ends.
 
     The table says whether a connection is direct, or through which friend it goes. Computers that were seen
     on this network but not reached follow. The details list each address with its last outcome.
@@ -94,7 +115,7 @@ def _print_peers(app: App, listing: Peers) -> None:
     if is_piped():
         _print_piped_table(listing.peers)
     else:
-        _print_terminal_table(listing.peers)
+        _print_terminal_tables(listing.peers)
     reach = listing.reach
     if reach is None or listing.alerts or listing.unreached:
         return
@@ -104,26 +125,44 @@ def _print_peers(app: App, listing: Peers) -> None:
         app.say_wrapped(f"From the internet: {summary}" + (f"; {advice}" if advice else ""))
 
 
-def _print_terminal_table(peers: Sequence[Peer]) -> None:
+def _print_terminal_tables(peers: Sequence[Peer]) -> None:
+    """Print the user's own people first. The others get a table of their own, where the id matters most."""
+    near = [peer for peer in peers if peer.trust in (Trust.SELF, Trust.TRUSTED) or peer.circles]
+    others = [peer for peer in peers if peer not in near]
+    if near:
+        needs_ids = len({peer.author for peer in near}) < len(near)
+        droppable = ("relation", "connection", "notes") if needs_ids else ("id", "relation", "connection")
+        _print_terminal_table(near, shows_step=True, droppable=droppable)
+    if near and others:
+        click.echo()
+    if others:
+        _print_terminal_table(others, shows_step=False, droppable=("notes", "relation", "connection"))
+
+
+def _print_terminal_table(peers: Sequence[Peer], *, shows_step: bool, droppable: Sequence[str]) -> None:
     # A computer's id tells a person's computers apart, and `pkn trust` takes it too.
     computers = Counter(peer.author for peer in peers)
+    rows = [
+        {
+            "name": known_name(peer) or "no name",
+            "relation": relationship_label(peer),
+            "trusted you": describe_their_trust(peer),
+            "notes": f"{peer.items:,}",
+            "connection": _describe_state(peer),
+            "in step": describe_step(peer) if shows_step else "",
+            "id": key_ref(peer.author)
+            if peer.author and computers[peer.author] == 1
+            else device_ref(peer.device),
+        }
+        for peer in peers
+    ]
+    headers = [header for header in rows[0] if any(row[header] for row in rows)]
     print_table(
-        ["name", "relation", "connection", "last seen", "id"],
-        [
-            [
-                known_name(peer) or "no name",
-                relationship_label(peer),
-                _describe_state(peer),
-                _describe_last_seen(peer),
-                key_ref(peer.author)
-                if peer.author and computers[peer.author] == 1
-                else device_ref(peer.device),
-            ]
-            for peer in peers
-        ],
+        headers,
+        [[row[header] for header in headers] for row in rows],
         flexible=0,
         shrinkable=(1,),
-        droppable=(3, 1, 2),
+        droppable=[headers.index(header) for header in droppable],
     )
 
 
@@ -149,8 +188,13 @@ def _print_piped_table(peers: Sequence[Peer]) -> None:
 
 def _print_connection_problems(app: App, listing: Peers) -> None:
     """Print connection problems and advice to standard error, so that scripts get only the table."""
-    if advice := advice_on_strangers(listing.peers):
-        app.note(advice)
+    for advice in (
+        advice_on_missing_trust(listing.peers),
+        advice_on_trusting_back(listing.peers),
+        advice_on_strangers([peer for peer in listing.peers if not is_awaiting_trust(peer)]),
+    ):
+        if advice:
+            app.note(advice)
     for peer in listing.unreached:
         name = peer.name or "A computer"
         app.note(f"{name} was seen on this network {ago(peer.seen)}, but not reached")
@@ -179,7 +223,9 @@ def print_peer(peer: Peer) -> None:
         [
             *([device, name, person] if is_piped() else [name]),
             (wording("relation"), relationship_label(peer)),
+            ("trusted you", describe_their_trust(peer)),
             (wording("connection"), _describe_state(peer)),
+            ("in step", describe_step(peer)),
             ("last seen", "" if peer.last_seen is None else format_time(peer.last_seen)),
             ("round trip", _format_rtt(peer)),
             ("addresses", "" if peer.address_book else sanitized(", ".join(peer.addresses))),
@@ -199,15 +245,7 @@ def print_peer(peer: Peer) -> None:
 def _describe_state(peer: Peer) -> str:
     if peer.state is PeerState.ONLINE:
         return f"online, {describe_connection(peer)}" if peer.way else "online"
-    if is_piped() and peer.last_seen is not None:
-        return f"seen {ago(peer.last_seen)}"
-    return "not connected"
-
-
-def _describe_last_seen(peer: Peer) -> str:
-    if peer.state is PeerState.ONLINE:
-        return "now"
-    return "never" if peer.last_seen is None else ago(peer.last_seen)
+    return "not connected" if peer.last_seen is None else f"seen {short_ago(peer.last_seen)}"
 
 
 def _format_rtt(peer: Peer) -> str:

@@ -27,6 +27,7 @@ from pkn_cli.output.meaning import meaning_state_line
 from pkn_cli.output.piped import this_computer, wording
 from pkn_cli.output.rare_hints import WEEK_SECONDS, claim_hint
 from pkn_cli.output.reach import reach_fields
+from pkn_cli.output.readership import note_holders
 from pkn_cli.output.recognition import failure_lines, recognition_line
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
@@ -65,6 +66,7 @@ def status(app: App, review: bool, yes: bool) -> None:
         app.note(line)
     note_waiting_joins(app)
     note_undelivered(app, state.undelivered)
+    note_holders(app, state.holders)
     for last_contact in state.last_heard:
         app.note(
             f"nobody else in {last_contact.circle} is online; last heard: {last_contact.name}, "

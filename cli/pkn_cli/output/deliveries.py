@@ -24,7 +24,7 @@ def note_delivery_state(app: App, undelivered: Undelivered | None) -> None:
 
     Print nothing if a reader is connected and about to fetch the record.
     """
-    if undelivered is not None and (undelivered.files or not undelivered.online):
+    if undelivered is not None and (undelivered.files or undelivered.needs_trust or not undelivered.online):
         reason = undelivered.reason or "no other person has it yet"
         app.note(f"{STAGE_WORDS.get(undelivered.stage, undelivered.stage)}; {reason}")
 

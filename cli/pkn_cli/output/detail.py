@@ -15,6 +15,7 @@ from pkn_cli.output.conflicts import conflict_lines
 from pkn_cli.output.diffs import suggestion_lines
 from pkn_cli.output.items import describe_verdict, title_of, writers_of
 from pkn_cli.output.piped import this_computer, wording
+from pkn_cli.output.readership import describe_readership
 from pkn_cli.output.references import (
     distance_label,
     item_ref,
@@ -78,10 +79,11 @@ def detail_lines(
     yield from map(bold, _wrap_to_terminal(title))
     yield from map(dim, _wrap_to_terminal(_describe_origin(item)))
     yield from _state_lines(item)
+    readers_field = ("readers", describe_readership(item, show_all=show_all))
     if is_piped():
         # Scripts look for the fields of the record.
         yield from field_lines(
-            [*_record_fields(item), ("link", item_link(sanitized(item.item)))], style_name=dim
+            [*_record_fields(item), ("link", item_link(sanitized(item.item))), readers_field], style_name=dim
         )
     text = item.excerpt if item.text is None and not (item.has_page or item.spoken) else item.text
     if text:
@@ -122,6 +124,7 @@ def detail_lines(
         notes=notes or {},
     )
     fields = [
+        *([] if is_piped() else [readers_field]),
         *_related_fields(item, show_all=show_all, all_links=show_all or all_links),
         *(_record_fields(item) if show_ids and not is_piped() else ()),
     ]

@@ -8,6 +8,7 @@ from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.piped import wording
 from pkn_cli.output.references import claimed_name, distance_label, key_ref, person_name
+from pkn_cli.output.relationships import describe_their_trust
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_cli.output.terminal import is_piped
@@ -26,6 +27,7 @@ def print_person(person: Person, *, show_key: bool = True) -> None:
             ("id", sanitized(person.id) if show_key else ""),
             ("fingerprint", sanitized(person.fingerprint)),
             (wording("relation"), trust_line(person)),
+            ("trusted you", describe_their_trust(person)),
             (
                 "here",
                 f"{count(person.items, 'item')}, {computers}, {describe_last_seen(person)}",

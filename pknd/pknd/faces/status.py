@@ -59,6 +59,7 @@ class StatusReport(AlertList):
         self.add_check(lambda: crash_alerts(env.monotonic() - self._started_at, env.now()))
         self.add_check(network.devices.alerts)
         self.add_check(network.deliveries.alerts)
+        self.add_check(network.readership.alerts, slow=True)
 
     async def exposing_defaults(self) -> tuple[OpenDefault, ...]:
         """List the settings that are still at their default, and that expose this computer to strangers."""
@@ -167,6 +168,7 @@ class StatusReport(AlertList):
             meaning=await self._finding.meaning.state(),
             recognition=await self._library.recognition.state(),
             undelivered=await self._network.deliveries.confirm_and_count(),
+            holders=await self._network.readership.holders_of_recent_deletions(),
             last_heard=await self._network.deliveries.last_heard(),
             to_read=sum(request.waits for request in read_requests),
         )

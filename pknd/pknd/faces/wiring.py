@@ -23,6 +23,7 @@ from pknd.social.people.newer_releases import NewerReleases
 from pknd.social.wiring import SocialWing
 from pknd.storage.store.sources.served_feeds import served_feeds
 from pknd.storage.wiring import StorageWing
+from pknd.transfer.folders.deleted_files import deleted_file_alerts
 from pknd.transfer.wiring import TransferWing
 
 
@@ -115,6 +116,7 @@ class FacesWing:
         report.add_check(network.redating.alerts)
         report.add_check(network.directory.alerts)
         report.add_check(transfer.folders.list_alerts)
+        report.add_check(lambda: deleted_file_alerts(env))
         report.add_check(network.port_mapper.alerts)
         report.add_check(network.reach.tor.alerts)
         report.add_check(network.channel.routes.alerts)

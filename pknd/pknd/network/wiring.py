@@ -29,6 +29,7 @@ from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.contents.lead_texts import LeadTexts
 from pknd.network.contents.mirror import ContentMirror
+from pknd.network.deliveries.readership import ReadershipReports
 from pknd.network.deliveries.receipts import Receipts
 from pknd.network.deliveries.service import Deliveries
 from pknd.network.devices.catching_up import caught_up_with_devices
@@ -118,6 +119,7 @@ class NetworkWing:
         self._create_mailboxes(storage)
         self._create_social_services()
         self.deliveries = Deliveries(self._env.store, self._people, channel, self.receipts, self.mailboxes)
+        self.readership = ReadershipReports(self._env, self._people, channel)
         self._add_listeners(storage)
         self.loops = self._background_loops()
 

@@ -37,6 +37,8 @@ class Undelivered:
     """The number of removals of members, and of other decisions on whose work is valid."""
     reason: str | None = None
     """The reason why the changes are in no mailbox, or why a connected reader has not received them."""
+    needs_trust: bool = False
+    """Whether the changes wait because no connected reader has trusted the user yet."""
 
 
 @dataclass(frozen=True, slots=True)

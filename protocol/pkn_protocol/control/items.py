@@ -14,6 +14,7 @@ from pkn_protocol.control.comments import Mention
 from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.losses import Losses
+from pkn_protocol.control.readership import Holders, Readership
 from pkn_protocol.control.recognition import RecognitionOutcome
 from pkn_protocol.control.referrals import Conversation, NoteOrigin, Passing, SentCopy
 from pkn_protocol.control.remarks import Telling
@@ -188,6 +189,8 @@ class Retracted:
     warnings: tuple[str, ...] = ()
     """The sentences among `notes` that go beyond reporting what was done."""
     losses: Losses | None = None
+    holders: Holders | None = None
+    """The readers who have not confirmed the deletion yet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -518,6 +521,8 @@ class ItemDetail:
 
     The author may have changed or deleted the item since.
     """
+    readership: Readership | None = field(default=None, kw_only=True)
+    """If the user wrote the shown version: its readers, and which of them are known to have it."""
     content_problem: str = field(default="", kw_only=True)
     """The reason why the content is missing: it is still coming, or the peer that relays it has failed."""
     page_markdown: str | None = field(default=None, kw_only=True)

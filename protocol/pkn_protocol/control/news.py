@@ -328,6 +328,19 @@ class RoleChange:
 
 
 @dataclass(frozen=True, slots=True)
+class DeletedFile:
+    """A file that was deleted from a followed folder, while others can still read its item `id`.
+
+    `time` is when the daemon noticed that. `in_circle` says that the item can go into a circle's trash.
+    """
+
+    path: str
+    id: str
+    time: int
+    in_circle: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class News:
     """The news that the user has not marked as seen. The lines that concern the user most come first.
 
@@ -354,11 +367,14 @@ class News:
 
     A request stays until the user signs, even if the news is marked as seen.
     """
+    deleted_files: tuple[DeletedFile, ...] = ()
+    """They are reported once, like the news of people."""
 
     @property
     def has_people(self) -> bool:
-        """Whether there is news of people or circles."""
-        return bool(self.trusting or self.joined or self.members or self.refused or self.roles)
+        """Whether there is news without a line: of people, of circles, or of deleted files."""
+        of_people = self.trusting or self.joined or self.members or self.refused or self.roles
+        return bool(of_people or self.deleted_files)
 
 
 @dataclass(frozen=True, slots=True)

@@ -84,7 +84,7 @@ class Peer:
     the peer is connected, `way` is `direct` or `relayed`. `through` names the friend who relays the
     connection.
 
-    `items`, `circles`, `member_name`, `former_circles` and `met_in` are as in `Person`.
+    `items`, `circles`, `member_name`, `former_circles`, `met_in` and `trusted_you` are as in `Person`.
     """
 
     device: str
@@ -112,6 +112,11 @@ class Peer:
     address_book: tuple[PeerAddress, ...] = ()
     """All addresses of the peer, the best first."""
     member_name: str | None = None
+    trusted_you: bool | None = None
+    in_step: bool | None = None
+    """Whether the peer is connected, and both have the same records of all that they share."""
+    last_in_step: int | None = None
+    """The time of the last comparison that found no difference, in ms since the epoch."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -190,6 +195,11 @@ class Person:
     """The did:keys of the other people whom the user or a team calls by the name that this person claims."""
     known_by: tuple[str, ...] = ()
     """The did:keys of the friends and colleagues whose lists of friends have this stranger."""
+    trusted_you: bool | None = None
+    """True if `granted`, false if the person had not trusted the user at a finished meeting, else null.
+
+    It stays true after an untrust, which is not announced.
+    """
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,6 +9,7 @@ from enum import StrEnum
 from pkn_protocol.control.deliveries import LastHeard, Undelivered
 from pkn_protocol.control.meaning import MeaningState
 from pkn_protocol.control.reach import Reachability
+from pkn_protocol.control.readership import Holders
 from pkn_protocol.control.recognition import RecognitionState
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 from pkn_protocol.values import dataclass
@@ -190,6 +191,8 @@ class Status:
     last_heard: tuple[LastHeard, ...] = ()
     defaults: tuple[OpenDefault, ...] = ()
     leads: LeadsState | None = None
+    holders: Holders | None = None
+    """The readers who have not confirmed the deletions of the last 30 days."""
 
 
 @dataclass(frozen=True, slots=True)

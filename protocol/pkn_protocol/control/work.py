@@ -7,6 +7,7 @@ from typing import Any
 
 from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.losses import Losses, WordHit, WordsLeft
+from pkn_protocol.control.readership import Holders
 from pkn_protocol.control.routes import Request, Result, Stream
 from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.values import dataclass
@@ -431,6 +432,8 @@ class RetractSummary:
 
     Send the token back in `RetractRequest.shown` to erase only these hits.
     """
+    holders: Holders | None = None
+    """The readers who have not confirmed the deletions yet. A dry run has none."""
 
 
 @dataclass(frozen=True, slots=True)

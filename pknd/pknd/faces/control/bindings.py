@@ -167,6 +167,8 @@ def _bind_item_routes(router: Router, services: Services) -> None:
             page=request.page,
         )
         bases.remember(detail)
+        if readership := await services.network.readership.of_item(detail):
+            detail = replace(detail, readership=readership)
         detail = await services.library.remarks.quotes.locate_quotes(detail)
         if request.hidden:
             return detail
@@ -195,6 +197,22 @@ def _bind_item_routes(router: Router, services: Services) -> None:
         written = await writing
         return replace(written, undelivered=await services.network.deliveries.status_of_record(written.id))
 
+    async def retract(ref: str, request: items.RetractOptions) -> items.Retracted:
+        result = await services.library.items.retract(
+            ref, archive=request.archive, trash=request.trash, others=request.others
+        )
+        return await services.network.readership.add_holders(result)
+
+    async def retract_all(
+        request: work.RetractRequest,
+    ) -> AsyncGenerator[work.Progress | work.RetractSummary, None]:
+        async with aclosing(services.library.items.retract_all(request)) as events:
+            async for event in events:
+                if isinstance(event, work.RetractSummary):
+                    yield await services.network.readership.add_holders(event)
+                else:
+                    yield event
+
     def publish(request: items.PublishRequest) -> Awaitable[items.Published]:
         return with_undelivered(services.library.items.publish(request))
 
@@ -208,13 +226,8 @@ def _bind_item_routes(router: Router, services: Services) -> None:
         items.EDIT,
         lambda ref, request: with_undelivered(services.library.items.edit(ref, bases.fill_in_shown(request))),
     )
-    bind(
-        items.RETRACT,
-        lambda ref, request: services.library.items.retract(
-            ref, archive=request.archive, trash=request.trash, others=request.others
-        ),
-    )
-    bind(work.RETRACT_ALL, services.library.items.retract_all)
+    bind(items.RETRACT, retract)
+    bind(work.RETRACT_ALL, retract_all)
     router.bind_untyped(pages.MERGE, merge, shielded=True)
     bind(comments.DECLINE, services.library.editing.decline)
     bind(readers.CHANGE_READERS, services.library.audience_changer.change)

@@ -43,6 +43,7 @@ from pknd.faces.web.common import icons
 from pknd.faces.web.common.advice import link_for_hint
 from pknd.faces.web.common.mentions import link_mentions
 from pknd.faces.web.common.pending import PendingFiles
+from pknd.faces.web.common.relationships import describe_missing_trust, describe_step, reader_words
 from pknd.faces.web.common.words import (
     BUILTIN_AUDIENCES,
     STRANGER_DISTANCE,
@@ -350,6 +351,9 @@ class Face:
             "kind_icon": icons.kind_icon,
             "static": static_files.address,
             "stage_words": STAGE_WORDS,
+            "reader_words": lambda: reader_words(self.now()),
+            "missing_trust": describe_missing_trust,
+            "step_words": lambda computers: describe_step(computers, self.now()),
             "admin_could_hide": ADMIN_COULD_HIDE,
             "colleagues_see": COLLEAGUES_SEE,
             "rating_words": RATING_WORDS,

@@ -38,6 +38,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.finding.news.addressed import mentions_user
 from pknd.finding.news.collector import NewsCollector, Watcher
+from pknd.finding.news.deleted_files import deleted_files
 from pknd.finding.news.events import correct_event
 from pknd.finding.news.mention_lines import find_mention_line, mention_line_in_page
 from pknd.finding.news.people import member_changes, new_friends, new_trusters, refused_removals, role_changes
@@ -408,6 +409,7 @@ class NewsFeed:
                 membership_news,
                 refused_removal_news,
                 role_changes(db, view, after=since),
+                deleted_files=deleted_files(db, after=since),
             )
 
         return await self._env.store.read(load_news)
@@ -435,7 +437,7 @@ def _latest_people_news_time(news: News, default: int) -> int:
     """Return the time of the latest news about people, such as a new member, or `default` if none."""
     times = [*(truster.time for truster in news.trusting), *(friend.time for friend in news.joined)]
     times += [*(change.time for change in news.members), *(removal.time for removal in news.refused)]
-    times += [change.time for change in news.roles]
+    times += [*(change.time for change in news.roles), *(file.time for file in news.deleted_files)]
     return max(times, default=default)
 
 

@@ -24,6 +24,7 @@ from pkn_protocol.control.deliveries import (
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.status import Alert
+from pkn_protocol.readership_words import not_trusted_yet
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, Cid, parse_cid
 from pkn_protocol.records.model import Comment
@@ -46,6 +47,7 @@ from pknd.storage.store.records.sync.deliveries import (
     linked_files,
     pending_stage,
 )
+from pknd.storage.store.records.sync.marks import trust_shown
 from pknd.storage.store.social.circle_members import member_changes_after
 from pknd.storage.store.social.peers import last_heard_times
 from pknd.storage.store.social.people import devices_of
@@ -108,14 +110,14 @@ class Deliveries:
         self._team_stage_cache_version = -1
 
     async def undelivered(self) -> tuple[Undelivered, ...]:
-        """Count the undelivered records by audience and stage. This reads the store only after a change."""
+        """Count the undelivered records by audience and stage. They are counted again only after a change."""
         stamp = self._store.changes.count(*_DELIVERY_TOPICS)
         if stamp != self._counts_cache_version and not self._store.is_damaged:
             self._undelivered_counts = await self._store.read(count_undelivered)
             self._counts_cache_version = stamp
-        groups = (
-            self._describe_tally(row) for row in self._undelivered_counts if self._has_readers(row.audience)
-        )
+        tallies = [row for row in self._undelivered_counts if self._has_readers(row.audience)]
+        untrusting = await self._read_untrusting() if tallies else frozenset()
+        groups = (self._describe_tally(tally, untrusting) for tally in tallies)
         return tuple(group for group in groups if _count_records(group))
 
     async def flush_and_count(self) -> UndeliveredList:
@@ -150,7 +152,7 @@ class Deliveries:
     async def alerts(self) -> list[Alert]:
         """Warn about connected friends who do not fetch the user's notes.
 
-        Only missing receipts decide, so the alert does not reveal whom they trust.
+        Only missing receipts decide, so the alert does not reveal that a friend has ended their trust.
         """
         stalled = self._stalled_friends()
         view = self._people.view
@@ -223,7 +225,9 @@ class Deliveries:
             return await self._status_of_private(record)
         cid, kind, audience, stage = min(rows, key=lambda row: (row[3], row[2] not in offline_audiences))
         tally = _tally_of_record(kind if cid == version else "comment", audience, stage)
-        return replace(self._describe_tally(tally), online=not offline_audiences)
+        return replace(
+            self._describe_tally(tally, await self._read_untrusting()), online=not offline_audiences
+        )
 
     async def stages_of_page(self, item: ItemDetail) -> PageStages:
         """Return the delivery stages of a page's text, its files and the user's comments on it."""
@@ -337,7 +341,16 @@ class Deliveries:
         """Tell whether an audience has readers. A team of one counts, since its invitations may be open."""
         return audience in self._people.view.circles or bool(recipients(self._people.view, audience))
 
-    def _describe_tally(self, tally: UndeliveredCounts) -> Undelivered:
+    async def _read_untrusting(self) -> frozenset[AuthorId]:
+        """Read the people who had not trusted the user when they last met. Colleagues fetch texts anyway."""
+        if self._store.is_damaged:
+            return frozenset()
+        view = self._people.view
+        has_trusted = await self._store.read(lambda db: trust_shown(db, view.me))
+        untrusting = frozenset(person for person, has_done_so in has_trusted.items() if not has_done_so)
+        return untrusting.difference(*view.colleagues.values())
+
+    def _describe_tally(self, tally: UndeliveredCounts, untrusting: frozenset[AuthorId]) -> Undelivered:
         audience, stage, pages, files, comments, deletions, changes = tally
         view = self._people.view
         person = only_member(audience)
@@ -349,6 +362,12 @@ class Deliveries:
         stalled = self._stalled_friends() if audience == TRUSTED and pages else {}
         if stalled:
             reason = f"{view.join_names(stalled)} may have the title, but not the whole text"
+        readers = recipients(view, audience)
+        untrusting_readers = readers & untrusting if pages else frozenset()
+        if untrusting_readers:
+            missing_trust = not_trusted_yet(sorted(map(view.label, untrusting_readers)))
+            reason = f"{reason}; {missing_trust}" if reason else missing_trust
+        is_fetched_soon = not (readers - untrusting).isdisjoint(self._network.connected_authors())
         return Undelivered(
             label,
             STAGE_NAMES[stage],
@@ -359,6 +378,7 @@ class Deliveries:
             deletions=deletions,
             member_changes=changes,
             reason=reason,
+            needs_trust=bool(untrusting_readers) and not is_fetched_soon,
         )
 
     def _is_online(self, audience: str) -> bool:

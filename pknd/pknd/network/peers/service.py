@@ -31,6 +31,7 @@ from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.reach.onions import onion_key
 from pkn_protocol.records.ids import AuthorId, BadId, DeviceId, did_key, parse_did_key
 from pkn_protocol.sync.facts import Progress
+from pkn_protocol.sync.marks import StepState
 from pknd.base.errors import DomainError
 from pknd.formats.http_client.routes import Traffic
 from pknd.network.channel.connection import Connection
@@ -51,6 +52,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import DEFAULT_PORT
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.places import count_notes_by_author
+from pknd.storage.store.records.sync.marks import match_times, trust_shown
 from pknd.storage.store.social.device_names import device_names
 from pknd.storage.store.social.peers import (
     PeerRow,
@@ -414,15 +416,22 @@ class PeerDirectory:
     async def _read_peers(self) -> tuple[Peer, ...]:
         view = self._people.view
         progress = self._sync.progress_by_device()
-        return await self._env.store.read(lambda db: self._describe_peers(db, view, progress))
+        steps = {device: self._sync.step_state(link) for device, link in self._network.connections.items()}
+        return await self._env.store.read(lambda db: self._describe_peers(db, view, progress, steps))
 
     def _describe_peers(
-        self, db: sqlite3.Connection, view: PeopleView, progress: Mapping[DeviceId, Progress]
+        self,
+        db: sqlite3.Connection,
+        view: PeopleView,
+        progress: Mapping[DeviceId, Progress],
+        steps: Mapping[DeviceId, StepState],
     ) -> tuple[Peer, ...]:
         note_counts = count_notes_by_author(db)
         rows = {row.device: row for row in peers(db)}
         connections = self._network.connections
         names = device_names(db)
+        has_trusted = trust_shown(db, view.me)
+        saved_match_times = match_times(db)
         described = []
         for device in {**rows, **connections}:
             connection = connections.get(device)
@@ -433,7 +442,16 @@ class PeerDirectory:
             peer = self._describe_peer(device, author, connection, row, view, note_counts)
             if author == view.me:
                 peer = replace(peer, petname=names.get(device))
-            described.append(replace(peer, fetching=fetching_status(progress.get(device, Progress()))))
+            step = steps.get(device, StepState())
+            described.append(
+                replace(
+                    peer,
+                    fetching=fetching_status(progress.get(device, Progress())),
+                    trusted_you=None if author is None else has_trusted.get(author),
+                    in_step=step.is_in_step,
+                    last_in_step=step.last_match.time if step.last_match else saved_match_times.get(device),
+                )
+            )
         return tuple(
             sorted(
                 described,

@@ -48,13 +48,14 @@ from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.records.items.places import count_notes_by_author
 from pknd.storage.store.records.items.versions import set_near_authors
 from pknd.storage.store.records.quotas.forgetting import forget_blocked
+from pknd.storage.store.records.sync.marks import trust_shown
 from pknd.storage.store.social.acquaintances import acquaintances, remember_acquaintances
 from pknd.storage.store.social.circle_members import (
     MembershipChange,
     find_member_changes,
     save_member_changes,
 )
-from pknd.storage.store.social.circles import epoch_of, epochs_of
+from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.leads import plan_lead_hiding, update_hidden_leads
 from pknd.storage.store.social.peers import last_heard_times
 from pknd.storage.store.social.people import (
@@ -62,6 +63,7 @@ from pknd.storage.store.social.people import (
     devices_of,
     forget_opinion,
     holder_of_petname,
+    last_note_time,
     listed_authors,
     mark_petname_chosen,
     set_opinion,
@@ -197,6 +199,7 @@ class People:
         def describe_all(db: sqlite3.Connection) -> PeopleShape:
             counts = count_notes_by_author(db) if with_counts else {}
             last_seen = last_heard_times(db)
+            has_trusted = trust_shown(db, view.me)
             everybody = {*listed_authors(db), view.me}
             ranks = {**dict.fromkeys(view.circle_only_people, 1.5), **view.distances}
             sorted_authors = sorted(
@@ -204,7 +207,7 @@ class People:
             )
             return PeopleShape(
                 tuple(
-                    _describe_person(db, author, view, online, counts.get(author, 0), last_seen)
+                    _describe_person(db, author, view, online, counts.get(author, 0), last_seen, has_trusted)
                     for author in sorted_authors
                 )
             )
@@ -213,6 +216,16 @@ class People:
 
     async def person(self, ref: str) -> Person:
         return await self._describe(await self._resolve_person(ref))
+
+    async def friends_by_last_note(self) -> list[str]:
+        """List the did:keys of the friends who have items here, the latest writer first."""
+        friends = self.view.trusted
+        times = await self._env.store.read(
+            lambda db: {friend: last_note_time(db, friend) for friend in friends}
+        )
+        return [
+            did_key(friend) for friend in sorted(friends, key=lambda friend: -times[friend]) if times[friend]
+        ]
 
     async def summarise_readable(self) -> Readable:
         """Summarise the user's items that a trusted person can read."""
@@ -435,7 +448,13 @@ class People:
         online = self.online()
         return await self._env.store.read(
             lambda db: _describe_person(
-                db, author, view, online, count_notes_by_author(db).get(author, 0), last_heard_times(db)
+                db,
+                author,
+                view,
+                online,
+                count_notes_by_author(db).get(author, 0),
+                last_heard_times(db),
+                trust_shown(db, view.me),
             )
         )
 
@@ -456,6 +475,7 @@ def _describe_person(
     online: frozenset[AuthorId],
     item_count: int,
     last_seen: Mapping[AuthorId, int],
+    has_trusted: Mapping[AuthorId, bool],
 ) -> Person:
     name = view.names.get(author) or relayed_name_of(db, author)
     other_name = None if author == view.me else name
@@ -484,5 +504,6 @@ def _describe_person(
             did_key(other) for other in sorted(view.trusted) if author in view.vouches.get(other, frozenset())
         ),
         doubted=author in view.doubted_authors,
-        granted=author != view.me and bool(epochs_of(db, author, TRUSTED)),
+        granted=has_trusted.get(author, False),
+        trusted_you=has_trusted.get(author),
     )

@@ -20,6 +20,7 @@ from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.control.work import (
     FailedFile,
     FileNote,
+    GoneFile,
     ImportRequest,
     ImportSummary,
     PlannedFile,
@@ -42,6 +43,7 @@ from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forge
 from pknd.storage.store.sources.source_files import Source, source_at
 from pknd.transfer.folders.attachments import find_waiting_attachments, is_note, may_be_attachment
 from pknd.transfer.folders.debouncing import ChangeDebouncer, FileState
+from pknd.transfer.folders.deleted_files import record_deleted_files
 from pknd.transfer.folders.disappearances import Disappearances
 from pknd.transfer.folders.events import FolderWatcher
 from pknd.transfer.folders.left_out import LeftOutRecorder
@@ -112,6 +114,7 @@ class FolderFollower:
         self.is_moved = False
         """Whether the unavailable folder seems to have been renamed, rather than unplugged."""
         self.missing = MissingFiles()
+        self._recorded_gone_files: tuple[GoneFile, ...] | None = None
         self.skipped_files: list[FoundFile] = []
         self.file_notes: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
         self.picture_warnings: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
@@ -467,6 +470,9 @@ class FolderFollower:
         moves = partial(self._move_tracker.update, stamps=stamps, renamed=self.missing.renamed)
         await run_in_own_thread(partial(self._env.store.read_blocking, moves))
         await self._disappearances.update(scan_result, self.missing)
+        if self.missing.gone_files != self._recorded_gone_files:
+            await record_deleted_files(self._env, self.folder.path, self.missing.gone_files)
+            self._recorded_gone_files = self.missing.gone_files
         for path in self.file_notes.keys() - scan_result.stamps.keys():
             del self.file_notes[path]
         for path in self.picture_warnings.keys() - scan_result.stamps.keys():

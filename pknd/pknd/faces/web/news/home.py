@@ -17,6 +17,7 @@ from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.common.trees import TreeRoot
 from pknd.faces.web.common.words import format_relative_time, join_with_and
 from pknd.faces.web.face import FACE, ON_PHONE, Face, KnownPeople, digest, form_field, redirect_to
+from pknd.faces.web.news.friends import newest_notes, recent_friends, top_folders
 from pknd.faces.web.news.rows import news_rows, people_rows, shown_feed_entries
 from pknd.faces.web.notices.board import NoticeBoard, PageNotice, Urgency
 from pknd.faces.web.notices.computer import delivery_notice, start_page_notices
@@ -61,6 +62,7 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
     lines = [line for line in news.lines if line.reason is not NewsReason.QUESTION]
     people_news = people_rows(face, news, on_phone=on_phone)
     teams = [team for team in await face.joined_circles(counted=True) if team.name not in face.teams_of_two()]
+    friends = await recent_friends(face, known_people)
     return face.render(
         request,
         "home.html",
@@ -79,6 +81,8 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
         ],
         viewed=await services.library.shelf.recently_viewed(_MAX_RECENT_ITEMS),
         mine=own_items.items,
+        friend_notes=await newest_notes(face, friends),
+        friend_folders=await top_folders(face, friends),
         notes=sum(person.items for person in known_people.people),
         strangers=[
             person
@@ -168,6 +172,7 @@ def _hash_home_page_state(news: News, questions_hash: str, undelivered: object) 
             news.members,
             news.refused,
             news.roles,
+            news.deleted_files,
             questions_hash,
             undelivered,
         )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from urllib.parse import urlencode
 
 from markupsafe import Markup
@@ -122,6 +123,8 @@ def news_rows(lines: Iterable[NewsLine], known_people: KnownPeople) -> list[News
 
 def people_rows(face: Face, news: News, *, on_phone: bool) -> list[PeopleRow]:
     rows = []
+    # A phone is not shown the computer's paths.
+    news = replace(news, deleted_files=()) if on_phone else news
     for sentence in news_words.people_sentences(news, face.teams_of_two()):
         # A phone cannot change whom the user trusts.
         is_barred = on_phone and sentence.offer in (Offer.TRUST, Offer.UNTRUST)
@@ -157,6 +160,10 @@ def _offered_step(face: Face, sentence: PeopleSentence) -> StepLink | None:
         return StepLink("Do you know them?", f"/people/{sentence.subjects[0].id}/meet")
     if sentence.offer is Offer.UNTRUST:
         return StepLink("Stop trusting them?", f"/people/{sentence.subjects[0].id}")
+    if sentence.offer in (Offer.RETRACT, Offer.TRASH):
+        return StepLink("Open it", f"/items/{sentence.facts['item']}")
+    if sentence.offer is Offer.LIST_FOLDERS:
+        return StepLink("See your folders", "/folders")
     if sentence.offer is Offer.EXPLAIN_DEPARTURE and sentence.facts["team"] in face.left_teams():
         return StepLink("What that means", f"/circle?{urlencode({'name': sentence.facts['team']})}")
     return None

@@ -95,6 +95,7 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
         text = FormattedText(await enhance_players(face, detail, text.html), text.outline)
     view_hashes = _hash_item_view_parts(detail)
     delivery_stages = await face.network.deliveries.stages_of_page(detail)
+    readership = await face.network.readership.of_item(detail)
     writers = _other_writers(face, detail)
     has_suggestions = any(comment.suggestion for comment in detail.comments)
     return face.render(
@@ -133,8 +134,9 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
         is_picture=detail.media_type in PICTURE_TYPES,
         players=[(recording, player_tag_of(recording.media_type)) for recording in detail.recordings],
         stages=delivery_stages,
+        readership=readership,
         writers=writers,
-        digest=digest((view_hashes, delivery_stages, writers)),
+        digest=digest((view_hashes, delivery_stages, readership, writers)),
         links_digest=view_hashes[0],
         comments_digest=view_hashes[1],
         may_edit=may_edit(detail),
@@ -224,7 +226,10 @@ async def _stream_item_changes(request: web.Request) -> web.StreamResponse:
         detail = await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)
         face = request.app[FACE]
         delivery_stages = await face.network.deliveries.stages_of_page(detail)
-        return digest((_hash_item_view_parts(detail), delivery_stages, _other_writers(face, detail)))
+        readership = await face.network.readership.of_item(detail)
+        return digest(
+            (_hash_item_view_parts(detail), delivery_stages, readership, _other_writers(face, detail))
+        )
 
     return await send_changes(request, read_digest)
 

@@ -11,10 +11,12 @@ from urllib.parse import urlencode
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.readership import Holders
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import RetractRequest, RetractSummary
 from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
+from pknd.faces.web.common.relationships import reader_words
 from pknd.faces.web.face import FACE, Face, digest, form_field
 from pknd.library.reading.folders import TrashedFolder
 
@@ -68,20 +70,27 @@ async def _delete_item(request: web.Request) -> web.StreamResponse:
         parent_ref or erases or not (await items.show(ref, fetch=False, timeout_s=0, related=False)).in_circle
     )
     result = await items.retract(ref, archive=not erases, trash=trashes)
+    result = await face.network.readership.add_holders(result)
     if result.archived:
         return face.redirect_with_warnings(
             request, f"/items/{result.id}", result.warnings if trashes else result.notes
         )
     next_url = f"/items/{parent_ref}#comments" if parent_ref else "/"
+    warnings = (*_describe_absent_holders(face, result.holders), *result.warnings)
     if result.former_readers:
         return face.render(
             request,
             "retracted.html",
             readers=result.former_readers,
-            warnings=result.warnings,
+            warnings=warnings,
             onward=next_url,
         )
-    return face.redirect_with_warnings(request, next_url, result.warnings)
+    return face.redirect_with_warnings(request, next_url, warnings)
+
+
+def _describe_absent_holders(face: Face, holders: Holders | None) -> list[str]:
+    absent = holders.without_connected() if holders else None
+    return [reader_words(face.now()).describe_holders(absent)] if absent else []
 
 
 async def _erase_item(request: web.Request) -> web.StreamResponse:
@@ -149,6 +158,7 @@ async def _preview_or_erase(
         "erase.html",
         circle=circle,
         plan=summary,
+        holders=_describe_absent_holders(face, summary.holders),
         folder=folder,
         shown=plan_digest or summary.shown,
         words=retraction.words,
@@ -161,4 +171,4 @@ async def _run_retraction(face: Face, retraction: RetractRequest) -> RetractSumm
     steps = [
         step async for step in face.library.items.retract_all(retraction) if isinstance(step, RetractSummary)
     ]
-    return steps[-1]
+    return await face.network.readership.add_holders(steps[-1])

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+from typing import NamedTuple
 
 from aiohttp import web
 
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import InvitationState
-from pkn_protocol.control.people import Person, Trust
+from pkn_protocol.control.people import Peer, Person, Trust
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import Speaker
 from pknd.faces.web.face import FACE, Face, KnownPeople, form_field, redirect_to
+from pknd.faces.web.news.friends import newest_notes, recent_friends
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_change_lines
 
@@ -21,7 +23,15 @@ _MAX_STRANGERS = 20
 _MAX_TOP_TAGS = 5
 _MAX_RECENT_CHANGES = 6
 _MAX_NEWEST_ITEMS = 6
-_MAX_RECENT_FRIENDS = 12
+
+
+class _PersonRow(NamedTuple):
+    person: Person
+    speaker: Speaker
+    tags: list[str]
+    computers: list[Peer]
+    deleted_items: int
+    """The number of items whose deletion the person has not confirmed."""
 
 
 def routes() -> list[web.RouteDef]:
@@ -36,10 +46,12 @@ def routes() -> list[web.RouteDef]:
 
 async def _show_people(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    known_people, invitation_list, join_list = await asyncio.gather(
+    known_people, invitation_list, join_list, network, holders = await asyncio.gather(
         face.known_people_with_counts(),
         face.network.invitations.list_invitations(),
         face.network.joins.list_joins(),
+        face.network.directory.network_status(),
+        face.network.readership.holders_of_recent_deletions(),
     )
     invitations = [
         invitation
@@ -54,25 +66,35 @@ async def _show_people(request: web.Request) -> web.StreamResponse:
     strangers = [
         person
         for person in known_people.people
-        if person not in acquaintances and (person.items or person.online)
+        if person not in acquaintances and (person.items or person.online or person.trusted_you)
     ]
     strangers.sort(
-        key=lambda person: (not (person.former_circles or person.met_in), not person.online, -person.items)
+        key=lambda person: (
+            not (person.former_circles or person.met_in),
+            not person.trusted_you,
+            not person.online,
+            -person.items,
+        )
     )
     shown_people = [*acquaintances, *strangers[:_MAX_STRANGERS]]
     tags = await asyncio.gather(*(_top_tags(face, person) for person in shown_people))
+    deleted_items = {holder.reader.author: holder.items for holder in holders.holders} if holders else {}
     people = [
-        (person, _as_speaker(known_people, person), top_tags)
+        _PersonRow(
+            person,
+            _as_speaker(known_people, person),
+            top_tags,
+            [peer for peer in network.peers if peer.author == person.id],
+            deleted_items.get(person.id, 0),
+        )
         for person, top_tags in zip(shown_people, tags, strict=True)
     ]
     omitted_count = max(len(strangers) - _MAX_STRANGERS, 0)
-    friends = [person for person in acquaintances if person.trust is Trust.TRUSTED and person.items]
-    friends = sorted(friends, key=lambda friend: -(friend.last_seen or 0))[:_MAX_RECENT_FRIENDS]
     return face.render(
         request,
         "people.html",
         near=known_people,
-        newest=await _newest_friend_notes(face, friends),
+        newest=await newest_notes(face, await recent_friends(face, known_people)),
         people=people,
         left=omitted_count,
         invitations=invitations,
@@ -164,19 +186,6 @@ async def _handle_action(request: web.Request) -> web.StreamResponse:
     return redirect_to(f"/people/{ref}")
 
 
-async def _newest_friend_notes(face: Face, friends: list[Person]) -> list[ItemSummary]:
-    """List the friends' latest notes outside of teams."""
-    teams = face.library.collections.circle_names()
-    items = list[ItemSummary]()
-    for audience in ("trusted", "public") if teams else (None,):
-        for friend in friends:
-            list_filter = ListFilter(
-                author=friend.id, audience=audience, limit=_MAX_NEWEST_ITEMS, attachments=False
-            )
-            items += (await face.library.items.list_items(list_filter)).items
-    return sorted(items, key=lambda item: -item.time)[:_MAX_NEWEST_ITEMS]
-
-
 async def _newest_team_pages(face: Face, person: Person) -> list[ItemSummary]:
     """List a colleague's latest pages in the user's teams."""
     items: list[ItemSummary] = []
@@ -188,9 +197,8 @@ async def _newest_team_pages(face: Face, person: Person) -> list[ItemSummary]:
 
 
 def _as_speaker(known_people: KnownPeople, person: Person) -> Speaker:
-    return known_people.person_speaker(
-        person, known_people.voucher_name(person.id) if person.distance not in (None, 0, 1) else None
-    )
+    go_between = None if person.distance in (0, 1) else known_people.voucher_name(person.id)
+    return known_people.person_speaker(person, go_between)
 
 
 async def _top_tags(face: Face, person: Person) -> list[str]:

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.records.model import Profile, Vouch
+from pkn_protocol.records.model import ITEM_KINDS, Profile, Vouch
 from pkn_protocol.trust.vouches import standing_vouches
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import records_of_kind
@@ -204,3 +204,9 @@ def listed_authors(db: sqlite3.Connection) -> set[AuthorId]:
         " WHERE head AND item IN (SELECT item FROM record WHERE kind = 'share' AND shown AND author IN near)"
     )
     return known_authors(db).difference(author for (author,) in hidden_lead_rows)
+
+
+def last_note_time(db: sqlite3.Connection, author: AuthorId) -> int:
+    """Return the time of a person's newest version of any item, or 0 if there is none."""
+    query = "SELECT coalesce(max(time), 0) FROM record WHERE kind = ? AND author = ?"
+    return max(int(db.execute(query, (kind, author)).fetchone()[0]) for kind in ITEM_KINDS)

@@ -77,14 +77,16 @@ def met_devices(db: sqlite3.Connection) -> list[MetDevice]:
     return devices
 
 
-def trust_shown(db: sqlite3.Connection) -> dict[AuthorId, bool]:
+def trust_shown(db: sqlite3.Connection, me: AuthorId) -> dict[AuthorId, bool]:
     """Tell of each person whether they have ever trusted the user. People for whom that is open are missing.
 
     A person's computer sends the key for trusted people as soon as it connects. So a mark without that key
     shows that the person had not trusted the user by then.
     """
-    compared = db.execute("SELECT author FROM sync_mark CROSS JOIN peer USING (device)")
-    trusters = db.execute("SELECT author FROM epoch WHERE circle = 'trusted'")
+    compared = db.execute(
+        "SELECT author FROM sync_mark CROSS JOIN peer USING (device) WHERE author <> ?", (me,)
+    )
+    trusters = db.execute("SELECT author FROM epoch WHERE circle = 'trusted' AND author <> ?", (me,))
     return {author: False for (author,) in compared} | {author: True for (author,) in trusters}
 
 

@@ -1,0 +1,38 @@
+"""Lines on who has the user's item, and who may still have a deleted one."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from pkn_cli.context import App
+from pkn_cli.output.amounts import ago
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.references import worded
+from pkn_protocol.control.readership import Holders
+from pkn_protocol.readership_words import MAX_NAMED_READERS, ReaderWords, has_counted_group
+
+if TYPE_CHECKING:
+    from pkn_protocol.control.items import ItemDetail
+
+_WORDS = ReaderWords(worded, ago)
+
+
+def describe_readership(item: ItemDetail, *, show_all: bool) -> str:
+    if item.readership is None:
+        return ""
+    text = _WORDS.describe(item.readership, is_edited=item.versions > 1, in_full=show_all)
+    return f"{text} (--all names them)" if has_counted_group(item.readership) and not show_all else text
+
+
+def note_holders(app: App, holders: Holders | None) -> None:
+    """Say who has not confirmed the user's deletions."""
+    if holders is None:
+        return
+    is_counted = len(holders.holders) > MAX_NAMED_READERS
+    hint = f"; {typed('peers')} shows who is not in step" if is_counted else ""
+    app.note(_WORDS.describe_holders(holders) + hint)
+
+
+def note_absent_holders(app: App, holders: Holders | None) -> None:
+    """After a deletion, say who may still have the items. Connected readers get the deletion at once."""
+    note_holders(app, holders.without_connected() if holders else None)

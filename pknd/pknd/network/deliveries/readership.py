@@ -1,0 +1,193 @@
+"""Reports on the readers who have a version or a deletion, by their devices' marks (SPEC, Sync, Marks)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+from typing import TypeVar
+
+from pkn_protocol.control.items import ItemDetail, Retracted
+from pkn_protocol.control.people import Trust
+from pkn_protocol.control.readership import Holder, Holders, Reader, Readership
+from pkn_protocol.control.status import Alert
+from pkn_protocol.control.work import RetractSummary
+from pkn_protocol.readership_words import not_trusted_yet
+from pkn_protocol.records.ids import AuthorId, Cid, did_key, parse_cid
+from pkn_protocol.sync.marks import Mark, OwnRecord
+from pknd.network.channel.network import Network
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.sync.marks import (
+    MetDevice,
+    OwnDeletion,
+    audience_of,
+    met_devices,
+    own_deletions,
+    trust_shown,
+    wire_forms,
+)
+
+_DELETION_MEMORY_MS = 30 * 24 * 3_600_000
+"""Time for which the status names a deletion. A lost computer would otherwise keep it there for ever."""
+_Deleted = TypeVar("_Deleted", Retracted, RetractSummary)
+
+
+class ReadershipReports:
+    """Service that tells who is known to have the user's writing, and who may still have deleted items."""
+
+    def __init__(self, env: Environment, people: CurrentView, network: Network) -> None:
+        self._store = env.store
+        self._now = env.now
+        self._people = people
+        self._network = network
+
+    async def of_item(self, item: ItemDetail) -> Readership | None:
+        """List the readers of the shown version, if the user wrote it and any are known."""
+        if item.trust is not Trust.SELF or item.audience == "private":
+            return None
+        view = self._people.view
+        online = self._network.connected_authors()
+        return await self._store.read(lambda db: _read_readership(db, view, online, parse_cid(item.id)))
+
+    async def add_holders(self, result: _Deleted) -> _Deleted:
+        """Add to the result of a deletion the readers who may still have its items."""
+        if isinstance(result, RetractSummary) and result.dry_run:
+            return result
+        items = result.items if isinstance(result, RetractSummary) else (result,)
+        item_ids = {parse_cid(item.id) for item in items if not item.archived}
+        deletions = [deletion for deletion in await self._recent_deletions() if deletion.item in item_ids]
+        return replace(result, holders=await self._find_holders(deletions, only_expected=False))
+
+    async def holders_of_recent_deletions(self) -> Holders | None:
+        """List the readers who are expected to confirm a recent deletion, and have not done so."""
+        if self._store.is_damaged:
+            return None
+        return await self._find_holders(await self._recent_deletions(), only_expected=True)
+
+    async def alerts(self) -> list[Alert]:
+        """Name the friends who had not trusted the user when they last met, which is no fault."""
+        view = self._people.view
+        has_trusted = await self._store.read(lambda db: trust_shown(db, view.me))
+        names = sorted(view.label(friend) for friend in view.trusted if has_trusted.get(friend) is False)
+        hint = "ask them to trust you too; until then you cannot read their notes for friends"
+        return [Alert("not-trusted-back", not_trusted_yet(names), hint=hint)] if names else []
+
+    async def _recent_deletions(self) -> list[OwnDeletion]:
+        since = self._now() - _DELETION_MEMORY_MS
+        return await self._store.read(lambda db: own_deletions(db, since=since))
+
+    async def _find_holders(self, deletions: Sequence[OwnDeletion], *, only_expected: bool) -> Holders | None:
+        if not deletions:
+            return None
+        view = self._people.view
+        online = frozenset(self._network.connections)
+        return await self._store.read(
+            lambda db: _read_holders(db, view, online, deletions, only_expected=only_expected)
+        )
+
+
+def _read_readership(
+    db: sqlite3.Connection, view: PeopleView, online: Collection[AuthorId], version: Cid
+) -> Readership | None:
+    forms = wire_forms(db, version)
+    audience = audience_of(db, version)
+    devices = _devices_by_person(db, view)
+    people = _known_readers(view, audience)
+    # Colleagues and friends' friends may keep a public item too, but nobody waits for them.
+    candidates = people if audience else view.neighbours & devices.keys()
+    confirmed = {person for person in candidates if _has_record(devices[person], forms)}
+    circle = view.circles.get(audience or "")
+    if circle is not None:
+        # A newcomer may have been let in without the team's past.
+        scopes = {form.scope for form in forms}
+        people -= {person for person in people - confirmed if scopes.isdisjoint(circle.readable_by(person))}
+    has_trusted = {} if circle or audience is None else trust_shown(db, view.me)
+    readers = [
+        Reader(
+            did_key(person),
+            *view.name(person),
+            confirmed=person in confirmed,
+            online=person in online,
+            last_connected=_last_connected(devices[person]),
+            trusted_you=has_trusted.get(person),
+        )
+        for person in people | confirmed
+    ]
+    readers.sort(key=lambda reader: reader.author_name.casefold())
+    return Readership(tuple(readers), public=audience is None) if readers else None
+
+
+def _read_holders(
+    db: sqlite3.Connection,
+    view: PeopleView,
+    online: Collection[bytes],
+    deletions: Sequence[OwnDeletion],
+    *,
+    only_expected: bool,
+) -> Holders | None:
+    """Find the readers with a device that has not confirmed a deletion.
+
+    With `only_expected`, leave out the people who do not compare with this computer, as in a large team.
+    """
+    devices_by_person = _devices_by_person(db, view)
+    readers = {audience: _known_readers(view, audience) for audience in {row.audience for row in deletions}}
+    holders = []
+    is_public = False
+    for person in frozenset[AuthorId]().union(*readers.values()):
+        devices = devices_by_person[person]
+        if only_expected and person not in view.trusted:
+            devices = [device for device in devices if device.mark]
+        if only_expected and not devices:
+            continue
+        readable = [deletion for deletion in deletions if person in readers[deletion.audience]]
+        unconfirmed_by_device = {device: _unconfirmed(readable, device.mark) for device in devices}
+        lagging = [device for device, unconfirmed in unconfirmed_by_device.items() if unconfirmed]
+        pending = set[OwnDeletion]().union(*unconfirmed_by_device.values()) if devices else readable
+        if pending:
+            reader = Reader(
+                did_key(person),
+                *view.name(person),
+                online=bool(lagging) and all(device.device in online for device in lagging),
+                last_connected=_last_connected([device for device in lagging if device.device not in online]),
+            )
+            holders.append(Holder(reader, len({deletion.item for deletion in pending})))
+            is_public |= any(deletion.audience is None for deletion in pending)
+    holders.sort(key=lambda holder: holder.reader.author_name.casefold())
+    return Holders(tuple(holders), is_public) if holders else None
+
+
+def _unconfirmed(deletions: list[OwnDeletion], mark: Mark | None) -> list[OwnDeletion]:
+    """Pick the deletions that a device may lack.
+
+    Scope and floor do not matter here: a device without the key, or with a later floor, lacks the item too.
+    """
+    if mark is None:
+        return deletions
+    return [
+        deletion
+        for deletion in deletions
+        if deletion.serial > mark.serial or deletion.time > mark.instant or deletion.id in mark.refused
+    ]
+
+
+def _known_readers(view: PeopleView, audience: str | None) -> frozenset[AuthorId]:
+    """Return the other people who should get an audience's items. For public ones, these are the friends."""
+    return view.trusted if audience is None else view.readers(audience) - view.blocked
+
+
+def _devices_by_person(db: sqlite3.Connection, view: PeopleView) -> defaultdict[AuthorId, list[MetDevice]]:
+    devices = defaultdict[AuthorId, list[MetDevice]](list)
+    for device in met_devices(db):
+        if device.author != view.me and (device.author, device.device) not in view.removed_devices:
+            devices[device.author].append(device)
+    return devices
+
+
+def _has_record(devices: Iterable[MetDevice], forms: Sequence[OwnRecord]) -> bool:
+    return any(device.mark and device.mark.covers(form) for device in devices for form in forms)
+
+
+def _last_connected(devices: Iterable[MetDevice]) -> int | None:
+    return max((device.last_connected for device in devices), default=None)

@@ -1,0 +1,58 @@
+"""Shapes that tell which readers are known to have the user's writing.
+
+All of it rests on comparisons of records. A reader who has an item's record may not have its content.
+"""
+
+from __future__ import annotations
+
+from pkn_protocol.values import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class Reader:
+    """A person who can read one of the user's items. `author` is their did:key.
+
+    `confirmed` says that a computer of theirs had the version at its last comparison with this computer. A
+    reader who is not confirmed may have got it in another way. `last_connected` is in ms since the epoch.
+    `trusted_you` is as in `Person`.
+    """
+
+    author: str
+    author_name: str
+    author_claimed: bool = False
+    confirmed: bool = False
+    online: bool = False
+    last_connected: int | None = None
+    trusted_you: bool | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Readership:
+    """The known readers of a version that the user wrote. A `public` item has unknown readers too."""
+
+    readers: tuple[Reader, ...]
+    public: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Holder:
+    """A reader with a computer that has not confirmed the deletion of `items` items."""
+
+    reader: Reader
+    items: int
+
+
+@dataclass(frozen=True, slots=True)
+class Holders:
+    """The known people who may still have items that the user deleted.
+
+    `public` says that one of these items was public, so that unknown people may have it too.
+    """
+
+    holders: tuple[Holder, ...]
+    public: bool = False
+
+    def without_connected(self) -> Holders | None:
+        """Leave out the readers who are about to get a new deletion. Return None if nobody is left."""
+        absent = tuple(holder for holder in self.holders if not holder.reader.online)
+        return Holders(absent, self.public) if absent else None

@@ -1,0 +1,97 @@
+"""Sentences on who has the user's writing, and on trust that is not returned. All faces share them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from pkn_protocol.amounts import count
+from pkn_protocol.control.readership import Holders, Reader, Readership
+from pkn_protocol.naming import PersonName, name_author
+
+MAX_NAMED_READERS = 4
+"""A larger group of readers is counted, unless the user asks for the whole list."""
+
+
+def join_with_and(words: Sequence[str]) -> str:
+    *first, last = words
+    return f"{', '.join(first)} and {last}" if first else last
+
+
+def not_trusted_yet(names: Sequence[str]) -> str:
+    """Say that people have not trusted the user. The opposite is never said, since an untrust is silent."""
+    subject = join_with_and(names) if len(names) <= MAX_NAMED_READERS else f"{len(names)} people"
+    return f"{subject} {'has' if len(names) == 1 else 'have'} not trusted you yet"
+
+
+def has_counted_group(readership: Readership) -> bool:
+    """Tell whether the short description leaves out names."""
+    confirmed_count = sum(reader.confirmed for reader in readership.readers)
+    return max(confirmed_count, len(readership.readers) - confirmed_count) > MAX_NAMED_READERS
+
+
+class ReaderWords(NamedTuple):
+    """The sentences in the style of one face, which words a name and a past time in its own way."""
+
+    name: Callable[[PersonName], str]
+    ago: Callable[[int], str]
+
+    def describe(self, readership: Readership, *, is_edited: bool, in_full: bool = False) -> str:
+        """Say who has a version, as in "Anna and Carla have it. Not confirmed for Ben, online now."."""
+        readers = readership.readers
+        confirmed = [reader for reader in readers if reader.confirmed]
+        unconfirmed = [reader for reader in readers if not reader.confirmed]
+        sentences = []
+        if confirmed:
+            subject = _count_among(confirmed, readers)
+            if in_full or len(confirmed) <= MAX_NAMED_READERS:
+                subject = join_with_and(self._names(confirmed))
+            verb = "has" if len(confirmed) == 1 else "have"
+            sentences.append(f"{subject} {verb} {'this version' if is_edited else 'it'}.")
+        if unconfirmed:
+            group = f"the other {len(unconfirmed)}" if confirmed else f"any of its {len(unconfirmed)} readers"
+            if in_full or len(unconfirmed) <= MAX_NAMED_READERS:
+                group = self._with_presence(unconfirmed)
+            sentences.append(f"Not confirmed for {group}.")
+        if untrusting := [reader for reader in readers if reader.trusted_you is False]:
+            sentences.append(f"{not_trusted_yet(self._names(untrusting))}.")
+        if readership.public:
+            sentences.append("It is public, so it may have other readers too.")
+        return " ".join(sentences)
+
+    def describe_holders(self, holders: Holders) -> str:
+        """Say who may still have deleted items, in a clause without a full stop."""
+        readers = [holder.reader for holder in holders.holders]
+        item_counts = {holder.items for holder in holders.holders}
+        items = count(max(item_counts), "deleted item")
+        if len(item_counts) > 1:
+            items = f"up to {items}"
+        subject = f"{len(readers)} readers"
+        if len(readers) <= MAX_NAMED_READERS:
+            subject = join_with_and([self._with_bracketed_presence(reader) for reader in readers])
+        unknown_holders = ", and so may unknown readers of what was public" if holders.public else ""
+        return f"{subject} may still have {items}{unknown_holders}"
+
+    def _names(self, readers: Sequence[Reader]) -> list[str]:
+        return [self.name(name_author(reader)) for reader in readers]
+
+    def _with_presence(self, readers: Sequence[Reader]) -> str:
+        if len(readers) > 1:
+            return join_with_and([self._with_bracketed_presence(reader) for reader in readers])
+        return ", ".join(filter(None, [*self._names(readers), self._presence(readers[0])]))
+
+    def _with_bracketed_presence(self, reader: Reader) -> str:
+        name = self.name(name_author(reader))
+        presence = self._presence(reader)
+        return f"{name} ({presence})" if presence else name
+
+    def _presence(self, reader: Reader) -> str:
+        if reader.online:
+            return "online now"
+        return "" if reader.last_connected is None else f"last connected {self.ago(reader.last_connected)}"
+
+
+def _count_among(group: Sequence[Reader], readers: Sequence[Reader]) -> str:
+    if len(group) == len(readers):
+        return f"All {len(readers)} known readers"
+    return f"{len(group)} of {len(readers)} known readers"

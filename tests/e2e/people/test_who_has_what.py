@@ -1,0 +1,223 @@
+"""Each side sees the whole relationship, and an author sees who has a note."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.support.harness import AnyNode, running, wait_for
+from tests.support.inside_node import InsideNode, settle
+from tests.support.page import read_view
+from tests.support.released import ReleasedNode
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def dev(tmp_path: Path) -> Iterator[InsideNode]:
+    with running(node := InsideNode("Dev", tmp_path)):
+        yield node
+
+
+@pytest.fixture
+def ben(tmp_path: Path) -> Iterator[InsideNode]:
+    with running(node := InsideNode("Ben", tmp_path)):
+        yield node
+
+
+def befriend(first: AnyNode, second: AnyNode) -> None:
+    second.connect(first)
+    first.trust(second)
+    second.trust(first)
+
+
+def said(node: AnyNode, *words: str) -> str:
+    done = node.run(*words)
+    return done.stdout + done.stderr
+
+
+def shown(node: InsideNode, path: str) -> str:
+    return " ".join(read_view(node, path).text_content().split())
+
+
+def only_peer(node: AnyNode) -> dict[str, Any]:
+    [peer] = node.pkn("peers")["peers"]
+    return dict(peer)
+
+
+def confirmed(node: AnyNode, item: str) -> dict[str, bool]:
+    readers = node.pkn("show", item)["readership"]["readers"]
+    return {reader["author_name"]: reader["confirmed"] for reader in readers}
+
+
+def test_trust_that_is_not_returned_shows_on_both_sides(dev: InsideNode, ben: InsideNode) -> None:
+    ben.publish("# Nettles\n\nThey sting.", "--to", "trusted")
+    dev.connect(ben)
+    dev.trust(ben)
+    settle()
+    waiting = "Ben has not trusted you yet"
+    assert waiting in dev.run("publish", "-m", "For you.", "--to", "Ben").stderr
+    settle()
+    for command in (["peers"], ["status"], ["doctor"]):
+        assert waiting in said(dev, *command), command
+    assert "not-trusted-back (no fault)" in said(dev, "doctor")
+    assert waiting in shown(dev, "/search?q=nettles")
+    assert "has not trusted you yet" in shown(dev, "/people")
+    assert "Dev (claimed) has trusted you" in said(ben, "peers")
+    assert "Has trusted you" in shown(ben, "/people")
+
+    ben.trust(dev)
+    settle()
+    peer = only_peer(dev)
+    assert (peer["trusted_you"], peer["items"], peer["in_step"]) == (True, 1, True)
+    assert waiting not in said(dev, "peers") + said(dev, "status") + said(dev, "doctor")
+
+
+def test_nothing_is_said_of_a_friend_who_was_never_met(dev: InsideNode, ben: InsideNode) -> None:
+    dev.pkn("trust", ben.id, "Ben", "--yes")
+    item = dev.publish("# Nettles", "--to", "trusted")
+    assert dev.pkn("people", "Ben")["trusted_you"] is None
+    assert "Not confirmed for Ben.\n" in said(dev, "show", item)
+
+
+def test_an_untrust_stays_unannounced(dev: InsideNode, ben: InsideNode) -> None:
+    befriend(dev, ben)
+    settle()
+    ben.pkn("untrust", "Dev")
+    ben.publish("# Without Dev", "--to", "trusted")
+    settle()
+    peer = only_peer(dev)
+    assert (peer["trusted_you"], peer["items"], peer["in_step"]) == (True, 0, True)
+
+
+def test_a_note_and_its_retraction_name_holders(dev: InsideNode, ben: InsideNode, tmp_path: Path) -> None:
+    with running(anna := InsideNode("Anna", tmp_path)):
+        befriend(dev, anna)
+        befriend(dev, ben)
+        early = dev.publish("# Nettles", "--to", "trusted")
+        settle()
+        assert "Anna and Ben have it." in said(dev, "show", early)
+        ben.stop()
+        settle()
+        late = dev.publish("# Docks", "--to", "public")
+        settle()
+        assert "Anna has it. Not confirmed for Ben, last connected" in said(dev, "show", late)
+        assert "It is public, so it may have other readers too." in shown(dev, f"/items/{late}")
+        [sleeper] = [peer for peer in dev.pkn("peers")["peers"] if peer["petname"] == "Ben"]
+        assert not sleeper["in_step"] and sleeper["last_in_step"]
+
+        dev.pkn("edit", early, "--append", "They sting.")
+        settle()
+        assert "Anna has this version. Not confirmed for Ben" in said(dev, "show", early)
+        assert "may still have 1 deleted item" in said(dev, "retract", early, "--yes")
+        settle()
+        [holder] = dev.pkn("status")["holders"]["holders"]
+        assert (holder["reader"]["author_name"], holder["items"]) == ("Ben", 1)
+        assert "May still have 1 item that you deleted" in shown(dev, "/people")
+
+        ben.start().connect(dev)
+        settle()
+        assert dev.pkn("status")["holders"] is None
+        assert confirmed(dev, late) == {"Anna": True, "Ben": True}
+
+
+def test_a_mark_outlasts_a_restart_and_ignores_the_clock(dev: InsideNode, ben: InsideNode) -> None:
+    befriend(dev, ben)
+    early = dev.publish("# Nettles", "--to", "trusted")
+    settle()
+    ben.stop()
+    dev.stop()
+    dev.inside.pass_time(-3 * 3_600_000)
+    dev.start()
+    late = dev.publish("# Docks", "--to", "trusted")
+    assert (confirmed(dev, early), confirmed(dev, late)) == ({"Ben": True}, {"Ben": False})
+
+
+def test_a_note_is_not_confirmed_by_the_numbers_of_deleted_records(
+    dev: InsideNode, ben: InsideNode, tmp_path: Path
+) -> None:
+    befriend(dev, ben)
+    with running(stranger := InsideNode("Stranger", tmp_path)):
+        for number in range(12):
+            stranger.publish(f"# Offer {number}", "--to", "public")
+        stranger.connect(dev)
+        settle()
+        stranger_id = stranger.id
+    dev.stop()
+    dev.start().connect(ben)
+    settle()
+    ben.stop()
+    dev.pkn("block", stranger_id)
+    assert confirmed(dev, dev.publish("# Docks", "--to", "public")) == {"Ben": False}
+
+
+def test_a_private_note_causes_no_traffic(dev: InsideNode, ben: InsideNode) -> None:
+    befriend(dev, ben)
+    settle()
+    before = only_peer(dev)["last_in_step"]
+    item = dev.publish("# Diary", "--to", "private")
+    settle()
+    assert only_peer(dev)["in_step"] and only_peer(dev)["last_in_step"] == before
+    assert dev.pkn("show", item)["readership"] is None
+
+
+def test_colleagues_are_readers_and_need_no_trust(dev: InsideNode, ben: InsideNode) -> None:
+    dev.pkn("team", "new", "works")
+    ben.pkn("join", dev.pkn("invite", "--team", "works")["invitation"])
+    page = dev.publish("# Lathe", "--to", "works")
+    settle()
+    assert "Ben has it." in said(dev, "show", page)
+    assert "Ben has it." in shown(dev, f"/items/{page}")
+    assert "not trusted" not in said(dev, "show", page) + said(dev, "peers")
+    assert ben.pkn("show", page)["readership"] is None
+
+
+def test_home_shows_friends_notes_and_folders_after_the_news(dev: InsideNode, ben: InsideNode) -> None:
+    befriend(dev, ben)
+    ben.publish("# Nettles", "--to", "trusted", "--folder", "garden/weeds")
+    settle()
+    dev.pkn("news")
+    home = read_view(dev, "/")
+    assert "Nettles" in home.get_element_by_id("from-friends").text_content()
+    [folder] = home.xpath("//*[@id='friend-folders']//a[contains(., 'Garden')]/@href")
+    assert "Weeds" in shown(dev, folder)
+
+
+def test_a_deleted_file_is_named_while_it_is_shared(dev: InsideNode, tmp_path: Path) -> None:
+    folder = tmp_path / "notes"
+    folder.mkdir()
+    (folder / "stays.md").write_text("# Stays\n\nDocks soothe.")
+    (folder / "shared.md").write_text("# Shared\n\nNettles sting.")
+    (folder / "secret.md").write_text("---\naudience: private\n---\n# Secret\n\nThe key is under the mat.")
+    dev.pkn("follow", str(folder), "--to", "trusted", "--rest", "0")
+    dev.stop()
+    (folder / "shared.md").unlink()
+    (folder / "secret.md").unlink()
+    dev.start()
+    settle()
+    sentence = "shared.md was deleted from a followed folder, and is still shared"
+    assert sentence in shown(dev, "/")
+    [file] = dev.pkn("news", "--peek")["deleted_files"]
+    assert sentence in said(dev, "news") and sentence in said(dev, "status")
+    dev.stop()
+    dev.start()
+    settle()
+    assert sentence not in said(dev, "news") and sentence in said(dev, "status")
+    dev.pkn("retract", file["id"], "--yes")
+    assert "still shared" not in said(dev, "status")
+
+
+def test_a_released_friend_is_described_truly(dev: InsideNode, tmp_path: Path) -> None:
+    with running(old := ReleasedNode("Ben", tmp_path, "0.9.0")):
+        old.connect(dev)
+        dev.trust(old)
+        wait_for("a finished meeting", lambda: only_peer(dev)["trusted_you"] is False)
+        old.trust(dev)
+        item = dev.publish("# Nettles", "--to", "trusted")
+        wait_for("the confirmation", lambda: confirmed(dev, item) == {"Ben": True})
+        assert old.titles("nettles", "--local") == ["Nettles"]
+        wait_for("the returned trust", lambda: only_peer(dev)["trusted_you"])
+    assert confirmed(dev, dev.publish("# Docks", "--to", "trusted")) == {"Ben": False}
