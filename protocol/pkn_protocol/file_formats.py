@@ -92,7 +92,10 @@ STRUCTURED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".pptx", ".odp", ".xlsx", ".ods
 """Suffixes of the documents whose readers also extract headings, lists, tables and pictures."""
 ONCE_PLAIN_TEXT = ("message/rfc822", NOTEBOOK)
 """Media types of the documents that earlier releases published as notes in plain text."""
-UNREAD_SUFFIXES = (".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".msg", ".pages", ".numbers", ".mobi")
+UNREAD_SUFFIXES = (
+    *(".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".msg", ".pages", ".numbers", ".mobi"),
+    *(".xmind", ".vsd", ".vsdx", ".one"),
+)
 """The suffixes of documents whose text pkn cannot extract.
 
 Users expect searches to find such documents, so the users get a warning.

@@ -180,3 +180,13 @@ def handbook(last: str, picture: bytes) -> bytes:
             "word/media/a.png": picture,
         }
     )
+
+
+def cell(kind: str, source: str, *outputs: Mapping[str, object], **metadata: object) -> dict[str, object]:
+    """Make a notebook's cell. Each output maps media types to their data."""
+    results = [{"output_type": "display_data", "data": data} for data in outputs]
+    return {"cell_type": kind, "metadata": metadata, "source": source, "outputs": results}
+
+
+def notebook(*cells: Mapping[str, object]) -> str:
+    return json.dumps({"nbformat": 4, "metadata": {}, "cells": cells}, indent=1)

@@ -42,6 +42,7 @@ from pknd.finding.questions.snapshots import (
 )
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.capture.traces.removal import is_cleanable
 from pknd.library.contents.payloads import retains_location
 from pknd.library.items import Items
@@ -258,7 +259,9 @@ class NoteAnswers:
             raise DomainError(
                 ErrorCode.NO_PAYLOAD, f"this computer has no text of {note.title!r}", "choose another note"
             )
-        media_type = "text/plain" if note.document_text else note.media_type or MARKDOWN
+        media_type = (
+            "text/plain" if note.document_text else text_syntax(note.media_type, note.name) or MARKDOWN
+        )
         markdown = await asyncio.to_thread(snapshot_markdown, text, media_type, note.title, section)
         return parse_cid(note.item), markdown, note.targets
 

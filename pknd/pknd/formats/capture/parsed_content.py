@@ -10,6 +10,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.lines import FENCES
 from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.hidden_content import HiddenContent, in_order
 from pknd.formats.missing_text import ExtractionProblem, describe_missing_text
 
@@ -101,6 +102,10 @@ class ParsedContent:
     """The keys and tokens that readers of the file would get."""
     has_new_marks: bool = False
     """Whether the file keeps something back by a mark that releases up to 0.9.0 did not know."""
+
+    @property
+    def syntax(self) -> str | None:
+        return text_syntax(self.media_type, self.name)
 
     @property
     def unshown(self) -> tuple[HiddenContent, ...]:

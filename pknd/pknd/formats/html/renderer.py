@@ -10,13 +10,17 @@ from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
 
+from pkn_protocol.text.merge import count_conflicts
 from pknd.base import log
 from pknd.base.memo import Slot
 from pknd.base.version import VERSION
 from pknd.base.worker import Worker, WorkerFailed
 from pknd.formats.capture.syntax.html import without_hidden
-from pknd.formats.html.conflict_frames import render_verbatim, render_with_frames
+from pknd.formats.capture.syntax.org import ORG
+from pknd.formats.html.conflict_frames import prepend_notice, render_verbatim, render_with_frames
 from pknd.formats.html.diagrams import DiagramRenderer
+from pknd.formats.html.org import OrgNote
+from pknd.formats.pandoc import Pandoc
 
 TIMEOUT_SECONDS = 3.0
 _CHARS_PER_TIMEOUT, _MAX_TIMEOUT_FACTOR = 50_000, 3
@@ -43,6 +47,10 @@ class FallbackHtml(str):
 
     The cause may be just a timeout, so this HTML must not be cached.
     """
+
+
+class NotConverted(Exception):
+    """Error for a text that pandoc cannot convert. Its message tells the reader why the source is shown."""
 
 
 @cache
@@ -76,6 +84,8 @@ class Renderer:
             idle_seconds=idle_seconds,
         )
         self._diagrams = DiagramRenderer(seconds=seconds, start_seconds=_START_TIMEOUT_SECONDS)
+        self._pandoc = Pandoc()
+        self._pandoc_seconds = seconds * _MAX_TIMEOUT_FACTOR
         # Waiting texts must not take the threads that all other work shares.
         self._thread = ThreadPoolExecutor(1, "pkn-render")
 
@@ -88,12 +98,43 @@ class Renderer:
         task_mark: str = "",
         slot: Slot[str] | None = None,
     ) -> str:
-        """Render a text of any format as HTML that is not sanitized yet."""
+        """Render a text as HTML that is not sanitized yet. `media_type` comes from `text_syntax`."""
         if media_type == "text/markdown":
             return await self.render_markdown(text, title, task_mark=task_mark, slot=slot)
+        if media_type == ORG and not count_conflicts(text):
+            return await self._render_org(text, title, slot)
         if media_type == "text/html":
             return await asyncio.to_thread(render_with_frames, text, without_hidden, task_mark)
         return await asyncio.to_thread(render_verbatim, text, task_mark)
+
+    async def _render_org(self, text: str, title: str, slot: Slot[str] | None) -> str:
+        if slot is not None and slot.value is not None:
+            return slot.value
+        note = await asyncio.to_thread(OrgNote, text)
+        try:
+            markdown = await self.convert_to_markdown(note.source, "org")
+        except NotConverted as error:
+            source = await asyncio.to_thread(render_verbatim, text)
+            return FallbackHtml(prepend_notice(source, f"This is the note's source. {error}"))
+        rendered = await self.render_markdown(markdown, title)
+        markup = await asyncio.to_thread(note.restore_links, rendered)
+        if isinstance(rendered, FallbackHtml):
+            return FallbackHtml(markup)
+        return markup if slot is None else slot.store(markup, len(text) + len(markup))
+
+    async def convert_to_markdown(self, text: str, syntax: str) -> str:
+        """Convert a text with pandoc, under whose name `syntax` is given. Raises NotConverted."""
+        return await asyncio.wrap_future(self._thread.submit(self._convert, text, syntax))
+
+    def _convert(self, text: str, syntax: str) -> str:
+        if required_version := self._pandoc.missing_version(syntax):
+            # The user may install it while the daemon runs.
+            self._pandoc = Pandoc()
+            raise NotConverted(f"To see it formatted, install {required_version} from pandoc.org.")
+        markdown = self._pandoc.to_markdown(text, syntax, seconds=self._pandoc_seconds)
+        if markdown is None:
+            raise NotConverted("The program pandoc could not format it within its limits.")
+        return markdown
 
     async def render_markdown(
         self, text: str, title: str = "", *, task_mark: str = "", slot: Slot[str] | None = None

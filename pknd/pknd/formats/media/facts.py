@@ -20,6 +20,8 @@ PICTURE_TYPES = {
     ".svg": "image/svg+xml",
 }
 """Media type by suffix, for the picture formats in documents that browsers can show."""
+NOTEBOOK_PICTURE_PREFIX = "notebook-picture/"
+"""The start of the address of a picture that a notebook holds. Its number follows."""
 COVERED_PICTURE_PREFIX = "a shape may cover a part of its"
 """The words with which each warning of a covered picture begins."""
 SIZE_HEADER = struct.Struct(">II")

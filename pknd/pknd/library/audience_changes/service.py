@@ -201,7 +201,7 @@ class AudienceChanger:
         await self._require_content(head)
         await fetch_for_display(store, self._items.contents, cid_text(head.record.item_id), _FETCH_SECONDS)
         parsed = await asyncio.to_thread(load_content, store, head, people)
-        text = await asyncio.to_thread(without_comments, parsed.text or "", parsed.media_type)
+        text = await asyncio.to_thread(without_comments, parsed.text or "", parsed.syntax)
 
         def read_plan(db: sqlite3.Connection) -> AudienceChangePlan:
             same_heads(state)(db)

@@ -22,8 +22,8 @@ from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.parsed_content import MAX_NOTE_BYTES, CaptureError, ParsedContent
 from pknd.formats.capture.syntax.comments import (
     COMMENT_OPENERS,
-    HTML,
     MARKDOWN,
+    SYNTAXES_WITH_COMMENTS,
     comment_spans,
     comments_in,
     legacy_comment_spans,
@@ -31,6 +31,7 @@ from pknd.formats.capture.syntax.comments import (
     without_comments,
     without_spans,
 )
+from pknd.formats.capture.syntax.org import ORG, text_syntax
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.items.hidden_comments import hidden_records
@@ -72,11 +73,14 @@ def strip_hidden_comments(
     """
     path = parsed.path
     # A large text in another encoding was read as bytes, so its type comes from its file name.
-    media_type = text_media_type(path.name) if path is not None and parsed.text is None else parsed.media_type
-    if media_type not in (MARKDOWN, HTML):
+    content_type = (
+        text_media_type(path.name) if path is not None and parsed.text is None else parsed.media_type
+    )
+    media_type = text_syntax(content_type, parsed.name)
+    if media_type not in SYNTAXES_WITH_COMMENTS:
         return parsed, []
     data, comments = split_hidden_comments(
-        parsed.data or b"" if path is None else _read_if_has_comments(path),
+        parsed.data or b"" if path is None else _read_if_has_comments(path, media_type),
         media_type,
         legacy_rules=legacy_rules,
     )
@@ -84,10 +88,13 @@ def strip_hidden_comments(
         return parsed, []
     title = parsed.title
     excerpt = parsed.excerpt
-    for _, comment in comments:
+    # An Org note's title was taken from its visible part.
+    for _, comment in comments if media_type != ORG else ():
         title = title.replace(comment.decode("utf-8", "replace").strip(), "")
     if excerpt and media_type == MARKDOWN:
         excerpt = None if legacy_rules else _excerpt_without_comments(parsed.text or "", excerpt)
+    elif excerpt and media_type == ORG:
+        excerpt = without_comments(excerpt, ORG)
     stripped_content = replace(
         parsed,
         title=title,
@@ -172,7 +179,9 @@ def with_earlier_comments(
         db, bases[0].record.item_id, me, [base.record.id for base in bases]
     )
     item = bases[0].record.body
-    media_type = item.payload.type if isinstance(item, Item) and item.payload is not None else None
+    media_type = (
+        text_syntax(item.payload.type, item.name) if isinstance(item, Item) and item.payload else None
+    )
     shared, typed_comments = split_hidden_comments(text.encode("utf-8", "replace"), media_type)
     comments = list(typed_comments)
     for own_version in last_own_versions:
@@ -204,10 +213,17 @@ def _insert_comments(shared: bytes, comments: Sequence[Insertion], media_type: s
     they would be exposed there too.
     """
     # A comment that ends up inside code would be published with the next edit.
-    for insertions in (
+    placements = [
         sorted(comments, key=lambda insertion: insertion[0]),
         [(0, _comment_as_line(comment)) for _, comment in comments],
-    ):
+    ]
+    if media_type == ORG:
+        # A withheld subtree would swallow the text below it.
+        placements += [
+            [(len(shared), _comment_as_line(comment)) for _, comment in comments],
+            [(0, b"# " + line + b"\n") for _, comment in comments for line in comment.splitlines()],
+        ]
+    for insertions in placements:
         text = (data := inserted(shared, insertions)).decode("utf-8", "replace")
         if split_hidden_comments(data, media_type)[0] == shared and stays_hidden(text, [text], media_type):
             return text
@@ -256,16 +272,18 @@ def _relocate_comments(insertions: Sequence[Insertion], before: bytes, after: by
 
 def _comment_as_line(comment: bytes) -> bytes:
     comment = comment.strip()
+    if not comment.startswith((b"%%", b"<!--")):
+        return comment + b"\n"
     closing_delimiter = b"%%" if comment.startswith(b"%%") else b"-->"
     return comment + (b"" if comment.endswith(closing_delimiter) else b"\n" + closing_delimiter) + b"\n"
 
 
-def _read_if_has_comments(path: Path) -> bytes:
+def _read_if_has_comments(path: Path, media_type: str | None) -> bytes:
     """Read a whole file if it may have hidden comments (`<!--` or `%%`). Otherwise return empty bytes."""
     try:
         with open_regular(path) as file:
             window = b""
-            while not any(comment_opener.encode() in window for comment_opener in COMMENT_OPENERS):
+            while media_type != ORG and not any(opener.encode() in window for opener in COMMENT_OPENERS):
                 if not (part := file.read(_READ_CHUNK_BYTES)):
                     return b""
                 window = window[-3:] + part

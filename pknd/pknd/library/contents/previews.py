@@ -12,7 +12,7 @@ from typing import TypeVar
 from pkn_protocol.control.items import ItemDetail, TimedParagraph
 from pkn_protocol.control.recognition import NO_WORDS, READ, UNREADABLE, RecognitionOutcome
 from pkn_protocol.control.status import Alert
-from pkn_protocol.file_formats import PAGE_BREAK, STRUCTURED_SUFFIXES, suffix_of
+from pkn_protocol.file_formats import NOTEBOOK, PAGE_BREAK, STRUCTURED_SUFFIXES, suffix_of
 from pkn_protocol.records.ids import AuthorId, Cid, parse_cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadChunk, BadManifest
@@ -62,7 +62,7 @@ class Media:
         """Render a stored document as HTML. Return None if it is unsupported or not downloaded."""
         kind = document_of(version.record)
         key = version.record.id
-        if kind is None or kind.suffixes[0] not in STRUCTURED_SUFFIXES:
+        if kind is None or not (kind.suffixes[0] in STRUCTURED_SUFFIXES or kind.media_type == NOTEBOOK):
             return None
         slot: Slot[Facts] = self._layout_cache.slot(key)
         if (layout := slot.value) is None or (retry_if_busy and layout.problem is ExtractionProblem.BUSY):

@@ -303,9 +303,7 @@ class DraftRebaser:
         """
 
         def strip_comments(content: DraftContent) -> DraftContent:
-            return replace(
-                content, text=without_comments(content.text, current.media_type).replace("\r\n", "\n")
-            )
+            return replace(content, text=without_comments(content.text, current.syntax).replace("\r\n", "\n"))
 
         texts = (
             start and strip_comments(start),
@@ -316,9 +314,7 @@ class DraftRebaser:
         is_shared = draft_point_of(draft).has_cowriters or any(body.writers for body in late_bodies)
         merged = merge_draft(*texts, has_new_erasure=has_new_erasure, is_shared=is_shared)
         clean = make_eraser(*texts, has_new_erasure=has_new_erasure, is_shared=is_shared)
-        return replace(
-            merged, text=copy_hidden_comments(clean(present.text), merged.text, current.media_type)
-        )
+        return replace(merged, text=copy_hidden_comments(clean(present.text), merged.text, current.syntax))
 
 
 def copied_from(draft: PrivateDraft) -> DraftBase | None:

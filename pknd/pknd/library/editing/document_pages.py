@@ -33,12 +33,13 @@ from pknd.formats.media.pages.converter import (
     detect_syntax,
     page_name,
 )
-from pknd.formats.media.pages.pandoc import NoPandoc
+from pknd.formats.pandoc import NoPandoc
 from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
 from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.attaching import AttachmentService
 from pknd.library.editing.file_merges import merge_with_edits
+from pknd.library.links.resolved import Links, links_in
 from pknd.library.links.targets import aliases_of, hrefs_of
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
@@ -97,6 +98,11 @@ class DocumentConverter:
     async def layout(self, ref: str) -> Facts | None:
         """Render the document `ref` for its preview."""
         return await self._media.render_document(await self._env.store.read(lambda db: find_item(db, ref)))
+
+    async def links(self, ref: str, text: str) -> Links:
+        """Find the items to which the links in a notebook lead. `text` is the notebook as Markdown."""
+        linked, targets = await self._env.store.read(lambda db: links_in(db, find_item(db, ref).record, text))
+        return Links(linked, targets)
 
     async def picture(self, ref: str, number: str) -> tuple[str, bytes] | None:
         return await self._media.document_picture(

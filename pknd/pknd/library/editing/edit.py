@@ -18,7 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import capture_file, title_from_file_name
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.notes.texts import capture_html
+from pknd.formats.capture.notes.texts import capture_html, capture_plain
 from pknd.formats.capture.notes.titles import is_derived_title, normalise_title, update_derived_title
 from pknd.formats.capture.notes.unsaved_fields import unsaved_field_warnings
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind, ParsedContent
@@ -26,6 +26,7 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import replace_title_heading
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.syntax.links import links_of
+from pknd.formats.capture.syntax.org import ORG, text_syntax
 from pknd.library.contents.hidden_comments import restore_own_comments
 from pknd.library.contents.saved_files import versions_since_saved
 from pknd.library.publishing.stated_circles import with_stated_audience
@@ -126,13 +127,20 @@ def apply_edit(
         ),
         title=title,
         is_title_given=is_title_given,
-        # Any local file may supply the next version, so do not reveal that file's name.
-        name=item.name,
+        name=_name_after_edit(item, parsed),
         tags=clean_tags(request.tags) if request.tags is not None else (parsed.tags or item.tags),
         lang=parse_language(request.lang) or parsed.lang or item.lang,
         url=parsed.url or item.url,
         dated=version.record.dated if parsed.dated is None else parsed.dated,
     )
+
+
+def _name_after_edit(item: Item, parsed: ParsedContent) -> str | None:
+    """Keep an item's file name, since any local file may supply the next version and its name is private."""
+    if parsed.syntax == ORG and text_syntax(parsed.media_type, item.name) != ORG:
+        # Only the suffix keeps the withheld parts of an Org text from its readers.
+        return f"{Path(item.name or 'note').stem}.org"
+    return item.name
 
 
 def _warn_of_ignored_fields(
@@ -175,6 +183,8 @@ def _parse_new_content(item: Item, request: EditRequest) -> ParsedContent:
         return capture_file(Path(request.path))
     if item.payload is not None and item.payload.type == "text/html":
         return capture_html(request.text or "", name=item.name or item.title)
+    if item.payload is not None and item.name and text_syntax(item.payload.type, item.name) == ORG:
+        return capture_plain(request.text or "", name=item.name, stem=item.title)
     parsed = capture_markdown(request.text or "", fallback_title=item.title, name=item.name)
     if item.payload is not None and item.payload.type == "text/plain":
         # Plain text has no headings.
@@ -256,5 +266,5 @@ def _load_unchanged_content(store: Store, version: StoredRecord, item: Item, me:
         data=data if payload is not None else None,
         size=len(data),
         name=item.name,
-        links=links_of(without_comments(text, media_type)),
+        links=links_of(without_comments(text, text_syntax(media_type, item.name))),
     )

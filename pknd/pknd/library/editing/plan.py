@@ -192,7 +192,7 @@ def _rebase_edit(
         opened_text if request.text is None else request.text,
     )
     text = merge_cleanly(*merge_inputs)
-    if text is None or not stays_hidden(text, merge_inputs[1:], current_item_text.media_type):
+    if text is None or not stays_hidden(text, merge_inputs[1:], current_item_text.syntax):
         return request, opened
     title, _ = merge_values(opened.title, [current_item_text.title, request.title or opened.title])
     tags = None if request.tags is None else merge_tags(opened.tags, [current_item_text.tags, request.tags])

@@ -34,7 +34,7 @@ def draft_current_text(
     record = current.versions[0].record
     text = current.with_hidden_comments(db, files, me)
     # Between conflict markers, code can look like a hidden comment, which publishing would remove.
-    if without_comments(text, current.media_type) != current.text:
+    if without_comments(text, current.syntax) != current.text:
         return None
     item = body_of(record)
     data = text.encode("utf-8", "replace")

@@ -194,7 +194,7 @@ def _build_comment(
     if parsed.data is None:
         raise too_large_error
     typed_text = parsed.data.decode("utf-8", "replace")
-    text = without_comments(typed_text, base.media_type)
+    text = without_comments(typed_text, base.syntax)
     tags = base.tags if request.tags is None else parsed.tags
     try:
         patch = Patch(

@@ -25,6 +25,7 @@ _DATED_POST_NAME_PATTERN = re.compile(r"(\d{4}-\d\d-\d\d)-(.+)$")
 _DATED_POST_URL_PATTERN = re.compile(r"(?:^|/)(\d{4})/(\d\d)/(\d\d)/([^/]+)$")
 _JOURNAL_DATE_NAME_PATTERN = re.compile(r"(\d{4})_(\d\d)_(\d\d)$")
 _NUMERIC_ID_PREFIX = re.compile(r"(\d{12,17})(?!\d)")
+_DENOTE_ID_PREFIX = re.compile(r"\d{8}t\d{6}")
 _WORD_SEPARATORS = re.compile(r"[\s_-]+")
 _WIKI_LINK_SEPARATOR = re.compile(r"\\?\|")
 
@@ -121,9 +122,13 @@ class FileNameIndex:
         return self._resolve_href(link, source_path)
 
     def _resolve_wiki_link(self, target: str, source_path: str) -> int | None:
-        if target.lower().startswith("id:"):
+        if target.lower().startswith(("id:", "denote:")):
             return self._choose_among_same_named(
-                self._files_by_alias.get(_alias_key(target)), source_path, ""
+                self._files_by_alias.get(_alias_key(target.partition("::")[0])), source_path, ""
+            )
+        if target.startswith("attachment:"):
+            return self._find_org_attachment(
+                target.removeprefix("attachment:").partition("::")[0], source_path
             )
         if (_SCHEME.match(target) and "://" in target) or target.startswith(("file:", "./", "../")):
             return self._resolve_href(target.partition("::")[0], source_path)
@@ -139,6 +144,22 @@ class FileNameIndex:
             ):
                 return found
         return None
+
+    def _find_org_attachment(self, name: str, source_path: str) -> int | None:
+        """Find a file of org-attach, in the folder that is named by an id of the linking note."""
+        ending = "/" + _fold_case(name)
+        others = []
+        for number in _as_tuple(self._files_by_name.get(_lookup_key(ending).rpartition("/")[2])):
+            if not (path := self._folded_paths[number]).endswith(ending):
+                continue
+            *parents, id_start, id_rest = f"//{path.removesuffix(ending)}".split("/")
+            owners = _as_tuple(self._files_by_alias.get(f"id:{id_start}{id_rest}"))
+            if any(self._folded_paths[owner] == source_path for owner in owners):
+                return number
+            if not owners and parents[-1] != "data":
+                others.append(number)
+        # An entry may name a folder of its own. Another entry's file is never meant.
+        return others[0] if len(others) == 1 else None
 
     def _resolve_href(self, href: str, source_path: str) -> int | None:
         if _WINDOWS_DRIVE_PATTERN.match(href):
@@ -324,7 +345,9 @@ def _implied_aliases(stem: str) -> Iterator[str]:
         yield _alias_key(unquote(stem.replace("___", "/")))
     if not stem[:1].isdigit():
         return
-    if number := _NUMERIC_ID_PREFIX.match(stem):
+    if denote_id := _DENOTE_ID_PREFIX.match(stem):
+        yield f"denote:{denote_id[0]}"
+    elif number := _NUMERIC_ID_PREFIX.match(stem):
         yield number[1]
     elif dated_post_match := _DATED_POST_NAME_PATTERN.match(stem):
         yield dated_post_match[2]

@@ -25,7 +25,7 @@ _SCHEME = "pkn:"
 _NON_LOCAL_PREFIXES = ("http://", "https://", "mailto:", "tel:", "data:", "//", "#", "[[#")
 _MAX_ALIASES = 50
 """Limit on the aliases of one file."""
-_ORG_MODE_ID_PATTERN = re.compile(r"^[ \t]*:ID:[ \t]+(\S{1,100})[ \t]*$", re.MULTILINE)
+_ORG_MODE_ID_PATTERN = re.compile(r"^[ \t]*:ID:[ \t]+(\S{1,100})[ \t\r]*$", re.MULTILINE)
 _VAULT_MARKERS = (
     ".obsidian", "logseq", ".foam", ".zk", "dendron.yml", "_config.yml", "hugo.toml", "hugo.yaml",
     "mkdocs.yml", ".git",
@@ -37,7 +37,7 @@ def hrefs_of(parsed: ParsedContent) -> tuple[str, ...]:
     """List the links in parsed content as written, except those to the web."""
     hrefs = parsed.links
     if not hrefs and parsed.text and (parsed.name or "").lower().endswith(NOTE_SUFFIXES):
-        hrefs = links_of(without_comments(parsed.text, parsed.media_type))
+        hrefs = links_of(without_comments(parsed.text, parsed.syntax))
     return local_hrefs(hrefs)
 
 

@@ -34,7 +34,7 @@ def content_warnings(parsed: ParsedContent) -> tuple[str, ...]:
         warnings.append(warning)
     if len(parsed.tags) > limits.TAGS:
         warnings.append(f"it has {len(parsed.tags)} tags; only the first {limits.TAGS} are kept")
-    return (*warnings, *hidden_comments_notice(len(comment_spans(parsed.text or "", parsed.media_type))))
+    return (*warnings, *hidden_comments_notice(len(comment_spans(parsed.text or "", parsed.syntax))))
 
 
 def hidden_comments_notice(count: int) -> tuple[str, ...]:

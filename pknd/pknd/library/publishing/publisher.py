@@ -319,7 +319,7 @@ def _unsigned_record(draft: UnsignedVersion, kind: ItemKind, body: Item) -> Unsi
 
 def _with_text(parsed: ParsedContent, text: str) -> ParsedContent:
     data = text.encode()
-    links = links_of(without_comments(text, parsed.media_type))
+    links = links_of(without_comments(text, parsed.syntax))
     return replace(parsed, text=text, data=data, size=len(data), links=links)
 
 

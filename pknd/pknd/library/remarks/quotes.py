@@ -10,12 +10,14 @@ from pkn_protocol.control.comments import CHANGED, GONE, PRESENT, Quote
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail, TextState
 from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.file_formats import NOTEBOOK
 from pkn_protocol.records import model
 from pkn_protocol.text.passages import QuotableText, remove_whitespace
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.html.passages import text_of_html
 from pknd.formats.html.renderer import Renderer
 
@@ -122,14 +124,18 @@ class QuoteService:
                 for utterance in utterances
             )
             return await asyncio.to_thread(QuotableText, "\n".join(lines))
+        if item.media_type == NOTEBOOK and item.document_text:
+            # Its cells are shown as Markdown, and a reader selects their words without the markup.
+            item = replace(item, text=item.document_text, media_type="text/markdown")
         if item.text is None:
             plain_text = item.document_text or (item.excerpt if item.has_page else "")
             return await asyncio.to_thread(QuotableText, plain_text) if plain_text else None
-        slot: Slot[str] = self.memo.slot(("markup", item.text, item.media_type, item.title))
+        syntax = text_syntax(item.media_type, item.name)
+        slot: Slot[str] = self.memo.slot(("markup", item.text, syntax, item.title))
         if (markup := slot.value) is None:
             # A client may have asked for the text with the user's hidden comments.
-            shared_text = await asyncio.to_thread(without_comments, item.text, item.media_type)
-            markup = await self._renderer.render_text(shared_text, item.media_type, item.title, slot=slot)
+            shared_text = await asyncio.to_thread(without_comments, item.text, syntax)
+            markup = await self._renderer.render_text(shared_text, syntax, item.title, slot=slot)
         passages_cache_slot: Slot[QuotableText] = self.memo.slot(("words", markup))
 
         def extract_passages() -> QuotableText:

@@ -165,7 +165,7 @@ def _chosen_language(old_text: ParsedContent, item: Item, default_lang: str) -> 
     if old_text.text is None or item.lang is None:
         return item.lang
     detected_language = guess_language(
-        item_text(item.title, analysed_part(without_comments(old_text.text, old_text.media_type)), item.url),
+        item_text(item.title, analysed_part(without_comments(old_text.text, old_text.syntax)), item.url),
         default_lang,
     )
     return None if detected_language == item.lang else item.lang

@@ -12,6 +12,7 @@ from pkn_protocol.records.ids import AuthorId
 from pknd.base.memo import Slot
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.library.contents.hidden_comments import insertions_of, restore_own_comments
 from pknd.library.contents.reader import ContentReader
 from pknd.library.references import find_item
@@ -45,9 +46,10 @@ def with_hidden_comments(
         if isinstance(version_or_text, ItemText)
         else restore_own_comments(db, files, version_or_text, detail.text, me)
     )
-    cache_entry = cache_slot(("hidden", author_text, detail.text, detail.media_type))
+    syntax = text_syntax(detail.media_type, detail.name)
+    cache_entry = cache_slot(("hidden", author_text, detail.text, syntax))
     shared_text, comments = cache_entry.value or cache_entry.store(
-        (without_comments(detail.text, detail.media_type), comments_in(author_text, detail.media_type)),
+        (without_comments(detail.text, syntax), comments_in(author_text, syntax)),
         2 * len(author_text),
     )
     return replace(detail, text=author_text if in_text else shared_text, hidden_comments=comments)

@@ -8,10 +8,12 @@ from collections.abc import Collection, Sequence
 from pkn_protocol.pages.history import VersionHistory, mergeable_type, wording_of
 from pkn_protocol.pages.state import TextMerge
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item
 from pkn_protocol.text.ancestry import run_merge, versions_in_plan
 from pkn_protocol.text.matching import TooDifferent
 from pkn_protocol.text.merge import count_conflicts
 from pkn_protocol.values import value_class
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.library.contents.hidden_comments import restore_own_comments, with_earlier_comments
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
@@ -35,6 +37,11 @@ class ItemText:
     @property
     def ids(self) -> tuple[Cid, ...]:
         return tuple(version.record.id for version in self.versions)
+
+    @property
+    def syntax(self) -> str | None:
+        item = self.versions[0].record.body
+        return text_syntax(self.media_type, item.name if isinstance(item, Item) else None)
 
     @property
     def conflicts(self) -> int:

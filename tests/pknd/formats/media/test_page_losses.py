@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
+from pknd.formats import pandoc
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.html_markdown import parsed_html
 from pknd.formats.capture.syntax.lost_words import lost_words
 from pknd.formats.media.documents.word import SIMPLE_LAYOUT_NOTICE
-from pknd.formats.media.pages import pandoc
 from pknd.formats.media.pages.converter import ConvertedPage, PageConverter, detect_syntax
 from pknd.formats.media.pages.covered_images import find_covered_images
 from pknd.formats.media.reader import MediaReader

@@ -42,6 +42,7 @@ from pknd.faces.web.editors.writing import offer_as_new_item
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import title_heading
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.html.tasks import set_task_done
 from pknd.library.contents.hidden_comments import copy_hidden_comments
 from pknd.library.drafts.rebasing import RebaseStatus
@@ -283,7 +284,7 @@ async def choose_wording(face: Face, ref: str, choice: str) -> list[str]:
         text = resolve_conflict(visible_item.text or "", conflict_name, _CONFLICT_SIDE_BY_CHOICE[wording])
         if text is None or item.text == visible_item.text:
             return text
-        return copy_hidden_comments(item.text or "", text, item.media_type)
+        return copy_hidden_comments(item.text or "", text, text_syntax(item.media_type, item.name))
 
     return await _rewrite_task_or_conflict(face, ref, "place", apply_choice)
 

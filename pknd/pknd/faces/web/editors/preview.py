@@ -20,6 +20,7 @@ from pknd.faces.web.face import FACE, Face, form_field
 from pknd.faces.web.pages.linked_texts import clean_html, load_embeds, new_page_addresses
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.entities import unescape_whole_entities
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.html.diagrams import DIAGRAM_URL_PREFIX
 from pknd.formats.html.sanitizer import LinkResolver
 from pknd.library.links.embeds import RenderedText, assemble_html
@@ -54,7 +55,7 @@ async def render_preview(face: Face, values: Mapping[str, str], files: Sequence[
     """
     ref = values.get("item") or values.get("base")
     item = await face.library.items.show(ref, fetch=False, timeout_s=0) if ref else None
-    media_type = (item and item.media_type) or "text/markdown"
+    media_type = (item and text_syntax(item.media_type, item.name)) or "text/markdown"
     text = await asyncio.to_thread(without_comments, values.get("text", ""), media_type)
     has_named_conflicts = media_type == "text/markdown" and values.get("merged") and NAMED_MARKER.search(text)
     escaped_text = _CONFLICT_MARKER_PATTERN.sub(r"\n`\g<0>`\n", text) if has_named_conflicts else text

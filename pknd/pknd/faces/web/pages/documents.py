@@ -11,15 +11,18 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail, TextState
 from pkn_protocol.control.people import Trust
+from pkn_protocol.file_formats import NOTEBOOK, document_format
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
 from pknd.faces.web.pages.formatted import FormattedText
+from pknd.faces.web.pages.notebooks import format_notebook
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.html.anchors import normalise_anchor
 from pknd.formats.html.csv_tables import csv_table
 from pknd.formats.html.outline import table_of_contents
+from pknd.formats.html.renderer import NotConverted
 from pknd.formats.html.sanitizer import WIDE_CLASS, sanitize_html
 from pknd.library.editing.document_pages import CONVERTIBLE_SUFFIXES
 
@@ -35,7 +38,7 @@ class Document:
     text: FormattedText | None = None
     """The content as HTML, or None if the file cannot be rendered."""
     warnings: tuple[str, ...] = ()
-    """The warnings from rendering the document. Only the person who shared the file gets them."""
+    """The warnings from rendering the document. Only its author is warned of hidden content."""
     may_become_page: bool = False
 
 
@@ -55,6 +58,13 @@ async def render_document(face: Face, item: ItemDetail) -> Document:
         table = await asyncio.to_thread(csv_table, item.text, is_complete=item.text_state is TextState.WHOLE)
         return Document(await asyncio.to_thread(_format_document, table, item) if table else None)
     layout = await items.documents.layout(item.id) if item.document_text or item.missing_text else None
+    file_format = document_format(item.media_type or "", item.name)
+    if layout is not None and layout.text and file_format is not None and file_format.media_type == NOTEBOOK:
+        warnings = layout.warnings if is_own else ()
+        try:
+            return Document(await format_notebook(face, item, layout.text), warnings)
+        except NotConverted as error:
+            return Document(warnings=(*warnings, f"This is only the text of the notebook. {error}"))
     is_convertible_to_page = (
         name.endswith(CONVERTIBLE_SUFFIXES)
         and (bool(layout.html) and layout.problem is None if layout else item.media_type == "text/html")

@@ -29,6 +29,7 @@ from pknd.faces.web.pages.linked_texts import (
     load_embeds,
     render_raw_html,
 )
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.html.conflict_frames import FRAME_START, MergedVersion, add_choice_buttons, prepend_notice
 from pknd.formats.html.diff import diff_html, mark_wording_differences
 from pknd.formats.html.outline import table_of_contents
@@ -145,7 +146,7 @@ def _rendering_inputs(item: ItemDetail) -> Hashable:
     return (
         item.text,
         item.title,
-        item.media_type,
+        text_syntax(item.media_type, item.name),
         item.audience,
         item.text_state,
         incomplete_item_warning(item),

@@ -19,6 +19,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.capture.syntax.code import without_code
 from pknd.formats.capture.syntax.entities import unescape_whole_entities
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.html.renderer import FallbackHtml
 from pknd.formats.html.sanitizer import LinkResolver, sanitize_html
 from pknd.library.links.embeds import EmbedLoader, RenderedText
@@ -109,9 +110,14 @@ def _build_page_creation_urls(item: ItemDetail, missing: Iterable[str]) -> dict[
     return new_page_addresses(missing, item.audience, item.folder)
 
 
-def clean_html(markup: str, links: Links, resolve_link: LinkResolver | None = None) -> Markup:
+def clean_html(
+    markup: str,
+    links: Links,
+    resolve_link: LinkResolver | None = None,
+    resolve_media: LinkResolver | None = None,
+) -> Markup:
     """Sanitise HTML, resolve its links, and replace missing pictures by a placeholder. This blocks."""
-    safe_html = str(sanitize_html(links.rewrite_html(markup), resolve_link or links.find_url))
+    safe_html = str(sanitize_html(links.rewrite_html(markup), resolve_link or links.find_url, resolve_media))
     return Markup(_IMG_WITHOUT_SOURCE.sub(_picture_placeholder, safe_html))  # noqa: S704 - the new parts are escaped
 
 
@@ -127,8 +133,9 @@ async def render_raw_html(
     """Render an item's text as HTML that is not sanitised yet, and cache the result."""
     text = item.text or ""
     render_cache = face.library.items.memo
-    cache_slot = render_cache.slot(("markup", text, item.title, task_mark))
-    return await face.renderer.render_text(text, media_type, item.title, task_mark=task_mark, slot=cache_slot)
+    syntax = text_syntax(media_type, item.name)
+    cache_slot = render_cache.slot(("markup", text, syntax, item.title, task_mark))
+    return await face.renderer.render_text(text, syntax, item.title, task_mark=task_mark, slot=cache_slot)
 
 
 async def load_embeds(
@@ -156,7 +163,7 @@ async def load_embeds(
         except DomainError:
             # It was deleted just now. Its link says so.
             return None
-        media_type = note.media_type if note.media_type == "text/markdown" else None
+        media_type = note.media_type if note.media_type in ("text/markdown", "text/plain") else None
         markup = await render_raw_html(face, note, media_type) if note.text else ""
         if not (
             isinstance(markup, FallbackHtml)

@@ -451,7 +451,29 @@ _PROGRAMS = (
     SourceProgram("Trello", TextPattern(_json_regex("idOrganization", "shortLink"))),
     SourceProgram("Roam", TextPattern(_json_regex("children", "string", "edit-time"))),
     SourceProgram("Logseq", TextPattern(_json_regex("blocks", "page-name"))),
-    SourceProgram("TiddlyWiki", TextPattern(_json_regex("title", "text", "created", "modified"))),
+    SourceProgram(
+        "TiddlyWiki",
+        TextPattern(_json_regex("title", "text", "created", "modified")),
+        # A wiki in one file, of version 5 or the classic one. Its static pages have neither sign.
+        TextPattern(
+            r"(?i)\s*+<(?:!doctype|html).*?"
+            r"""(?:<meta name="application-name" content="TiddlyWiki"|version = \{\s*+title: "TiddlyWiki")"""
+        ),
+        private_content="private entries and drafts",
+    ),
+    SourceProgram(
+        "Discourse",
+        TextPattern(_discourse_csv := csv_header_regex("topic_title", "is_pm")),
+        TextPattern(csv_header_regex("user_auth_token_id", "client_ip")),
+        TextPattern(csv_header_regex("auth_token_hash", "client_ip")),
+        _layout_with_marker_file(
+            r"user_archive.*\.csv",
+            _discourse_csv,
+            r"(?:auth_tokens|auth_token_logs|badges|bookmarks|category_preferences|chat_messages|flags|likes"
+            r"|post_actions|queued_posts|visits)\.csv|preferences\.json",
+        ),
+        private_content="private messages and login addresses",
+    ),
     SourceProgram("Reflect", TextPattern(_json_regex("export_version", "notes"))),
     SourceProgram("Turtl", TextPattern(_json_regex("boards", "space_id"))),
     SourceProgram("Firefox", TextPattern(_json_regex(r"text/x-moz-place[\w-]*"))),

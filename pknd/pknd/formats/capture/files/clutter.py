@@ -46,6 +46,16 @@ _CLUTTER_FOLDERS = {
     "lost+found": "trash",
     "System Volume Information": "system data",
 }
+_NOTES_TRASH_FOLDERS = frozenset(
+    {
+        *("Recently Deleted", "Zuletzt gelöscht", "Suppressions récentes", "Eliminados recientemente"),
+        *("Eliminati di recente", "Recent verwijderd", "Недавно удаленные", "最近削除した項目", "最近删除"),
+        "OneNote_RecycleBin",
+    }
+)
+"""Names of the trash in exports of Apple Notes and OneNote."""
+_QUARTO_FILES = ("_quarto.yml", "_quarto.yaml")
+_QUARTO_FOLDERS = ("_site", "_freeze", "_manuscript")
 _TRASH_FOLDER_NAME = lazy_pattern(r"\.Trash-[0-9]+")
 
 _BUILD_FOLDERS = {
@@ -183,6 +193,8 @@ def folder_clutter_reason(name: str, sibling_names: AbstractSet[str]) -> str | N
         return _CLUTTER_FOLDERS[name]
     if _TRASH_FOLDER_NAME.fullmatch(name):
         return "trash"
+    if reason := new_clutter_reason(name, sibling_names):
+        return reason
     if name in _LOGSEQ_FOLDERS and "config.edn" in sibling_names:
         return _LOGSEQ_FOLDERS[name]
     if name.endswith(".egg-info") and sibling_names & {"setup.py", "pyproject.toml", "setup.cfg"}:
@@ -193,6 +205,14 @@ def folder_clutter_reason(name: str, sibling_names: AbstractSet[str]) -> str | N
         ):
             return f"built files, by {project_file} beside it"
     return CONFLICT_COPY_REASON if _is_conflict_copy(name.lower()) else None
+
+
+def new_clutter_reason(name: str, sibling_names: AbstractSet[str]) -> str | None:
+    """Return why an import skips a folder that releases up to 0.9.0 imported, or None."""
+    if unicodedata.normalize("NFC", name) in _NOTES_TRASH_FOLDERS:
+        return "trash"
+    is_quarto_output = name in _QUARTO_FOLDERS and not sibling_names.isdisjoint(_QUARTO_FILES)
+    return "built files, by _quarto.yml beside it" if is_quarto_output else None
 
 
 def contents_clutter_reason(names: AbstractSet[str]) -> str | None:

@@ -26,6 +26,7 @@ from pknd.formats.capture.files.clutter import (
     folder_clutter_reason,
     is_mac_package,
     name_behind_placeholder,
+    new_clutter_reason,
 )
 from pknd.formats.capture.files.ignore_rules import IgnoreRules, read_parent_rules
 from pknd.formats.capture.files.reading import format_path
@@ -351,7 +352,9 @@ class _FolderWalker:
             )
         if ignore_file != "" and (clutter := folder_clutter_reason(name, sibling_names)):
             return _SkipReason(
-                clutter, remember_as=None if clutter == CONFLICT_COPY_REASON else ExclusionScope.TREE
+                clutter,
+                is_newly_skipped=new_clutter_reason(name, sibling_names) is not None,
+                remember_as=None if clutter == CONFLICT_COPY_REASON else ExclusionScope.TREE,
             )
         return _SkipReason(HIDDEN) if name.startswith(".") else None
 

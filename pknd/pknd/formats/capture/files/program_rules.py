@@ -18,10 +18,12 @@ from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.formats.capture.files.rule_files import read_rule_file
 from pknd.formats.capture.files.unreadable import check_downloaded, read_error
 
+# An unclosed string ends with its line or file. Otherwise each of its quotes would start a search for an end.
 _SCRIPT_TOKEN = lazy_pattern(
-    r"""//[^\n]*|/\*.*?(?:\*/|\Z)|("(?>[^"\\\n]|\\.)*+"|'(?>[^'\\\n]|\\.)*+'|`[^`]*+`|[\w$]+|\S)""", re.DOTALL
+    r"""//[^\n]*|/\*.*?(?:\*/|\Z)|("(?>[^"\\\n]|\\.)*+"?|'(?>[^'\\\n]|\\.)*+'?|`[^`]*+`?|[\w$]+|\S)""",
+    re.DOTALL,
 )
-_EDN_TOKEN = lazy_pattern(r""";[^\n]*|("(?>[^"\\]|\\.)*+"|[^\s,;"()\[\]{}]+|[^\s,])""", re.DOTALL)
+_EDN_TOKEN = lazy_pattern(r""";[^\n]*|("(?>[^"\\]|\\.)*+"?|[^\s,;"()\[\]{}]+|[^\s,])""", re.DOTALL)
 _OPENING_BRACKETS = ("{", "[", "(")
 _CLOSING_BRACKETS = ("}", "]", ")")
 _STATEMENT_STARTS = ("const", "let", "var", "export", "import", "function")
@@ -94,11 +96,13 @@ def _parse_quartz_script(text: str, path: Path) -> PublishingRules:
                 starts.setdefault(token, []).append(position + declaration.index("=") + 1)
         elif _unquote(token) == "ignorePatterns" and tokens[position + 1] == ":":
             starts.setdefault("ignorePatterns", []).append(position + 2)
-    pending = starts.pop("ignorePatterns", [])
+    # An outer list is read before those that it holds.
+    pending = starts.pop("ignorePatterns", [])[::-1]
     values = []
     has_setting = bool(pending)
+    read_positions = set[int]()
     while pending:
-        expression = list(_expression(tokens, pending.pop()))
+        expression = list(_expression(tokens, pending.pop(), read_positions))
         values += expression
         for token in expression:
             pending += starts.pop(token, [])
@@ -108,13 +112,18 @@ def _parse_quartz_script(text: str, path: Path) -> PublishingRules:
     return PublishingRules(_in_quartz_content(patterns, path), needs_mark="ExplicitPublish" in tokens)
 
 
-def _expression(tokens: Sequence[str], start: int) -> Iterator[str]:
-    """Yield the tokens of the JavaScript expression that begins at `start`."""
+def _expression(tokens: Sequence[str], start: int, read_positions: set[int]) -> Iterator[str]:
+    """Yield the tokens of the JavaScript expression that begins at `start`, and add to `read_positions`.
+
+    It ends where another one was read before, so that nested or unclosed lists are read only once.
+    """
     depth = 0
     for position in range(start, len(tokens)):
         token = tokens[position]
-        if not depth and token in (",", ";", *_CLOSING_BRACKETS, *_STATEMENT_STARTS):
+        is_end = not depth and token in (",", ";", *_CLOSING_BRACKETS, *_STATEMENT_STARTS)
+        if is_end or position in read_positions:
             return
+        read_positions.add(position)
         depth += (token in _OPENING_BRACKETS) - (token in _CLOSING_BRACKETS)
         yield token
 
@@ -157,7 +166,7 @@ def _is_string(token: str) -> bool:
 
 
 def _unquote(token: str) -> str:
-    return re.sub(r"\\(.)", r"\1", token[1:-1]) if _is_string(token) else token
+    return re.sub(r"\\(.)", r"\1", token[1:].removesuffix(token[0])) if _is_string(token) else token
 
 
 _PROGRAMS = (

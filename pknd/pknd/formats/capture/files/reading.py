@@ -14,7 +14,7 @@ from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, NOTEBOOK, suffix_of, tex
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
 from pkn_protocol.text.encodings import decode_non_utf8
-from pknd.formats.capture.fields.audience import PRIVATE, determine_audience
+from pknd.formats.capture.fields.audience import PRIVATE, StatedAudience, determine_audience
 from pknd.formats.capture.fields.dates import date_in_name
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.media_types import (
@@ -28,11 +28,14 @@ from pknd.formats.capture.files.media_types import (
     may_be_text,
     text_media_type,
 )
+from pknd.formats.capture.files.quarto import QuartoProject, find_quarto_project
 from pknd.formats.capture.files.regular_files import NotRegularFile, open_regular, refuse_database
+from pknd.formats.capture.files.rendered_copies import find_sources
 from pknd.formats.capture.files.unreadable import check_downloaded, unreadable_error
 from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME, apply_manifest
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.notebooks import with_notebook_fields
+from pknd.formats.capture.notes.org_attachments import attached_files
 from pknd.formats.capture.notes.stated_fields import with_readers
 from pknd.formats.capture.notes.texts import capture_data, capture_html, capture_plain
 from pknd.formats.capture.notes.unshown import find_hidden_in_text
@@ -46,9 +49,10 @@ from pknd.formats.capture.parsed_content import (
     ParsedContent,
 )
 from pknd.formats.capture.secrets.credentials import find_credentials
-from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans, without_comments
+from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans, comments_in, without_comments
 from pknd.formats.capture.syntax.hashtags import raw_hashtags
 from pknd.formats.capture.syntax.links import links_of
+from pknd.formats.capture.syntax.org import ORG, text_syntax
 from pknd.formats.hidden_content import HiddenContent
 
 _SHORTCUT_SECTION = "InternetShortcut"
@@ -68,11 +72,45 @@ _NOT_SEARCHED_WARNING = "not UTF-8, so its words are not searched; save it as UT
 def capture_file(path: Path, *, honour_private_folders: bool = True) -> ParsedContent:
     """Read and parse one file, to make an item of it.
 
-    With `honour_private_folders`, a file below a folder `_drafts` or `_private` becomes private.
+    With `honour_private_folders`, a file below a folder `_drafts` or `_private` becomes private. So do the
+    drafts of a Quarto project, and the rendered copies of a private file.
 
     Raises:
         CaptureError: not a regular file, unreadable, or changed while it was read.
     """
+    parsed = _read_file(path)
+    if not honour_private_folders or (parsed.audience == PRIVATE and parsed.circle is None):
+        return parsed
+    parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())
+    if private_folder := next((part for part in parts if part in _PRIVATE_FOLDERS), None):
+        return replace(
+            parsed, audience=PRIVATE, audience_reason=f"it is in a folder {private_folder}", circle=None
+        )
+    try:
+        readers = _readers_by_other_files(path, find_quarto_project(path))
+    except OSError as error:
+        raise unreadable_error(path, error) from error
+    if readers.audience is None or (readers.audience != PRIVATE and parsed.audience == PRIVATE):
+        return parsed
+    return replace(with_readers(parsed, readers), has_new_marks=True)
+
+
+def _readers_by_other_files(path: Path, project: QuartoProject | None) -> StatedAudience:
+    """Find the audience to which a Quarto project's settings, or a rendered copy's source, limit a file."""
+    if project is not None and (reason := project.draft_reason(path)):
+        return StatedAudience(PRIVATE, reason)
+    for source_path in find_sources(path if project is None else project.place_of_source(path)):
+        reason = f"it was made from {utf8_file_name(source_path)}"
+        if project is not None and project.draft_reason(source_path):
+            return StatedAudience(PRIVATE, f"{reason}, which is a draft")
+        if source_path.is_file() and (source := _read_file(source_path)).audience not in (None, "public"):
+            return StatedAudience(
+                source.audience, f"{reason}, and {source.audience_reason}", circle=source.circle
+            )
+    return StatedAudience()
+
+
+def _read_file(path: Path) -> ParsedContent:
     refuse_database(path)
     try:
         file = open_regular(path)
@@ -92,13 +130,6 @@ def capture_file(path: Path, *, honour_private_folders: bool = True) -> ParsedCo
                 check_downloaded(str(path).removesuffix(path.name) + MANIFEST_NAME)
         except OSError as error:
             raise unreadable_error(path, error) from error
-    parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())
-    private_folder = next(
-        (part for part in parts if honour_private_folders and part in _PRIVATE_FOLDERS), None
-    )
-    if private_folder is not None and (parsed.audience != PRIVATE or parsed.circle is not None):
-        reason = f"it is in a folder {private_folder}"
-        return replace(parsed, audience=PRIVATE, audience_reason=reason, circle=None)
     return parsed
 
 
@@ -121,7 +152,7 @@ def _capture_open_file(path: Path, file: IO[bytes], size: int) -> ParsedContent:
     is_note = content_type == MARKDOWN or (
         content_type == "text/plain" and text_format(path.name).reader == "prose"
     )
-    needs_full_text = (content_type == MARKDOWN and is_within_limit) or (
+    needs_full_text = (text_syntax(content_type, path.name) in (MARKDOWN, ORG) and is_within_limit) or (
         is_note and _may_have_audience_tag(file)
     )
     file.seek(0)
@@ -205,7 +236,7 @@ def capture_text(path: Path, data: bytes, size: int) -> ParsedContent:
         body = parsed.text if parsed.excerpt is None else parsed.excerpt
         if body and len(full_text) > len(text):
             # An import keeps the text in memory. A comment may end behind the part that stays.
-            body = without_comments(body, parsed.media_type)[: len(text)]
+            body = without_comments(body, parsed.syntax)[: len(text)]
         return replace(parsed, text=text, excerpt=body, data=None, path=path, size=size, omissions=())
     if parsed.media_type == "text/markdown":
         return parsed
@@ -217,6 +248,9 @@ def _parse_text(path: Path, text: str) -> ParsedContent:
         # Macs ended lines so until 2001.
         text = text.replace("\r", "\n")
     parsed = _parse_by_type(path, text)
+    if parsed.syntax == ORG and (comments := comments_in(text, ORG)):
+        attachments = attached_files(path, "\n".join(comments))
+        parsed = replace(parsed, hidden_links=(*parsed.hidden_links, *attachments))
     hidden = find_hidden_in_text(text, path.name)
     credentials = _shared_credentials(text, parsed)
     return replace(parsed, hidden=hidden, credentials=credentials) if hidden or credentials else parsed
@@ -228,7 +262,7 @@ def _shared_credentials(text: str, parsed: ParsedContent) -> tuple[Credential, .
         return ()
     visible_parts = []
     offset = 0
-    for begin, end in comment_spans(text, parsed.media_type):
+    for begin, end in comment_spans(text, parsed.syntax):
         visible_parts += [text[offset:begin], "\n" * text.count("\n", begin, end)]
         offset = end
     return find_credentials("".join(visible_parts) + text[offset:])
@@ -283,7 +317,7 @@ def _capture_by_reference(
         fully_decoded[0] if (fully_decoded := _decode_non_utf8(head)) else head.decode("utf-8", "replace")
     )
     parsed_text = _parse_text(path, full_text)
-    if b"\0" in head and comment_spans(full_text, parsed_text.media_type):
+    if b"\0" in head and comment_spans(full_text, parsed_text.syntax):
         parsed_text = _make_private_as_precaution(
             parsed_text, "its hidden comments cannot be taken out in this encoding"
         )

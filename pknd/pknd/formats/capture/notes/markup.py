@@ -1,4 +1,4 @@
-"""Parsing of the title and fields of texts in Org, AsciiDoc and reStructuredText."""
+"""Parsing of the title and fields of texts in Org, AsciiDoc and reStructuredText, and of Zim and Denote."""
 
 from __future__ import annotations
 
@@ -45,9 +45,13 @@ _RST_TITLE = lazy_pattern(
 )
 _RST_ROLE = lazy_pattern(r":[\w:-]+:`([^`<]*?)(?:\s*<[^`]*>)?`")
 
+_ZIM_HEADER = lazy_pattern(r"Content-Type: text/x-zim-wiki[ \t\r]*+\n(?>[\w-]++:[^\n]*+\n)*+")
+_ZIM_TITLE = lazy_pattern(r"\s*+={2,6}[ \t]([^\n]*+)")
+_DENOTE_HEADER = lazy_pattern(r"(?=title:)((?>[a-z]++:[^\n]*+\n)++)-{4,}+[ \t\r]*+(?:\n|\Z)")
+
 
 def parse_markup_header(syntax: str, front_matter: FrontMatter) -> tuple[FrontMatter, str]:
-    """Parse the header of an Org, AsciiDoc or reStructuredText text.
+    """Parse the header of a text in the markup `syntax`, such as "org".
 
     Return `front_matter` with the header's fields added, and the text's title.
     """
@@ -55,6 +59,8 @@ def parse_markup_header(syntax: str, front_matter: FrontMatter) -> tuple[FrontMa
     if parse_header is None:
         return front_matter, ""
     entries, header_end, title = parse_header(front_matter.body[:_MAX_HEADER_CHARS])
+    if not (entries or header_end or title):
+        return front_matter, ""
     return replace(
         front_matter,
         entries=[*front_matter.entries, *entries],
@@ -130,12 +136,27 @@ def _parse_rst_header(text: str) -> tuple[list[Field], int, str]:
     return entries, offset, plain_title(_RST_ROLE.sub(r"\1", title))
 
 
+def _parse_prose_header(text: str) -> tuple[list[Field], int, str]:
+    """Parse the header that Zim or Denote puts above a plain text."""
+    if header := _ZIM_HEADER.match(text):
+        title = _ZIM_TITLE.match(text, header.end())
+        return [], header.end(), plain_title(title[1].strip("= \t\r")) if title else ""
+    if (header := _DENOTE_HEADER.match(text)) is None:
+        return [], 0, ""
+    entries = []
+    for number, line in enumerate(header[1].splitlines(), 1):
+        name, _, value = line.partition(":")
+        entries.append(Field(name, [*value.split()] if name == "tags" else value.strip(), number))
+    return entries, header.end(), ""
+
+
 def _line_number_at(text: str, offset: int) -> int:
     return text.count("\n", 0, offset) + 1
 
 
 _HEADER_PARSERS: Mapping[str, Callable[[str], tuple[list[Field], int, str]]] = {
     "org": _parse_org_header,
+    "prose": _parse_prose_header,
     "asciidoc": _parse_asciidoc_header,
     "rst": _parse_rst_header,
 }

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from pkn_protocol.file_formats import text_format
-from pknd.formats.capture.fields.audience import StatedAudience, determine_audience
+from pkn_protocol.file_formats import LATEX_SUFFIXES, suffix_of, text_format
+from pknd.formats.capture.fields.audience import PRIVATE, StatedAudience, determine_audience
 from pknd.formats.capture.fields.audience_lines import check_audience_field
 from pknd.formats.capture.fields.front_matter import (
     MAX_FRONT_MATTER_CHARS,
@@ -16,10 +16,13 @@ from pknd.formats.capture.fields.front_matter import (
 from pknd.formats.capture.notes.markup import parse_markup_header
 from pknd.formats.capture.notes.stated_fields import extract_metadata, with_metadata, with_readers
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent, first_line
+from pknd.formats.capture.syntax.comments import comments_in, without_comments
 from pknd.formats.capture.syntax.hashtags import hashtags, possible_hashtags
 from pknd.formats.capture.syntax.headings import is_placeholder, plain_title
 from pknd.formats.capture.syntax.html import title_and_text
-from pknd.formats.capture.syntax.links import links_of
+from pknd.formats.capture.syntax.latex import latex_title
+from pknd.formats.capture.syntax.links import links_of, possible_links
+from pknd.formats.capture.syntax.org import ORG
 
 # A first line that is longer is the beginning of a text, not its title.
 _MAX_TITLE_CHARS = 120
@@ -53,9 +56,38 @@ _CONFIG_FILE_NAMES = frozenset(
 def capture_plain(text: str, *, name: str, stem: str) -> ParsedContent:
     """Parse plain text, or markup such as Org, into a note. The file's `stem` is the fallback title."""
     syntax = text_format(name).reader
+    if syntax == "org" and not text.startswith(_SHEBANG):
+        return _capture_org(text, name=name, stem=stem)
+    if suffix_of(name) in LATEX_SUFFIXES:
+        source = capture_data(text, "text/plain", name=name)
+        title = latex_title(text)
+        return replace(source, kind=ItemKind.NOTE, title=title or name, heading=title or None)
     # The first line of code or data is no title, and # begins a comment there.
     if text.startswith(_SHEBANG) or syntax == "data" or name in _CONFIG_FILE_NAMES:
         return replace(capture_data(text, "text/plain", name=name), kind=ItemKind.NOTE)
+    return _capture_markup(text, syntax, name=name, stem=stem)
+
+
+def _capture_org(text: str, *, name: str, stem: str) -> ParsedContent:
+    """Parse an Org note. Its withheld parts may narrow its audience, but give it no title, tags or links."""
+    whole = _capture_markup(text, "org", name=name, stem=stem)
+    visible_text = without_comments(text, ORG)
+    if visible_text == text:
+        return whole
+    visible = _capture_markup(visible_text, "org", name=name, stem=stem)
+    # The title of a shared note must not come from a withheld heading.
+    is_title_safe = whole.audience == PRIVATE or not whole.heading or bool(visible.heading)
+    hidden_links = set(possible_links("\n".join(comments_in(text, ORG)))) - set(visible.links)
+    return replace(
+        whole if is_title_safe else replace(whole, title=visible.title, heading=None, tags=visible.tags),
+        excerpt=visible_text if visible.excerpt is None else visible.excerpt,
+        links=visible.links,
+        hidden_links=tuple(sorted(hidden_links)),
+        has_new_marks=True,
+    )
+
+
+def _capture_markup(text: str, syntax: str, *, name: str, stem: str) -> ParsedContent:
     front_matter, heading = parse_markup_header(syntax, read_front_matter(text))
     body = front_matter.body[front_matter.content_start :]
     metadata = (

@@ -10,6 +10,7 @@ from collections import Counter
 
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.latex import with_plain_letters
 from pknd.formats.capture.syntax.transcripts import read_transcript
 from pknd.formats.hidden_content import HiddenContent, in_order
 
@@ -81,10 +82,15 @@ def body_text(source: str) -> str:
 
 
 def searchable_text(source: str, media_type: str) -> str:
-    """Return the text that the search index stores for a document. HTML and transcripts lose their markup."""
+    """Return the text that the search index stores for a document. HTML and transcripts lose their markup.
+
+    LaTeX gets the letters that its accents stand for.
+    """
     if media_type.partition(";")[0].strip() == "text/html":
         return visible_text(source)
-    return read_transcript(source, media_type) or source
+    if media_type == "text/plain":
+        return read_transcript(source, media_type) or with_plain_letters(source)
+    return source
 
 
 def title_and_text(source: str) -> tuple[str | None, str]:

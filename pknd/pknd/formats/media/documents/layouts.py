@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from typing import BinaryIO
 
-from pkn_protocol.file_formats import FileFormat, suffix_of
+from pkn_protocol.file_formats import NOTEBOOK, FileFormat, suffix_of
 from pknd.formats.capture.syntax.lost_words import lost_words
 from pknd.formats.hidden_content import in_order
 from pknd.formats.media.documents.blocks import blocks_to_html, make_element
 from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument, read_whole_file
+from pknd.formats.media.documents.notebook_layout import extract_notebook_picture, notebook_layout
 from pknd.formats.media.documents.package import Package
 from pknd.formats.media.documents.pictures import load_picture
 from pknd.formats.media.documents.rtf import extract_rtf_picture
@@ -17,13 +18,16 @@ from pknd.formats.media.facts import PICTURE_TYPES, Facts
 from pknd.formats.missing_text import ExtractionProblem
 
 _MAX_PICTURES = 1000
+_SIGNATURE_BYTES = 64
 
 
 def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
     """Convert a document to HTML, and return that HTML and the document's metadata as `Facts`.
 
-    A picture in an unsupported format is replaced by a notice.
+    A picture in an unsupported format is replaced by a notice. A notebook is only prepared for pandoc.
     """
+    if file_format.media_type == NOTEBOOK:
+        return notebook_layout(file)
     extraction = Extraction(has_layout=True)
     extraction.read_document(file_format, file)
     if (root := extraction.layout) is None:
@@ -67,12 +71,15 @@ def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
 
 
 def extract_picture(file: BinaryIO, name: str) -> bytes:
-    """Extract a picture from a zip-based document or an RTF file.
+    """Extract a picture from a zip-based document, an RTF file or a notebook.
 
     `name` is one of the names in `Facts.pictures`, as `layout_facts` returned them.
     """
-    is_zip = file.read(2) == b"PK"
+    head = file.read(_SIGNATURE_BYTES)
     file.seek(0)
+    is_zip = head.startswith(b"PK")
+    if not is_zip and b"{\\rtf" not in head:
+        return extract_notebook_picture(file, name)
     return load_picture(
         name,
         lambda part: (

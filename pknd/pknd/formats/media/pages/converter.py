@@ -33,9 +33,9 @@ from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
 from pknd.formats.media.pages.covered_images import find_covered_images
 from pknd.formats.media.pages.labels import collect_labels, find_project_root
 from pknd.formats.media.pages.losses import words_lost_by_pandoc
-from pknd.formats.media.pages.pandoc import Pandoc
 from pknd.formats.media.pages.tidying import convert_footnotes, raw_markdown_of
 from pknd.formats.media.reader import MediaReader
+from pknd.formats.pandoc import Pandoc
 
 DOCUMENT = "document"
 HTML = "html"

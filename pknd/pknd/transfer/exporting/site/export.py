@@ -24,6 +24,7 @@ from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.excerpts import excerpt_of
 from pknd.formats.capture.syntax.html import visible_text
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.html.conflict_frames import prepend_notice
 from pknd.formats.html.renderer import Renderer
 from pknd.formats.html.sanitizer import EXTERNAL_URL, sanitize_html
@@ -209,7 +210,9 @@ class SiteExport:
                 return ""
             text = (await asyncio.to_thread(b"".join, content)).decode("utf-8", "replace")
             # Earlier releases published hidden comments.
-            text = await asyncio.to_thread(without_comments, text, exported.media_type)
+            text = await asyncio.to_thread(
+                without_comments, text, text_syntax(exported.media_type, item.name)
+            )
         except (LookupError, BadManifest, BadChunk, OriginalChanged) as error:
             self._fetcher.missing.setdefault(exported.row, FileNote(exported.title, str(error)))
             entry.file = None

@@ -39,8 +39,8 @@ from pknd.formats.media.pages.converter import (
     page_name,
 )
 from pknd.formats.media.pages.dokuwiki import AccessControlList, find_data_folder, is_internal_file
-from pknd.formats.media.pages.pandoc import NoPandoc
 from pknd.formats.media.reader import MediaReader
+from pknd.formats.pandoc import NoPandoc
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.converted_files import is_converted
 from pknd.storage.environment import Environment

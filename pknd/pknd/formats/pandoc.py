@@ -1,4 +1,4 @@
-"""Wrapper of the program pandoc, which converts wiki markup to HTML if the user has installed it."""
+"""Wrapper of the program pandoc, which converts markup and notebooks if the user has installed it."""
 
 from __future__ import annotations
 
@@ -12,6 +12,9 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import CaptureError
 
 _TIMEOUT_SECONDS = 20
+_MARKDOWN = "commonmark+pipe_tables+strikeout+task_lists+footnotes+tex_math_dollars"
+_MAX_MARKDOWN_BYTES = 8 * 1024 * 1024
+"""Limit on the Markdown of one text, since macros can multiply a short one."""
 _MEMORY_LIMIT_OPTION = "-M512m"
 _MIN_VERSION_BY_SYNTAX = {"asciidoc": (3, 8, 3)}
 _MIN_SANDBOX_VERSION = (2, 15)
@@ -55,22 +58,37 @@ class Pandoc:
             for old, new in _NEW_OPTION_BY_DEPRECATED.items()
         ]
 
+    def missing_version(self, syntax: str) -> str | None:
+        """Name what must be installed to read a syntax, such as "pandoc", or return None. Blocking."""
+        min_version = _MIN_VERSION_BY_SYNTAX.get(syntax, _MIN_SANDBOX_VERSION)
+        if self._version >= min_version:
+            return None
+        return f"pandoc {'.'.join(map(str, min_version))} or newer" if self._version else "pandoc"
+
+    def to_markdown(self, text: str, syntax: str, *, seconds: float) -> str | None:
+        """Convert a text to Markdown. Return None if pandoc refuses it or exceeds a limit. Blocking."""
+        output = self._convert(text, f"--from={syntax}", f"--to={_MARKDOWN}", seconds=seconds)
+        if output is None or len(output) > _MAX_MARKDOWN_BYTES:
+            return None
+        return output.decode("utf-8", "replace").replace("\r\n", "\n")
+
     def to_html(self, text: str, syntax: str, path: Path) -> str:
         """Convert a file's text to HTML, or raise CaptureError. Blocking."""
-        if self._version < (min_version := _MIN_VERSION_BY_SYNTAX.get(syntax, _MIN_SANDBOX_VERSION)):
-            raise NoPandoc(
-                path, f"pandoc {'.'.join(map(str, min_version))} or newer" if self._version else "pandoc"
-            )
-        options = ("--sandbox", f"--from={syntax}", "--to=html", "--wrap=none", *self._options)
-        output = self._run(
-            *options, "+RTS", _MEMORY_LIMIT_OPTION, "-RTS", input_bytes=text.encode("utf-8", "replace")
-        )
+        if required_version := self.missing_version(syntax):
+            raise NoPandoc(path, required_version)
+        output = self._convert(text, f"--from={syntax}", "--to=html", *self._options)
         if output is None:
             reason = "pandoc refuses its markup, or exceeds the limits of time and memory"
             raise CaptureError("not-captured", f"{format_path(path)} cannot become a page: {reason}")
         return output.decode("utf-8", "replace")
 
-    def _run(self, *arguments: str, input_bytes: bytes = b"") -> bytes | None:
+    def _convert(self, text: str, *options: str, seconds: float = _TIMEOUT_SECONDS) -> bytes | None:
+        arguments = ("--sandbox", "--wrap=none", *options, "+RTS", _MEMORY_LIMIT_OPTION, "-RTS")
+        return self._run(*arguments, input_bytes=text.encode("utf-8", "replace"), seconds=seconds)
+
+    def _run(
+        self, *arguments: str, input_bytes: bytes = b"", seconds: float = _TIMEOUT_SECONDS
+    ) -> bytes | None:
         if self._program is None:
             return None
         try:
@@ -79,7 +97,7 @@ class Pandoc:
             return None
         with process:
             try:
-                output, _ = process.communicate(input_bytes, _TIMEOUT_SECONDS)
+                output, _ = process.communicate(input_bytes, seconds)
             except TimeoutExpired:
                 process.kill()
                 return None

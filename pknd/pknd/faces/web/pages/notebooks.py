@@ -1,0 +1,38 @@
+"""The view of a Jupyter notebook: its texts, code and outputs, with links to other items."""
+
+from __future__ import annotations
+
+import asyncio
+
+from pkn_protocol.control.items import ItemDetail
+from pknd.base.memo import Slot
+from pknd.faces.web.face import Face
+from pknd.faces.web.pages.formatted import FormattedText
+from pknd.faces.web.pages.linked_texts import clean_html
+from pknd.formats.html.outline import table_of_contents
+from pknd.formats.media.facts import NOTEBOOK_PICTURE_PREFIX
+
+
+async def format_notebook(face: Face, item: ItemDetail, source: str) -> FormattedText:
+    """Render a notebook that the sandboxed reader has reduced to `source`. Raises NotConverted."""
+    memo = face.library.items.memo
+    markdown_slot: Slot[str] = memo.slot(("notebook", item.id))
+    if (markdown := markdown_slot.value) is None:
+        markdown = await face.renderer.convert_to_markdown(source, "ipynb")
+        markdown_slot.store(markdown, len(markdown))
+    markup_slot: Slot[str] = memo.slot(("notebook markup", item.id))
+    markup = await face.renderer.render_markdown(markdown, item.title, slot=markup_slot)
+    links = await face.library.items.documents.links(item.id, markdown)
+
+    def picture_address(source: str) -> str | None:
+        number = source.removeprefix(NOTEBOOK_PICTURE_PREFIX)
+        if number != source and number.isdecimal():
+            return f"/items/{item.id}/pictures/{number}"
+        address = links.find_url(source)
+        return address and f"{address}/content"
+
+    def sanitise() -> FormattedText:
+        safe_html = clean_html(markup, links, resolve_media=picture_address)
+        return FormattedText(safe_html, table_of_contents(safe_html))
+
+    return await asyncio.to_thread(sanitise)

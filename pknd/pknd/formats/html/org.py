@@ -1,0 +1,62 @@
+"""Preparation of an Org note for pandoc, so that its links lead to items and none of its text is dropped."""
+
+from __future__ import annotations
+
+import html
+import re
+
+from pknd.formats.html.anchors import normalise_anchor
+
+_OPTIONS = "#+OPTIONS: H:6 arch:t p:t tags:t ^:{}\n"
+"""Show deep headings, archived entries, dates and tags, and leave `snake_case` alone."""
+_LINK_TARGET = re.compile(r"\[\[(?!https?://|mailto:)([^\[\]\n]{1,1000}+)(?=\][\]\[])")
+_STAND_IN = "https://link.invalid/"
+_STAND_IN_USE = re.compile(r'((?:href|src)=")?https://link\.invalid/(\d{1,9})/\w*+(?:\.\w++)?')
+_PICTURE_SUFFIX = re.compile(r"\.(?:png|jpe?g|gif|svg|webp)\Z", re.IGNORECASE)
+_SOURCE_BLOCK = re.compile(r"^([ \t]*+#\+begin_src[ \t]++[^\s:]\S*+)[^\n]*+", re.IGNORECASE | re.MULTILINE)
+_PROPERTIES = re.compile(
+    r"^[ \t]*+:PROPERTIES:[ \t]*+\n((?>[ \t]*+:(?!END:|PROPERTIES:)[^\n]*+\n)*+)[ \t]*+:END:[ \t]*+$",
+    re.IGNORECASE | re.MULTILINE,
+)
+_PROPERTY = re.compile(r"^[ \t]*+:([^\s:]++):[ \t]++(\S[^\n]*+)", re.MULTILINE)
+_TECHNICAL_PROPERTY = re.compile(r"(?:CUSTOM_)?ID\Z|(?:ATTACH_)?DIR\Z|header-args|EXPORT_", re.IGNORECASE)
+
+
+class OrgNote:
+    """An Org text on its way through pandoc, which would rewrite the links by which pkn knows their items.
+
+    So `source` has a stand-in for each local link, and `restore_links` undoes that in the resulting HTML.
+    """
+
+    def __init__(self, text: str) -> None:
+        self._targets: list[str] = []
+        text = text.removeprefix("\ufeff").replace("\r\n", "\n")
+        text = _SOURCE_BLOCK.sub(r"\1 :exports both", _PROPERTIES.sub(_list_properties, text))
+        self.source = _OPTIONS + _LINK_TARGET.sub(self._stand_in, text)
+
+    def _stand_in(self, link: re.Match[str]) -> str:
+        self._targets.append(link[1])
+        suffix = _PICTURE_SUFFIX.search(link[1])
+        return f"[[{_STAND_IN}{len(self._targets) - 1}/x{suffix[0].lower() if suffix else ''}"
+
+    def restore_links(self, markup: str) -> str:
+        return _STAND_IN_USE.sub(self._restore_link, markup)
+
+    def _restore_link(self, use: re.Match[str]) -> str:
+        attribute, number = use[1], int(use[2])
+        if number >= len(self._targets):
+            return use[0]
+        target = self._targets[number]
+        if not attribute:
+            return html.escape(target)
+        if target.startswith(("*", "#")):
+            return f"{attribute}#{html.escape(normalise_anchor(target[1:]))}"
+        return attribute + html.escape(target if target.startswith("pkn:") else f"[[{target.strip()}]]")
+
+
+def _list_properties(drawer: re.Match[str]) -> str:
+    """Write the properties that a person may have typed as a list. pandoc would drop the whole drawer."""
+    properties = _PROPERTY.findall(drawer[1])
+    lines = (f"- {name}: {value}\n" for name, value in properties if not _TECHNICAL_PROPERTY.match(name))
+    anchors = (f"<<{value.strip()}>>\n" for name, value in properties if name.upper() == "CUSTOM_ID")
+    return "".join((*anchors, *lines, "\n"))
