@@ -178,9 +178,7 @@ def _describe_progress(result: JsonObject) -> str:
 
 def _print_result(app: App, result: QueryResult, report: list[str], *, fits_screen: bool) -> None:
     """Print the missing words, the hits and the `report`. With `fits_screen`, all fit a terminal at once."""
-    # The report names the words for which it suggests another spelling.
-    misspelt_words = {suggestion.word for suggestion in result.did_you_mean}
-    notice = describe_missing_words([word for word in result.missing_words if word not in misspelt_words])
+    notice = describe_missing_words(result.missing_words, result.did_you_mean)
     height = terminal_height()
     if fits_screen and height is not None:
         notes = [wrap_for_stream(sys.stdout, line) for line in (notice, *report) if line]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import can_use_colour, clip, dim, prose_width
+from pkn_cli.output.terminal import can_use_colour, clip, prose_width
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, visible_width, wrap
 from pkn_protocol.control.query import Mark
 from pkn_protocol.search.passage_lines import ShownLine
@@ -32,10 +32,10 @@ def passage_rows(lines: Sequence[ShownLine], max_rows: int | None = None) -> lis
             runs.append((line.is_code, []))
         runs[-1][1].extend([_code_row(line, width)] if line.is_code else _prose_rows(line, width))
     while max_rows is not None and sum(len(rows) for _, rows in runs) > max_rows:
-        is_code, rows = max(reversed(runs), key=lambda run: len(run[1]))
+        _, rows = max(reversed(runs), key=lambda run: len(run[1]))
         rows.pop()
-        if rows and not is_code:
-            rows[-1] = _with_ellipsis(rows[-1], width)
+        if rows and not rows[-1].endswith("…"):
+            rows[-1] = _clip_marked(f"{rows[-1]} …", width)
     return [_apply_bold(row) for _, rows in runs for row in rows]
 
 
@@ -55,7 +55,7 @@ def _prose_rows(line: ShownLine, width: int) -> list[str]:
 def _code_row(line: ShownLine, width: int) -> str:
     # Stars would spoil a command that the user copies.
     code = _marked(line.text, line.marks if can_use_colour() else ())
-    return dim(_CODE_MARGIN) + _clip_marked(code, width - len(_CODE_MARGIN))
+    return _clip_marked(_CODE_MARGIN + code, width)
 
 
 def _clip_marked(row: str, width: int) -> str:
@@ -67,10 +67,6 @@ def _end_of_fitting_part(row: str, width: int) -> int:
     positions = [position for position, char in enumerate(row) if char not in (BOLD_ON, BOLD_OFF)]
     visible_text = "".join(row[position] for position in positions)
     return positions[max(len(clip(visible_text, width)) - 1, 1)]
-
-
-def _with_ellipsis(row: str, width: int) -> str:
-    return _clip_marked(f"{row} …", width)
 
 
 def _marked(passage: str, marks: Sequence[Mark]) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from pkn_protocol.control.query import Hit
+from pkn_protocol.control.query import Hit, Suggestion
 
 WEAK_SHARE = 0.3
 """A hit that lacks a word is weak below this share of the best score."""
@@ -21,15 +21,16 @@ def with_weak_marks(hits: Sequence[Hit]) -> tuple[Hit, ...]:
     return tuple(marked_hits)
 
 
-def describe_missing_words(words: Sequence[str]) -> str:
-    """Word the result of `words_missing_in_all`, or return "" if it is empty."""
-    if not words:
-        return ""
-    *first_words, last_word = words
-    return f"No result mentions {', '.join(first_words)}{' or ' if first_words else ''}{last_word}"
-
-
 def words_missing_in_all(hits: Sequence[Hit]) -> tuple[str, ...]:
     """List the words that every hit is known to lack, in the typed order."""
     words = hits[0].missing_words if hits else ()
     return tuple(word for word in words if all(word in hit.missing_words for hit in hits))
+
+
+def describe_missing_words(words: Sequence[str], suggestions: Sequence[Suggestion]) -> str:
+    """Word the result of `words_missing_in_all`, or return "". A word's suggestion says so already."""
+    misspelt_words = {suggestion.word for suggestion in suggestions}
+    names = [word for word in words if word not in misspelt_words]
+    if len(names) > 1:
+        return f"No result mentions {', '.join(names[:-1])} or {names[-1]}"
+    return f"No result mentions {names[0]}" if names else ""

@@ -35,6 +35,7 @@ from pkn_protocol.naming import (
 )
 from pkn_protocol.news_words import RATING_WORDS
 from pkn_protocol.records.ids import did_key
+from pkn_protocol.search.passage_lines import shown_lines
 from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.faces.services import Services
@@ -362,6 +363,7 @@ class Face:
             "range_explanation": range_explanation,
             "guest_is_late": GUEST_IS_LATE,
             "marked": icons.marked,
+            "passage_lines": shown_lines,
             "hue": icons.hue,
             "drafted": services.library.drafts.drafted_items,
             "circle_names": services.library.collections.circle_names,

@@ -120,12 +120,15 @@ def test_a_passage_begins_with_its_sentence_in_a_wrapped_text(line_end: str, med
 @pytest.mark.parametrize(
     ("listing", "shown"),
     [
-        ("```sh\nssh -O exit\n  --now\n\nthird\nfourth\n```", ["| ssh -O exit", "|   --now", "| third"]),
+        ("```sh\nssh -O exit\n  --now\n\nthird\nfourth\n```", ["| ssh -O exit", "|   --now", "| third …"]),
         ("~~~\n# not a heading\n[a](b)\n~~~", ["| # not a heading", "| [a](b)"]),
         ("    ssh -O exit\n    pkill ssh", ["| ssh -O exit", "| pkill ssh"]),
         ("> ```\n> ssh -O exit\n> ```", ["| ssh -O exit"]),
         ("#+begin_src sh\nssh -O exit\n#+end_src", ["| ssh -O exit"]),
-        ("- Log *out*.\n  Then wait.\n- Two\n- Three\n- Four", ["• Log out. Then wait.", "• Two", "• Three"]),
+        (
+            "- Log *out*.\n  Then wait.\n- Two\n- Three\n- Four",
+            ["• Log out. Then wait.", "• Two", "• Three …"],
+        ),
         ("1. Log out.\n2. Wait.", ["1. Log out.", "2. Wait."]),
         ("Key | Act\n--- | ---\n[~.](keys.md) | ends it", ["Key · Act", "~. · ends it"]),
     ],

@@ -12,6 +12,7 @@ from yarl import URL
 from pkn_protocol import amounts
 from pkn_protocol.control.query import Hit, QueryResult
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.search.weak_hits import describe_missing_words, words_missing_in_all
 from pkn_protocol.values import value_class
 from pknd.faces.web.common.advice import StepLink
 from pknd.faces.web.common.words import as_sentence, informative_tags, join_with_and
@@ -111,6 +112,14 @@ class SearchPage:
             return f"Nothing about “{params.words}” was found."
         place = "in your teams" if self.has_only_teams else "near you"
         return f"Nobody {place} has written about “{params.words}”."
+
+    @property
+    def missing_words(self) -> str:
+        """The sentence on the words that no result has, apart from those with a spelling suggestion."""
+        if self.result is None or self.pending_names:
+            return ""
+        hits = [item for item in self.items if isinstance(item, Hit)]
+        return describe_missing_words(words_missing_in_all(hits), self.result.did_you_mean)
 
     @property
     def hint(self) -> str:

@@ -15,6 +15,7 @@ from pknd.faces.web.common.words import STRANGER_DISTANCE, Speaker
 from pknd.faces.web.face import Face, KnownPeople
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown
 
+_READERS_BY_AUDIENCE = {"private": "only you", "me": "only you", "trusted": "friends"}
 _MAX_VARIANTS = 3
 _MAX_ANSWER_CHARS = 600
 """More than the few lines of a result can show."""
@@ -46,6 +47,10 @@ class ResultRow:
         return self.item if isinstance(self.item, Hit) else None
 
     @property
+    def is_weak(self) -> bool:
+        return self.hit is not None and self.hit.weak
+
+    @property
     def address(self) -> str:
         fragment = f"#{self.hit.fragment}" if self.hit and self.hit.fragment else ""
         return f"/items/{self.item.item}{fragment}"
@@ -70,7 +75,7 @@ class ResultRow:
     @property
     def labels(self) -> list[str]:
         labels = []
-        if self.writer.note and not self.is_in_team:
+        if self.writer.note and not (self.is_in_team or self.writer.is_trusted):
             is_colleague = self.item.colleague and self.writer.id == self.editor.id
             labels.append("colleague" if is_colleague else self.writer.label)
         if self.item.unconfirmed_since:
@@ -78,6 +83,17 @@ class ResultRow:
         if self.hit and self.hit.by_meaning:
             labels.append("Similar meaning")
         return labels
+
+    @property
+    def readers(self) -> str:
+        """The item's readers in a word or two."""
+        if self.item.sent:
+            return (
+                "friends, and sent with an answer"
+                if self.item.audience == "trusted"
+                else "sent with an answer"
+            )
+        return _READERS_BY_AUDIENCE.get(self.item.audience, self.item.audience)
 
     @property
     def credit(self) -> str:

@@ -25,6 +25,7 @@ from pkn_protocol.control.query import (
 )
 from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.search.weak_hits import with_weak_marks
 from pkn_protocol.text.normal import normal_form
 from pknd.faces.web.face import FACE, IN_PLACE_HEADER, Face, form_field, query_number, redirect_to
 from pknd.faces.web.questions.asking import audience_choices
@@ -106,6 +107,8 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         )
         if params.kind_choice is None and params.limit == DEFAULT_HIT_LIMIT:
             result, has_more = await _limit_pictures(search, query_request, result)
+        # The list may have been merged from several searches.
+        result = replace(result, hits=with_weak_marks(result.hits))
         has_more = has_more or len(result.hits) == params.limit
     else:
         list_filter = ListFilter(

@@ -71,12 +71,13 @@ onView((signal) => {
   document.addEventListener("keydown", (event) => {
     const typing = event.target.matches("input, textarea, select") || event.target.isContentEditable;
     if (event.target.isContentEditable && event.key !== "Escape") return; // spares a search of the long text
-    const links = [...document.querySelectorAll(".found h2 a, .says a.words")].filter((a) => a.offsetParent);
+    const links = [...document.querySelectorAll(".found h2 a, .says a.words")].filter((a) => a.checkVisibility());
     const at = links.indexOf(document.activeElement);
     if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
     if (event.key === "/" && !typing) {
-      if (!field.checkVisibility()) document.querySelector("#sidebar").showPopover();
-      field.select();
+      const shown = document.querySelector("#query [name=q]") ?? field; // the search page has its own
+      if (!shown.checkVisibility()) document.querySelector("#sidebar").showPopover();
+      shown.select();
     } else if (event.key === "?" && (!typing || (event.target === field && !field.value))) document.querySelector("#keys").showModal();
     else if (event.key === "Escape" && !results.hidden) {
       field.value = "";

@@ -144,7 +144,8 @@ class _Chooser:
                 line_count += 1
                 room = _MAX_LINE_CHARS
             if line_count > _MAX_LISTED_LINES:
-                break
+                # The start of a command must not pass for all of it.
+                return [*parts[:-1], _continued(parts[-1])] if parts else []
             if number == self._anchor.piece and self._pieces[number].kind is not Kind.CODE:
                 room = _MAX_PROSE_CHARS
             text = self._plain[number]
@@ -188,6 +189,10 @@ class _Chooser:
             start = (text.find(" ", earliest, anchor.start) + 1) or earliest
             text = f"… {text[start:]}" if earliest else text
         return _Part(self._pieces[number], _shorten(text, max_chars))
+
+
+def _continued(part: _Part) -> _Part:
+    return part if part.text.endswith("…") else part._replace(text=f"{part.text} …")
 
 
 def _length(parts: Sequence[_Part]) -> int:

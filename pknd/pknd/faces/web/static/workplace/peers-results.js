@@ -3,7 +3,7 @@
 import { patch } from "./navigation.js";
 import { onView } from "./view.js";
 
-const LIST = "#outcome section > ol";
+const LIST = "#outcome ol.results";
 const NEXT_STEP = "a#asking, a#ordering";
 
 onView(async (signal) => {
@@ -25,6 +25,7 @@ onView(async (signal) => {
       link.textContent = link.id === "asking" ? "Show what has arrived" : "Show the new order";
       await reading.released(link);
     }
+    fresh.querySelector(".weaker")?.toggleAttribute("open", old.querySelector(".weaker[open]") !== null);
     patch(old, fresh);
     link = document.querySelector(NEXT_STEP);
   }
