@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
 import click
 
@@ -11,21 +10,22 @@ from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.commands.import_ import (
+    ask_questions,
     ask_to_share,
-    confirm_import,
+    confirm_plan,
     print_failed_files,
     print_file_notes,
     print_ignored_files,
     report_import,
     resolve_import_path,
-    run_import,
-    run_with_widen_fallback,
-    show_plan,
+    run_with_fallback,
+    show_dry_run,
+    with_terminal_defaults,
 )
 from pkn_cli.context import App
-from pkn_cli.continued_items import ask_to_continue, continue_option
+from pkn_cli.continued_items import continue_option
 from pkn_cli.failures import Failure
-from pkn_cli.folder_names import ask_to_show_folder_names, folder_names_option, target_folder_option
+from pkn_cli.folder_names import folder_names_option, target_folder_option
 from pkn_cli.output.amounts import count, format_duration
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.safe_text import sanitized
@@ -102,6 +102,7 @@ def follow(
     command that retracts it. While the whole folder is missing or empty, nothing changes.
 
     A file that was ignored, secret or private stays back when the rule goes, or when you rename or copy it.
+    So does a new file with data that pkn cannot show, unless you followed the folder with --yes or by script.
     pkn follow names it. --share-kept shares all such files, and pkn import FILE shares one. A file with new
     marks of a merge conflict waits until you resolve it, or import it by its name.
 
@@ -140,8 +141,6 @@ def follow(
     plan_request = ImportRequest(
         (path,),
         audience,
-        dry_run=True,
-        widen=True,
         pages=publish_as_pages,
         folder=into,
         folder_names=folder_names,
@@ -149,23 +148,20 @@ def follow(
         as_followed=True,
     )
     should_ask = not yes and can_ask()
-    if dry_run or should_ask:
-        reply = run_import(app, plan_request, "counting")
+    if should_ask:
+        plan_request = with_terminal_defaults(plan_request)
+    if dry_run:
+        show_dry_run(app, plan_request)
+        return
+    shown_plan = None
+    if should_ask:
+        plan_request, reply = ask_questions(app, plan_request)
         plan = read(ImportSummary, reply)
-        if plan.unasked and not dry_run:
-            folder_names = ask_to_show_folder_names(path)
-            plan_request = replace(plan_request, folder_names=folder_names)
-            plan = read(ImportSummary, run_import(app, plan_request, "counting"))
-        if plan.unconfirmed and not dry_run and (continues := ask_to_continue(plan)):
-            plan = read(ImportSummary, run_import(app, replace(plan_request, continues=True), "counting"))
-        show_plan(app, plan, (path,), pages=publish_as_pages)
-        if dry_run:
-            report_import(app, reply, "to import", plan_was_shown=True)
-            return
         if plan.imported or plan.moved or plan.continued:
-            confirm_import(plan, "Import, and publish later changes?")
+            confirm_plan(app, plan, plan_request, "Import, and publish later changes?")
+            shown_plan = plan
             yes = any(earlier_item.widened for earlier_item in plan.left)
-    reply = run_with_widen_fallback(
+    reply = run_with_fallback(
         app,
         FOLLOW,
         FollowRequest(
@@ -175,8 +171,10 @@ def follow(
             widen=yes,
             pages=kind_is_page,
             folder=into,
-            folder_names=folder_names,
-            continues=continues,
+            folder_names=plan_request.folder_names,
+            continues=plan_request.continues,
+            choice=plan_request.choice,
+            unshown=plan_request.unshown,
         ),
         "importing",
     )
@@ -187,7 +185,7 @@ def follow(
             f"{count(round(followed.rest_s), 'second')} of rest"
         )
         _print_share_hint(app, followed)
-    report_import(app, reply, "imported", plan_was_shown=should_ask, should_ask=should_ask)
+    report_import(app, reply, "imported", confirmed_plan=shown_plan, should_ask=should_ask)
 
 
 def _share_kept_back_files(app: App, path: str, *, yes: bool) -> None:

@@ -49,12 +49,15 @@ from pkn_protocol.control.work import (
 
 # Limit on the lines about single files. --json has all of them.
 _MAX_FILE_LINES = 10
+_MAX_REPEATED_NOTES = 3
 _MAX_FILES_TO_REVIEW = 100
 """Maximum number of lines in a list of files that the user has to check one by one.
 
 It is higher than `_MAX_FILE_LINES`, the limit for other lists.
 """
 _MAX_PLAN_WIDTH = 100
+_NEWER_KEYS = {"widen": None, "as_followed": False, "share_kept": None, "choice": None, "unshown": None}
+"""The keys of a request that an older daemon does without, each with its default."""
 
 
 @command(
@@ -116,8 +119,11 @@ def import_paths(
     Import the same folder again whenever you like. Unchanged files are left alone, and changed ones become
     new versions. On a terminal you first see which files go to whom, and confirm.
 
-    Without --to a file goes to the same people as last time, else to the setting default_audience. Front
-    matter can narrow the audience, never widen it. A file gets more readers than it had only after your yes.
+    The first import of a folder asks who may read it, unless --to or your default_audience says so; a script
+    shares it with trusted people. Later a file goes to the same people as last time. Front matter can narrow
+    the audience, never widen it. To change the readers: pkn move FOLDER/ --to AUDIENCE.
+
+    Files with data that pkn cannot show need their own yes. A note with a key or token stays private.
 
     A file continues the item that a team already has of it, if you may edit that item. Colleagues' edits
     are merged. If the item is from another present member, pkn asks first; a script needs --continue.
@@ -151,54 +157,101 @@ def import_paths(
     should_ask = not yes and can_ask()
     if everything and not yes and not dry_run:
         request = _choose_ignored_files(app, request, should_ask=should_ask)
-    if should_ask and not dry_run:
-        request = replace(request, share_kept=False)
-    was_plan_shown = False
-    if dry_run or should_ask:
-        reply = run_import(app, replace(request, dry_run=True, widen=True), "counting")
+    if should_ask:
+        request = with_terminal_defaults(request)
+    if dry_run:
+        show_dry_run(app, request)
+        return
+    shown_plan = None
+    if should_ask:
+        request, reply = ask_questions(app, replace(request, share_kept=False), may_share_kept=True)
         plan = read(ImportSummary, reply)
-        if dry_run:
-            show_plan(app, plan, absolute_paths, pages=request.pages)
-            report_import(app, reply, "to import", plan_was_shown=True, pages=request.pages)
-            return
-        if plan.unasked:
-            request = replace(request, folder_names=ask_to_show_folder_names(", ".join(plan.unasked)))
-            plan = read(
-                ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
-            )
-        if plan.kept_back and ask_to_share(plan.kept_back):
-            request = replace(request, share_kept=True)
-            plan = read(
-                ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
-            )
-        if plan.unconfirmed and ask_to_continue(plan):
-            request = replace(request, continues=True)
-            plan = read(
-                ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
-            )
+        if everything and plan.credentials and ask_to_share(plan.credentials):
+            request = replace(request, also=(*request.also, *(file.path for file in plan.credentials)))
+            reply = _plan_import(app, request)
+            plan = read(ImportSummary, reply)
         changes_placement = plan.moved or plan.continued or request.folder_names is not None
         # Only a real import remembers what it left out, and notes that the user was told.
         has_files_to_remember = (
-            plan.kept_back or plan.withheld or any(file.note != HIDDEN for file in plan.ignored)
+            plan.kept_back
+            or plan.withheld
+            or plan.unshown
+            or any(file.note != HIDDEN for file in plan.ignored)
         )
-        if not (plan.imported or plan.feeds or plan.bundles or changes_placement or has_files_to_remember):
+        has_work = plan.imported or plan.feeds or plan.bundles or changes_placement
+        if not (has_work or has_files_to_remember or request.choice):
             report_import(app, reply, "imported", should_ask=True, pages=request.pages)
             return
-        was_plan_shown = bool(plan.imported or plan.feeds or plan.bundles or changes_placement)
         if plan.imported or plan.feeds or plan.moved or plan.continued:
-            show_plan(app, plan, absolute_paths, pages=request.pages)
-            _print_first_lines(app, [f"{short_path(file.path)}: {file.note}" for file in plan.notes])
-            _print_import_report(app, plan, pages=request.pages)
-            confirm_import(plan)
+            confirm_plan(app, plan, request)
+            shown_plan = plan
             yes = any(earlier_item.widened for earlier_item in plan.left)
     report_import(
         app,
         run_import(app, replace(request, widen=yes), "importing"),
         "imported",
-        plan_was_shown=was_plan_shown,
+        confirmed_plan=shown_plan,
         should_ask=should_ask,
         pages=request.pages,
     )
+
+
+def with_terminal_defaults(request: ImportRequest) -> ImportRequest:
+    """Prepare a request for a user who can be asked: no unshown data goes out, and --to is remembered."""
+    # Later files must not become public by a command that does not say so.
+    choice = None if request.audience == "public" else request.audience
+    return replace(request, unshown=(), choice=choice)
+
+
+def show_dry_run(app: App, request: ImportRequest) -> None:
+    """Print what an import would do."""
+    reply = _plan_import(app, request)
+    plan = read(ImportSummary, reply)
+    show_plan(app, plan, request.paths, pages=request.pages)
+    report_import(app, reply, "to import", plan_was_shown=True, pages=request.pages)
+    if plan.unchosen and request.unshown is not None:
+        _print_note(app, "without --to, the import first asks who may read the folder")
+
+
+def ask_questions(
+    app: App, request: ImportRequest, *, may_share_kept: bool = False
+) -> tuple[ImportRequest, dict[str, object]]:
+    """Plan an import, and ask what the plan leaves open. Return the completed request, and its plan."""
+    from pkn_cli.import_questions import ask_about_unshown, ask_for_readers
+
+    reply = _plan_import(app, request)
+    plan = read(ImportSummary, reply)
+
+    def plan_again(**answers: Any) -> None:
+        nonlocal request, reply, plan
+        request = replace(request, **answers)
+        reply = _plan_import(app, request)
+        plan = read(ImportSummary, reply)
+
+    if plan.unchosen:
+        plan_again(choice=ask_for_readers(plan.unchosen))
+    if plan.unasked:
+        plan_again(folder_names=ask_to_show_folder_names(", ".join(plan.unasked)))
+    if may_share_kept and plan.kept_back and ask_to_share(plan.kept_back):
+        plan_again(share_kept=True)
+    if plan.unconfirmed and ask_to_continue(plan):
+        plan_again(continues=True)
+    held_files = [file for file in plan.unshown if not file.shared]
+    if held_files and (agreed_paths := ask_about_unshown(held_files, request.paths)):
+        plan_again(unshown=agreed_paths)
+    return request, reply
+
+
+def _plan_import(app: App, request: ImportRequest) -> dict[str, object]:
+    return run_import(app, replace(request, dry_run=True, widen=True), "counting")
+
+
+def confirm_plan(app: App, plan: ImportSummary, request: ImportRequest, question: str = "Import?") -> None:
+    """Show a plan with its notes, and fail unless the user agrees."""
+    show_plan(app, plan, request.paths, pages=request.pages, is_unshown_named=True)
+    _print_notes(app, plan)
+    _print_import_report(app, plan, pages=request.pages)
+    confirm_import(plan, question)
 
 
 def resolve_import_path(path: str) -> str:
@@ -209,21 +262,8 @@ def resolve_import_path(path: str) -> str:
 
 
 def run_import(app: App, request: ImportRequest, activity: str) -> dict[str, object]:
-    """Run an import with a progress line, and return its summary.
-
-    If an older daemon refuses a key of the request, try again without that key.
-    """
-    try:
-        return run_with_widen_fallback(app, IMPORT, request, activity)
-    except Failure as failure:
-        # An older daemon may still be running.
-        if request.as_followed and failure.is_unknown_key("as_followed"):
-            request = replace(request, as_followed=False)
-        elif request.share_kept is not None and failure.is_unknown_key("share_kept"):
-            request = replace(request, share_kept=None)
-        else:
-            raise
-    return run_import(app, request, activity)
+    """Run an import with a progress line, and return its summary."""
+    return run_with_fallback(app, IMPORT, request, activity)
 
 
 def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
@@ -235,19 +275,21 @@ def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
     return click.confirm("Share what was kept back?", err=True)
 
 
-def run_with_widen_fallback(
+def run_with_fallback(
     app: App, route: Work[Any, ImportSummary], request: ImportRequest | FollowRequest, activity: str
 ) -> dict[str, object]:
-    """Run a request to import or follow. If an older daemon refuses the key `widen`, retry without it.
-
-    `widen` is the user's consent to give files more readers. An older daemon does not need that consent.
-    """
+    """Run a request to import or follow. If an older daemon refuses a newer key, retry without it."""
     try:
         return run_with_progress(app, route, request, activity)
     except Failure as failure:
-        if request.widen is None or not failure.is_unknown_key("widen"):
+        refused: dict[str, Any] = {
+            key: default
+            for key, default in _NEWER_KEYS.items()
+            if getattr(request, key, default) != default and failure.is_unknown_key(key)
+        }
+        if not refused:
             raise
-    return run_with_widen_fallback(app, route, replace(request, widen=None), activity)
+    return run_with_fallback(app, route, replace(request, **refused), activity)
 
 
 def _choose_ignored_files(app: App, request: ImportRequest, *, should_ask: bool) -> ImportRequest:
@@ -275,13 +317,17 @@ def _choose_ignored_files(app: App, request: ImportRequest, *, should_ask: bool)
     )
 
 
-def show_plan(app: App, plan: ImportSummary, roots: Sequence[str], *, pages: bool) -> None:
+def show_plan(
+    app: App, plan: ImportSummary, roots: Sequence[str], *, pages: bool, is_unshown_named: bool = False
+) -> None:
     """Print the import's plan on stderr: which files go to which audience."""
     if app.json:
         return
     from pkn_cli.output.import_plan import plan_lines
 
-    for line in plan_lines(plan, roots, min(prose_width(), _MAX_PLAN_WIDTH)):
+    for line in plan_lines(
+        plan, roots, min(prose_width(), _MAX_PLAN_WIDTH), is_unshown_named=is_unshown_named
+    ):
         click.echo(line, err=True)
     _warn_of_location_data(app, plan)
     _print_moved_items(app, plan)
@@ -383,13 +429,14 @@ def report_import(
     verb: str,
     *,
     plan_was_shown: bool = False,
+    confirmed_plan: ImportSummary | None = None,
     should_ask: bool = False,
     pages: bool = False,
 ) -> None:
     """Print an import's summary, and fail if a file failed or a bundle is damaged.
 
-    `plan_was_shown` means that the plan has already listed what is left out. `should_ask` means that the user
-    can answer prompts.
+    `plan_was_shown` means that the plan has already listed what is left out. The notes of a `confirmed_plan`
+    are not repeated either. `should_ask` means that the user can answer prompts.
     """
     summary = read(ImportSummary, reply)
     if app.json:
@@ -410,7 +457,7 @@ def report_import(
         )
         if summary.failed:
             print_failed_files(app, summary.failed)
-        if not plan_was_shown:
+        if not (plan_was_shown or confirmed_plan):
             from pkn_cli.output.import_plan import export_lines
 
             for line in export_lines(summary):
@@ -418,8 +465,8 @@ def report_import(
             print_ignored_files(app, summary.ignored)
             _warn_of_location_data(app, summary)
             _print_first_lines(app, [*folder_lines(summary), *continued_lines(summary)], _MAX_FILES_TO_REVIEW)
-        print_file_notes(app, summary, should_ask=should_ask)
-        _print_import_report(app, summary, pages=pages)
+        print_file_notes(app, _without_notes_of(summary, confirmed_plan), should_ask=should_ask)
+        _print_import_report(app, summary, pages=pages, shown=confirmed_plan)
         note_undelivered(app, [group for group in summary.undelivered if not group.online])
         if should_ask:
             _offer_retraction(app, summary.left)
@@ -431,6 +478,11 @@ def report_import(
         raise ReportedFailure(
             f"{count(len(summary.failed), 'file')} could not be imported", "correct them and import again"
         )
+
+
+def _without_notes_of(summary: ImportSummary, plan: ImportSummary | None) -> ImportSummary:
+    shown = set(plan.notes if plan else ())
+    return replace(summary, notes=tuple(note for note in summary.notes if note not in shown))
 
 
 def _is_summary_empty(summary: ImportSummary) -> bool:
@@ -470,11 +522,15 @@ def _print_moved_items(app: App, summary: ImportSummary) -> None:
         )
 
 
-def _print_import_report(app: App, summary: ImportSummary, *, pages: bool) -> None:
+def _print_import_report(
+    app: App, summary: ImportSummary, *, pages: bool, shown: ImportSummary | None = None
+) -> None:
     from pkn_cli.output.import_report import import_report_lines
 
+    shown_lines = set(import_report_lines(shown.account, pages=pages)) if shown else set()
     for line in () if app.json else import_report_lines(summary.account, pages=pages):
-        _print_note(app, line)
+        if line not in shown_lines:
+            _print_note(app, line)
 
 
 def _warn_of_location_data(app: App, summary: ImportSummary) -> None:
@@ -507,16 +563,40 @@ def print_ignored_files(app: App, ignored: Sequence[IgnoredFile]) -> None:
         _print_note(app, f"to include them: {typed('import PATH --all')}")
 
 
-def print_file_notes(app: App, summary: ImportSummary, *, should_ask: bool, verb: str = "import") -> None:
-    """Print notes about single files on stderr. Long lists are cut short, with a count of the rest."""
+def _print_notes(app: App, summary: ImportSummary) -> None:
+    """Print a summary's notes, those about readers first. A note that many files share takes one line."""
+    if credentials := [file for file in summary.notes if file in summary.credentials]:
+        _print_first_lines(app, _note_lines(credentials), _MAX_FILES_TO_REVIEW)
+        _print_note(app, f"to share such a file anyway: {typed('publish FILE --to AUDIENCE --yes')}")
+    notes = [file for file in summary.notes if not file.lacks_text and file not in credentials]
+    # The daemon names some of these only once.
+    withheld = set(summary.withheld)
     _print_first_lines(
-        app, [f"{short_path(file.path)}: {file.note}" for file in summary.notes if not file.lacks_text]
+        app, _note_lines([file for file in notes if file.path in withheld]), _MAX_FILES_TO_REVIEW
     )
+    _print_first_lines(app, _note_lines([file for file in notes if file.path not in withheld]))
     if missing_text_lines := [
         f"{short_path(file.path)}: {file.note}" for file in summary.notes if file.lacks_text
     ]:
         _print_note(app, f"{count(len(missing_text_lines), 'file')} gave no text, or only a part:")
         _print_first_lines(app, missing_text_lines)
+
+
+def _note_lines(notes: Sequence[FileNote]) -> list[str]:
+    paths_by_note: dict[str, list[str]] = {}
+    for file in dict.fromkeys(notes):
+        paths_by_note.setdefault(file.note, []).append(short_path(file.path))
+    lines = []
+    for note, paths in paths_by_note.items():
+        if len(paths) > _MAX_REPEATED_NOTES:
+            paths = [f"{paths[0]} and {len(paths) - 1} more, each"]
+        lines += [f"{path}: {note}" for path in paths]
+    return lines
+
+
+def print_file_notes(app: App, summary: ImportSummary, *, should_ask: bool, verb: str = "import") -> None:
+    """Print notes about single files on stderr. Long lists are cut short, with a count of the rest."""
+    _print_notes(app, summary)
     _print_first_lines(
         app, [f"{short_path(file.path)}: {file.note}, so it was left out" for file in summary.skipped]
     )

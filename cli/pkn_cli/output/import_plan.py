@@ -5,18 +5,20 @@ from __future__ import annotations
 import os
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import PurePath
 
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import display_width
 from pkn_cli.output.wrapping import wrap
-from pkn_protocol.control.work import HIDDEN, IgnoredFile, ImportSummary, PlannedFile
+from pkn_protocol.control.work import HIDDEN, IgnoredFile, ImportSummary, PlannedFile, UnshownFile
 from pkn_protocol.file_formats import NOTE_SUFFIXES, note_suffixes
 
 MAX_LISTED_FILES = 20
 """Maximum number of files that are listed singly for one audience. More are summarised by folder."""
 _MAX_SUMMARY_LINES = 12
+_MAX_UNSHOWN_FILES = 100
 _NAME_COLUMNS = 40
 _LARGE_FILE_BYTES = 10_000_000
 _PLAIN_NOTE_SUFFIXES = frozenset(NOTE_SUFFIXES) - {*note_suffixes("html"), ".asc"}
@@ -32,17 +34,23 @@ _AUDIENCE_HEADINGS = {
 }
 
 
-def plan_lines(plan: ImportSummary, roots: Sequence[str], columns: int) -> Iterator[str]:
+def plan_lines(
+    plan: ImportSummary, roots: Sequence[str], columns: int, *, is_unshown_named: bool = False
+) -> Iterator[str]:
     """Yield the lines of an import's plan, each at most `columns` wide.
 
     The files are grouped by audience, starting with the public ones. The files that are left out come last.
+    `is_unshown_named` means that the user has just seen the files of `unshown_lines`.
     """
     yield from export_lines(plan)
     exports = {export.path for export in plan.exports}
     formatter = _PathFormatter(roots, columns, exports)
     files_by_audience = defaultdict[str, list[PlannedFile]](list)
+    # These files have their own lines, which give the reason.
+    explained = {file.path for file in plan.credentials}
+    explained.update(file.path for file in plan.unshown if is_unshown_named)
     for file in plan.files:
-        files_by_audience[file.audience].append(file)
+        files_by_audience[file.audience].append(replace(file, why="") if file.path in explained else file)
     for audience in dict.fromkeys((*_AUDIENCE_HEADINGS, *sorted(files_by_audience))):
         if not (files := files_by_audience[audience]):
             continue
@@ -56,6 +64,18 @@ def plan_lines(plan: ImportSummary, roots: Sequence[str], columns: int) -> Itera
             else _folder_summary_lines(files, formatter)
         )
     yield from left_out_lines(plan.ignored, formatter)
+
+
+def unshown_lines(files: Sequence[UnshownFile], roots: Sequence[str], columns: int) -> Iterator[str]:
+    """Yield the files whose readers would get more than pkn shows, each with what it holds."""
+    formatter = _PathFormatter(roots, columns)
+    heading = f"Readers would get more than pkn can show of {_format_file_count(len(files))}:"
+    yield from wrap(heading, columns)
+    for file in files[:_MAX_UNSHOWN_FILES]:
+        yield from formatter.file_lines(file.path, file.holds)
+    if rest := files[_MAX_UNSHOWN_FILES:]:
+        yield f"  and {len(rest)} more, which --dry-run --json names:"
+        yield from _folder_summary_lines([PlannedFile(file.path, "") for file in rest], formatter)
 
 
 def export_lines(summary: ImportSummary) -> Iterator[str]:

@@ -70,6 +70,7 @@ class TransferWing:
         """Create the services that import files, followed folders, bundles and uploads."""
         env = self._env
         importer = Importer(env, library.publisher, self._config)
+        self._importer = importer
         self.folders: FollowedFolderService = FollowedFolderService(env, importer, self._config)
         bundles = BundleImport(
             env, self._people, ingest=network.sync.ingest_bundle, has_room=network.retention.has_room
@@ -89,5 +90,6 @@ class TransferWing:
         self.own_feeds = OwnFeeds(env, feed_writer, start_site)
 
     async def close(self) -> None:
-        """End the child process that parses feeds."""
+        """End the child process that parses feeds, and drop what the plans of imports have cached."""
+        await self._importer.close()
         await asyncio.to_thread(self.feed_reader.close)

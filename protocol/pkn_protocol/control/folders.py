@@ -64,6 +64,10 @@ class FollowRequest:
 
     These are the items that other current members of the team made from the same files.
     """
+    choice: str | None = None
+    """As in `ImportRequest`."""
+    unshown: tuple[str, ...] | None = None
+    """As in `ImportRequest`. If it is not null, the folder's later files of that kind wait for consent."""
 
 
 @dataclass(frozen=True, slots=True)

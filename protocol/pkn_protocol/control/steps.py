@@ -153,6 +153,14 @@ class NoticeCode(Enum):
     MERGE_CONFLICT = auto()
     OWN_ADDRESS = auto()
     """This computer itself answered at an invitation's address."""
+    CREDENTIAL = auto()
+    """A file gets no readers, because it holds a key or token."""
+    CREDENTIAL_IN_CHANGE = auto()
+    """A shared file's change is not published, because it holds a key or token."""
+    UNSHOWN = auto()
+    """A file gets no new readers, because it holds data that pkn does not show."""
+    NEW_RULE = auto()
+    """An item is still shared, although pkn would now keep its file back."""
     # A new code goes here, since the numbers of the others are released.
 
     def matches(self, *texts: object) -> bool:

@@ -65,6 +65,16 @@ class ImportRequest:
 
     Null shares all these files, except a file that has the text of a private item.
     """
+    choice: str | None = None
+    """The user's answer to who may read the folders in `paths`, which `ImportSummary.unchosen` asks for.
+
+    New files get these readers, also in later imports that give no `audience`. Existing items keep theirs.
+    """
+    unshown: tuple[str, ...] | None = None
+    """The paths from `ImportSummary.unshown` that the user agrees to share. The others get no new readers.
+
+    Null shares all such files, with a warning.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,6 +168,20 @@ class PlannedFile:
     path: str
     audience: str
     why: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class UnshownFile:
+    """A file whose readers would get more than pkn shows. `holds` says what, such as `embedded data`.
+
+    `shared` is false if the file gets no new readers for this reason. `agreed` says that the request has
+    the user's consent.
+    """
+
+    path: str
+    holds: str
+    shared: bool = False
+    agreed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -305,6 +329,15 @@ class ImportSummary:
 
     The `note` of each is the reason.
     """
+    unshown: tuple[UnshownFile, ...] = ()
+    """The files that hold data which pkn does not show. A file that is shared already is listed only once."""
+    credentials: tuple[FileNote, ...] = ()
+    """The files that stay private, or whose change is not published, because they hold a key or token.
+
+    `notes` has the same messages.
+    """
+    unchosen: tuple[str, ...] = ()
+    """In a dry run, the new folders for which neither the request nor a setting says who may read them."""
 
 
 @dataclass(frozen=True, slots=True)

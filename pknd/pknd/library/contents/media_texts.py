@@ -41,7 +41,11 @@ def add_media_metadata(parsed: ParsedContent, reader: MediaReader) -> ParsedCont
     if parsed.text is not None or (parsed.data is None and parsed.path is None):
         return parsed
     # This blocks for up to 25 seconds.
-    media_metadata = _read_metadata(parsed, reader)
+    return with_media_facts(parsed, read_media_facts(parsed, reader))
+
+
+def with_media_facts(parsed: ParsedContent, media_metadata: Facts | None) -> ParsedContent:
+    """Fill in the title, date and text of a media file or document from what its reader has found."""
     if media_metadata is None:
         return parsed
     return replace(
@@ -75,7 +79,8 @@ def store_document_text(db: sqlite3.Connection, rowid: int, record: Record, pars
         queue_for_reading(db, rowid)
 
 
-def _read_metadata(parsed: ParsedContent, reader: MediaReader) -> Facts | None:
+def read_media_facts(parsed: ParsedContent, reader: MediaReader) -> Facts | None:
+    """Parse a media file or document in the reader's process. Return None for any other file. Blocking."""
     media_type = parsed.media_type
     kind = document_format(media_type, parsed.name)
     if kind is None and suffix_of(parsed.name or "") in UNREAD_SUFFIXES:

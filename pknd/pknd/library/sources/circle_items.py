@@ -18,18 +18,20 @@ from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.payloads import possible_sizes
 from pknd.library.sources.existing_items import has_content
 from pknd.library.sources.file_versions import last_imported_version, source_hash_of
-from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.audiences import AUDIENCES
 from pknd.storage.store.records.items.places import path_of_folder_key
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import decode_stored, stored_versions
+from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
 _CIRCLE_ITEMS_SQL = (
     "SELECT item, folder, name, live FROM item_state WHERE circle = ? AND folder NOT NULL AND ended IS NULL"
 )
-_PRIVATE_ITEMS_SQL = (
-    "SELECT item_state.item, folder, item_state.name, live FROM item_state"
-    " CROSS JOIN record ON record.rowid = item_state.record WHERE audience = ? AND folder NOT NULL"
+_OWN_ITEMS_SQL = (
+    "SELECT item_state.item, folder, item_state.name, live FROM item_state"  # noqa: S608
+    " CROSS JOIN record ON record.rowid = item_state.record WHERE coalesce(audience, 'public') = ?"
+    f" AND item_state.owner = {OWNER_SQL} AND folder NOT NULL"
 )
 
 
@@ -43,7 +45,7 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
     name matches. Items outside the trash are preferred. A file that fits several items equally well gets no
     match. No item is matched to two files.
     """
-    rows = db.execute(_PRIVATE_ITEMS_SQL if circle == PRIVATE else _CIRCLE_ITEMS_SQL, (circle,)).fetchall()
+    rows = db.execute(_OWN_ITEMS_SQL if circle in AUDIENCES else _CIRCLE_ITEMS_SQL, (circle,)).fetchall()
     if not rows:
         return {}
     is_live = {item: is_item_live for item, _, _, is_item_live in rows}

@@ -190,9 +190,12 @@ def prepare_publication(
         planned = replace(planned, draft=planned.draft.with_fields(onward=True, relays=request.relays))
     warnings = (*planned.warnings, *dropped_property_notices(publish_input.parsed))
     planned = PlannedWrite(with_source_hash(planned.draft), warnings)
-    if not request.secret:
-        check_secret(request.path, request.text, planned.draft.audience)
     [signed_draft] = publisher.sign_all([planned.draft])
+    if not request.secret:
+        # Signing has read a document's text.
+        check_secret(
+            request.path, request.text, planned.draft.audience, signed_draft.draft.parsed.credentials
+        )
     return planned, signed_draft
 
 

@@ -83,6 +83,10 @@ class ConfigFile:
         require_setting_rule(key)
         return await self._change(key, None)
 
+    def is_set(self, key: str) -> bool:
+        """Tell whether the user has given a setting a value, even if that is the default."""
+        return key in self._file_values or key in self._command_line
+
     def personal_settings(self) -> dict[str, str | None]:
         """Return the settings that all of a person's machines share, with their values in the file.
 

@@ -121,6 +121,8 @@ class FolderFollower:
         """Warnings of covered pictures in shared files. No other note on a file takes their place."""
         self.unreported_picture_paths: set[str] = set()
         """The files whose warning of a covered picture the user has not been shown yet."""
+        self.unreported_notes: dict[str, Notice] = {}
+        """Notices of credentials and of items that a new rule covers, which the user has not seen yet."""
         self.changed_sent_paths: set[str] = set()
         """The changed files whose notes went with answers. A report names the copies that still exist."""
         self.newly_ignored: set[Path] = set()
@@ -543,6 +545,7 @@ class FolderFollower:
             for file in selection.files:
                 self.file_notes.pop(format_path(file.path), None)
                 self.picture_warnings.pop(format_path(file.path), None)
+                self.unreported_notes.pop(format_path(file.path), None)
             request = ImportRequest(
                 (str(self.folder.path),), self.folder.audience, pages=self.folder.as_pages
             )
@@ -555,6 +558,7 @@ class FolderFollower:
                 error_by_path = {file.path: file.error for file in summary.failed}
                 # Such a file is tried again, so its note is back after a restart.
                 error_by_path |= dict.fromkeys(files_with_erased_words(summary), _ERASED_WORDS_NOTICE)
+                error_by_path |= {file.path: file.note for file in list_held_changes(summary)}
                 self._record_file_notes(summary)
                 await self.record_kept_back(
                     summary, {path: stamps[path] for path in paths if path not in postponed_paths}
@@ -580,11 +584,13 @@ class FolderFollower:
             self._stamps_of_notes_to_relink = self._known_stamps & self._stamps_of_notes_to_relink.union(
                 stamps[path] for path in handled_paths if is_note(path)
             )
-        # A note that may lack links is looked at again after a restart too.
+        # A note that may lack links is looked at again after a restart too, as is one still to be named.
         done_stamps = [
-            stamp
-            for stamp in map(stamps.__getitem__, handled_paths)
-            if stamp in self._known_stamps and stamp not in self._stamps_of_notes_to_relink
+            stamps[path]
+            for path in handled_paths
+            if stamps[path] in self._known_stamps
+            and stamps[path] not in self._stamps_of_notes_to_relink
+            and not NoticeCode.NEW_RULE.matches(self.unreported_notes.get(format_path(Path(path))))
         ]
         await self._env.store.write(partial(add_stamps, path=self.folder.path, stamps=done_stamps))
         self._needs_rescan = True
@@ -626,6 +632,11 @@ class FolderFollower:
         erased_notes = [FileNote(path, _ERASED_WORDS_NOTICE) for path in files_with_erased_words(summary)]
         other_notes = []
         for file_note in summary.notes:
+            note = file_note.note
+            if NoticeCode.CREDENTIAL_IN_CHANGE.matches(note):
+                continue  # It counts as a failure.
+            if isinstance(note, Notice) and note.code in (NoticeCode.CREDENTIAL, NoticeCode.NEW_RULE):
+                self.unreported_notes[file_note.path] = note
             if file_note.note.startswith(COVERED_PICTURE_PREFIX):
                 self.picture_warnings[file_note.path] = file_note.note
                 self.unreported_picture_paths.add(file_note.path)
@@ -700,6 +711,11 @@ def files_with_erased_words(summary: ImportSummary) -> list[str]:
     They wait until the user has checked them.
     """
     return [skipped.path for skipped in summary.skipped if NoticeCode.ERASED_WORDS.matches(skipped.note)]
+
+
+def list_held_changes(summary: ImportSummary) -> list[FileNote]:
+    """List the shared files whose changes an import did not publish, because they hold a key or token."""
+    return [file for file in summary.credentials if NoticeCode.CREDENTIAL_IN_CHANGE.matches(file.note)]
 
 
 def _was_folder_renamed(folder: FollowedFolder) -> bool:

@@ -40,14 +40,17 @@ from pknd.storage.store.sources.folders import (
     FollowedFolder,
     follow_folder,
     followed_folders,
+    set_folder_audience,
     unfollow_folder,
 )
 from pknd.storage.store.sources.source_files import audience_of_source, source_at, source_paths_below
-from pknd.transfer.folders.follower import FolderFollower, files_with_erased_words
+from pknd.transfer.folders.follower import FolderFollower, files_with_erased_words, list_held_changes
 from pknd.transfer.folders.own_thread import run_in_own_thread
 from pknd.transfer.folders.scan import scan_folder
 from pknd.transfer.importing.file_selection import SelectedFiles, ignored_files
+from pknd.transfer.importing.folder_choices import FolderChoices
 from pknd.transfer.importing.import_files import Importer
+from pknd.transfer.importing.kept_back.newly_private import mark_newly_private
 from pknd.transfer.importing.reporting.left_behind import (
     LEFT_OUT_AUDIENCE,
     find_still_shared,
@@ -115,12 +118,15 @@ class FollowedFolderService:
         )
         import_request = ImportRequest(
             (str(folder.path),),
-            folder.audience,
+            # A choice is about new files only.
+            request.audience if request.choice else folder.audience,
             widen=request.widen,
             pages=folder.as_pages,
             folder=request.folder,
             folder_names=request.folder_names,
             continues=request.continues,
+            choice=request.choice,
+            unshown=request.unshown,
         )
         async with aclosing(self._importer.run(import_request, selection)) as steps:
             async for step in steps:
@@ -131,7 +137,7 @@ class FollowedFolderService:
         if summary is None:
             raise RuntimeError("the import had no summary")
         failed = {file.path for file in summary.failed}.union(files_with_erased_words(summary))
-        failed.update(file.path for file in summary.kept_back)
+        failed.update(file.path for file in (*summary.kept_back, *list_held_changes(summary)))
         stamps = [
             scan_result.stamps[path]
             for path, file in scan_result.changed.items()
@@ -150,6 +156,13 @@ class FollowedFolderService:
     def share_kept(self, request: ShareKeptRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Publish the files that waited for the user's approval, and that the user has now approved."""
         return self._find_follower(request.path).share_kept_back(frozenset(request.files))
+
+    async def set_audience(self, folder: Path, audience: str) -> None:
+        """Give the later files of the followed folders at and below `folder` another audience."""
+        for path, follower in list(self._followers.items()):
+            if path.is_relative_to(folder):
+                await self._env.store.write(partial(set_folder_audience, path=path, audience=audience))
+                follower.folder = replace(follower.folder, audience=audience)
 
     async def list_alerts(self) -> list[Alert]:
         remedy = (
@@ -195,6 +208,18 @@ class FollowedFolderService:
             if covered_paths := follower.unreported_picture_paths.intersection(follower.picture_warnings):
                 text = f"{min(covered_paths)} was shared, and shows a picture that a shape may have covered"
                 alerts.append(Alert("folder-covered-picture", text, list_folders_hint))
+            notes = [
+                (file.path, file.error)
+                for file in follower.failed_files
+                if NoticeCode.CREDENTIAL_IN_CHANGE.matches(file.error)
+            ]
+            if path_and_note := min((*notes, *follower.unreported_notes.items()), default=None):
+                code = (
+                    "folder-new-rule"
+                    if NoticeCode.NEW_RULE.matches(path_and_note[1])
+                    else "folder-credential"
+                )
+                alerts.append(Alert(code, ": ".join(path_and_note), list_folders_hint))
         return alerts
 
     async def _find_shared_early(self, follower: FolderFollower) -> list[str]:
@@ -271,11 +296,14 @@ class FollowedFolderService:
         default = self._config.config.default_audience
         follower = self._followers.get(path)
         current = FollowedFolder(path, None, default, DEFAULT_REST_S) if follower is None else follower.folder
+        audience = request.audience or request.choice
+        if follower is None and audience is None:
+            choice = await self._env.store.read(lambda db: FolderChoices(db).find(path))
+            audience = None if choice is None else choice.audience
         return replace(
             current,
-            audience=current.audience
-            if request.audience is None
-            else find_audience(self._importer.people, request.audience),
+            audience=current.audience if audience is None else find_audience(self._importer.people, audience),
+            asks_about_unshown=current.asks_about_unshown or request.unshown is not None,
             default_audience=current.default_audience
             if widens_audience(current.default_audience, default)
             else default,
@@ -309,6 +337,12 @@ class FollowedFolderService:
             task.cancel()
             with suppress(asyncio.CancelledError):
                 await task
+
+    async def _mark_notes_reported(self, follower: FolderFollower) -> None:
+        steps = [note.next_step for note in follower.unreported_notes.values()]
+        follower.unreported_notes.clear()
+        if items := [str(step.facts["item"]) for step in steps if step is not None]:
+            await self._env.store.write(lambda db: mark_newly_private(db, items, ()))
 
     async def _describe_folder(self, follower: FolderFollower) -> shapes.FollowedFolder:
         folder = follower.folder
@@ -351,9 +385,13 @@ class FollowedFolderService:
             gone_items = {file.path: parse_cid(file.id) for file in gone}
             return sent_copy_notes(db, people, changed_items | gone_items)
 
-        paths_and_notes = (*follower.picture_warnings.items(), *follower.file_notes.items())
+        paths_and_notes = (
+            *follower.picture_warnings.items(),
+            *(dict(follower.file_notes) | follower.unreported_notes).items(),
+        )
         notes = [FileNote(path, note) for path, note in paths_and_notes]
         follower.unreported_picture_paths.clear()
+        await self._mark_notes_reported(follower)
         notes = [*await self._env.store.read(name_sent_copies), *notes]
         file_count, summary = await self._env.store.read(read)
         return shapes.FollowedFolder(

@@ -35,6 +35,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.sources.imports import add_imported_items, begin_import
 from pknd.transfer.importing.analysis_pool import AnalysisPool
+from pknd.transfer.importing.document_facts import DocumentFacts
 from pknd.transfer.importing.other_programs.vault_folders import VaultFolders
 from pknd.transfer.importing.reporting.sent_copies import sent_copy_notes
 from pknd.transfer.importing.scan import ImportScan, describe_failure
@@ -79,6 +80,7 @@ class BatchWriter:
         env: Environment,
         publisher: Publisher,
         pool: AnalysisPool,
+        documents: DocumentFacts,
         scan: ImportScan,
         plans: Mapping[int, FilePlan],
         folder_plan: FolderPlan,
@@ -88,6 +90,7 @@ class BatchWriter:
         self._env = env
         self._publisher = publisher
         self._pool = pool
+        self._documents = documents
         self._scan = scan
         self._plans = plans
         self._folder_plan = folder_plan
@@ -190,7 +193,10 @@ class BatchWriter:
             plan = self._plans[number]
             path = scan.path(number)
             try:
-                content = self._publisher.with_media_details(scan.parsed_content(number))
+                file = scan.files[number].file
+                content = self._documents.complete(
+                    file.path, file.digest, scan.parsed_content(number), keep=False
+                )
                 is_new_file = plan.source is None and plan.file.path == path
                 if is_new_file and number not in self._folder_plan.without_folder_names:
                     content = self._vault_folders.with_folder_tag(path, content)

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from pkn_protocol.control.steps import Notice
 from pkn_protocol.control.work import FailedFile, FileNote
+from pkn_protocol.file_formats import document_format
 from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.archive_privacy import is_kept_private
 from pknd.formats.capture.files.folder import FoundFile
@@ -39,6 +40,8 @@ from pknd.social.trust.audiences import choose_audience, clamp_audience, widens_
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.audience_changes import is_withdrawn
+from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.settings import OLD_RULES_UNTIL
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
@@ -63,6 +66,8 @@ from pknd.transfer.importing.round_trip.unpacked_exports import (
     match_converted_notion_file,
 )
 from pknd.transfer.importing.scan import MAY_BE_RENAMED, ImportScan, ScannedFile, describe_failure
+
+_NEW_MARKS_REASON = "it was shared with parts that pkn now keeps back"
 
 
 class FileScanner:
@@ -203,6 +208,9 @@ class FileScanner:
             export_match=export_match,
             stated_audience=parsed.audience,
             is_separate_copy=copy is not None,
+            is_document=parsed.text is None and document_format(parsed.media_type, parsed.name) is not None,
+            unshown=() if export_match or scan.converted.is_converted_entry(read.path) else parsed.unshown,
+            credentials=parsed.credentials,
         )
         scan.files[number] = scanned
         self._mark_if_retracted(db, scanned, read)
@@ -273,10 +281,32 @@ class FileScanner:
         elif is_kept_private(read.parsed) and not scanned.is_changed and scanned.old_audience:
             # The user may have shared this very archive. It keeps its readers, and gets no others.
             scanned.rules = replace(scanned.rules, stated_in_file=scanned.old_audience)
-            scanned.is_shared_archive = scanned.old_audience != PRIVATE and (
-                read.path in scan.named_paths or not is_standalone(db, source.item)
-            )
+            is_chosen = read.path not in scan.named_paths and is_standalone(db, source.item)
+            if scanned.old_audience != PRIVATE and not is_chosen:
+                scanned.new_rule = f"{scanned.rules.reason}; publish the file by itself to keep it shared"
+        elif read.parsed.has_new_marks or read.parsed.credentials:
+            self._check_new_rules(db, scanned, read.parsed, source)
         return scanned.old_audience
+
+    def _check_new_rules(
+        self, db: sqlite3.Connection, scanned: ScannedFile, parsed: ParsedContent, source: Source
+    ) -> None:
+        """Leave an unchanged file as it is if a release with fewer rules shared it. It is named once."""
+        version = get_record(db, source.record)
+        is_same_file = not scanned.is_changed or (source.file.content == scanned.file.content is not None)
+        if scanned.old_audience in (None, PRIVATE) or version is None or not is_same_file:
+            return
+        scanned.predates_rules = version.record.time <= (OLD_RULES_UNTIL.get(db) or 0)
+        if not (scanned.predates_rules and parsed.has_new_marks):
+            return
+        # Only pkn has changed, and a new version would not take the old one back.
+        scanned.source = replace(source, file=replace(source.file, digest=scanned.file.digest))
+        reason = _NEW_MARKS_REASON
+        if parsed.audience is not None and widens_audience(parsed.audience, scanned.old_audience):
+            reason = parsed.audience_reason or f"its text says {parsed.audience}"
+        scanned.rules = replace(scanned.rules, stated_in_file=scanned.old_audience, reason=reason)
+        if scanned.audience == scanned.old_audience:
+            scanned.new_rule = scanned.rules.reason
 
     def _recognise_exported(
         self, db: sqlite3.Connection, files: BlockFiles, read: ReadFile
@@ -309,6 +339,7 @@ class FileScanner:
             export_match=listed.match,
             is_own_export=True,
             stated_audience=read.parsed.audience,
+            credentials=read.parsed.credentials,
         )
         if hidden_hrefs := private_hrefs(read.parsed, listed.audience):
             self._scan.written_links.hidden[number] = hidden_hrefs
@@ -327,23 +358,14 @@ class FileScanner:
     def _audience_rules_for(
         self, db: sqlite3.Connection, parsed: ParsedContent, source: Source | None, path: Path
     ) -> AudienceRules:
-        # The usual command for a whole folder must not undo a move to fewer readers.
-        keeps_narrowed_audience = (
-            source is not None
-            and path not in self._scan.named_paths
-            and is_withdrawn(db, source.item)
-            and widens_audience(
-                audience_of_source(db, source) or PRIVATE,
-                self._scan.requested_audience or PRIVATE,
-                self._scan.people,
-            )
-        )
+        scan = self._scan
+        requested, keeps_existing = self._request_for(db, source, path)
         rules = AudienceRules(
-            self._scan.default_audience,
-            self._scan.requested_audience,
+            scan.default_audience,
+            requested,
             parsed.audience,
             parsed.audience_reason,
-            keeps_existing=self._scan.keeps_audience or keeps_narrowed_audience,
+            keeps_existing=keeps_existing,
             saved_from=None
             if path in self._scan.team_files.by_path
             else self._saved_files.audience_limit(db, parsed, source),
@@ -351,6 +373,28 @@ class FileScanner:
             people=self._scan.people,
         )
         return self._interned_rules.setdefault(rules, rules)
+
+    def _request_for(
+        self, db: sqlite3.Connection, source: Source | None, path: Path
+    ) -> tuple[str | None, bool]:
+        """Return the audience that the user asks for a file, and whether its item keeps its own audience."""
+        scan = self._scan
+        requested = scan.requested_audience
+        if self._job.unmoved_paths is not None:
+            return requested, path in self._job.unmoved_paths
+        chosen = scan.chosen_audience(path)
+        if source is None:
+            return chosen or requested, scan.keeps_audience
+        is_narrowed = path not in scan.named_paths and is_withdrawn(db, source.item)
+        if chosen is None and not is_narrowed:
+            return requested, scan.keeps_audience
+        old_audience = audience_of_source(db, source) or PRIVATE
+        # A choice is about new files. It takes no readers from an item that the user has shared by hand.
+        if chosen is not None and not widens_audience(chosen, old_audience, scan.people):
+            return chosen, True
+        # The usual command for a whole folder must not undo a move to fewer readers.
+        is_widened = widens_audience(old_audience, requested or PRIVATE, scan.people)
+        return requested, scan.keeps_audience or is_widened
 
 
 def _limit_to_copy(rules: AudienceRules, copy: SeparateCopy) -> AudienceRules:

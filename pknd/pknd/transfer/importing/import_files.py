@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Mapping
+from collections.abc import AsyncGenerator, Container, Mapping, Sequence
 from contextlib import aclosing, nullcontext
 from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import (
@@ -24,18 +25,31 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.transfer.importing.analysis_pool import AnalysisPool
+from pknd.transfer.importing.document_facts import DocumentFacts
 from pknd.transfer.importing.file_selection import SelectedFiles
 from pknd.transfer.importing.job import ImportJob
 from pknd.transfer.importing.matching.older_sources import migrate_sources
 from pknd.transfer.importing.other_programs.converted_exports import ConvertedExports
-from pknd.transfer.importing.other_programs.exports import ExportConverter, collapse_export_paths
+from pknd.transfer.importing.other_programs.exports import (
+    DRY_RUN_CACHE_SECONDS,
+    ExportConverter,
+    collapse_export_paths,
+)
 from pknd.transfer.importing.stages.apply import apply_plan, remember_left_out
-from pknd.transfer.importing.stages.decide import decide
-from pknd.transfer.importing.stages.match import match_files
-from pknd.transfer.importing.stages.read import find_files, read_files
+from pknd.transfer.importing.stages.decide import FileDecision, ImportPlan, decide
+from pknd.transfer.importing.stages.match import MatchedFiles, match_files
+from pknd.transfer.importing.stages.read import ReadFiles, find_files, read_documents, read_files
 from pknd.transfer.importing.stages.report import preview, report
 
 _LARGE_IMPORT_FILES = 5000
+
+
+class _Planned(NamedTuple):
+    """The results of the first three stages."""
+
+    read: ReadFiles
+    matched: MatchedFiles
+    plan: ImportPlan
 
 
 class Importer:
@@ -45,8 +59,11 @@ class Importer:
         self._env = env
         self._publisher = publisher
         self._config = config
-        self._write_lock = asyncio.Lock()
+        self.write_lock = asyncio.Lock()
+        """Held while an import writes, and while a folder gets other readers."""
         self._export_converter = ExportConverter(env, publisher.check_free_bytes)
+        self._documents = DocumentFacts(publisher.media, env.store.files)
+        self._documents_expiry: asyncio.TimerHandle | None = None
 
     @property
     def people(self) -> PeopleView:
@@ -67,7 +84,7 @@ class Importer:
         Only one import writes at a time, since concurrent imports could turn one file into two items.
         """
         async with (
-            nullcontext() if request.dry_run else self._write_lock,
+            nullcontext() if request.dry_run else self.write_lock,
             aclosing(
                 self._convert_and_import(
                     request, selection, ConvertedExports(unreadable_paths=dict(unreadable_paths or {}))
@@ -76,6 +93,33 @@ class Importer:
         ):
             async for step in steps:
                 yield step
+
+    async def decide_widening(
+        self, roots: Sequence[Path], audience: str, unmoved_paths: Container[Path]
+    ) -> AsyncGenerator[Progress | Sequence[FileDecision], None]:
+        """Decide on the files of `roots` as an import for `audience` would. Yield the decisions last."""
+        paths = tuple(map(str, roots))
+        request = ImportRequest(paths, audience, dry_run=True, widen=True, share_kept=False, unshown=())
+        job = replace(self._make_job(request, ConvertedExports(), None), unmoved_paths=unmoved_paths)
+        try:
+            async with aclosing(self._plan(job, None)) as planning:
+                while isinstance(planned := await anext(planning), Progress):
+                    yield planned
+            yield list(planned.plan.decisions.values())
+        finally:
+            self._expire_documents(DRY_RUN_CACHE_SECONDS)
+            removal = asyncio.to_thread(job.converted.conversions.remove_temp_files)
+            await wait_for_thread(asyncio.ensure_future(removal))
+
+    async def close(self) -> None:
+        if self._documents_expiry is not None:
+            self._documents_expiry.cancel()
+        await asyncio.to_thread(self._documents.clear)
+
+    def _expire_documents(self, seconds: float) -> None:
+        if self._documents_expiry is not None:
+            self._documents_expiry.cancel()
+        self._documents_expiry = asyncio.get_running_loop().call_later(seconds, self._documents.clear)
 
     async def _convert_and_import(
         self, request: ImportRequest, selection: SelectedFiles | None, converted: ConvertedExports
@@ -88,6 +132,8 @@ class Importer:
             if request.widen is None and selection is None:
                 # Earlier clients ask the user themselves, and do not send the answer.
                 request = replace(request, widen=True)
+        if request.choice is not None:
+            request = replace(request, choice=find_audience(self.people, request.choice))
         request = await asyncio.to_thread(_with_canonical_paths, request)
         pool = AnalysisPool()
         summary = None
@@ -109,6 +155,7 @@ class Importer:
                     else:
                         yield event
         finally:
+            self._expire_documents(DRY_RUN_CACHE_SECONDS if request.dry_run else 0)
             try:
                 await wait_for_thread(asyncio.ensure_future(asyncio.to_thread(pool.close)))
             finally:
@@ -131,27 +178,42 @@ class Importer:
         selection: SelectedFiles | None,
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Read, match, decide, apply and report. A dry run previews the plan, and applies nothing."""
-        await migrate_sources(self._env, keep_metadata=self._publisher.keep_metadata)
         job = self._make_job(request, converted, selection)
-        found = await asyncio.to_thread(find_files, job)
-        if not request.dry_run:
-            await remember_left_out(job, found.left_out)
-        async with aclosing(read_files(job, found, None if request.dry_run else pool)) as reading:
-            while isinstance(read := await anext(reading), Progress):
-                yield read
-        matched = await match_files(job, read)
-        plan = await asyncio.to_thread(decide, job, read, matched)
-        writing = preview(job, read, plan) if request.dry_run else apply_plan(job, read, matched, plan, pool)
-        async with aclosing(writing):
+        async with aclosing(self._plan(job, None if request.dry_run else pool)) as planning:
+            while isinstance(planned := await anext(planning), Progress):
+                yield planned
+        read, matched, plan = planned
+        if request.dry_run:
+            yield await asyncio.to_thread(lambda: report(job, read, matched, plan, preview(read, plan)))
+            return
+        async with aclosing(apply_plan(job, read, matched, plan, pool)) as writing:
             while isinstance(applied := await anext(writing), Progress):
                 yield applied
         yield await asyncio.to_thread(report, job, read, matched, plan, applied)
+
+    async def _plan(
+        self, job: ImportJob, pool: AnalysisPool | None
+    ) -> AsyncGenerator[Progress | _Planned, None]:
+        if self._documents_expiry is not None:
+            self._documents_expiry.cancel()
+        await migrate_sources(self._env, keep_metadata=self._publisher.keep_metadata)
+        found = await asyncio.to_thread(find_files, job)
+        if not job.request.dry_run:
+            await remember_left_out(job, found.left_out)
+        async with aclosing(read_files(job, found, pool)) as reading:
+            while isinstance(read := await anext(reading), Progress):
+                yield read
+        matched = await match_files(job, read)
+        async with aclosing(read_documents(job, read.scan)) as steps:
+            async for progress in steps:
+                yield progress
+        yield _Planned(read, matched, await asyncio.to_thread(decide, job, read, matched))
 
     def _make_job(
         self, request: ImportRequest, converted: ConvertedExports, selection: SelectedFiles | None
     ) -> ImportJob:
         if selection is None:
-            check_writer(self.people, request.audience)
+            check_writer(self.people, request.audience or request.choice)
         return ImportJob(
             self._env,
             self._publisher,
@@ -160,7 +222,9 @@ class Importer:
             [Path(path) for path in request.paths],
             converted,
             self._config.config.default_audience if selection is None else selection.default_audience,
+            self._documents,
             selection,
+            has_own_default=self._config.is_set("default_audience"),
         )
 
 

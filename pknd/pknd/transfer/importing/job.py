@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from pathlib import Path
 from typing import TypeVar
 
@@ -15,6 +15,7 @@ from pkn_protocol.values import value_class
 from pknd.library.publishing.publisher import Publisher
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
+from pknd.transfer.importing.document_facts import DocumentFacts
 from pknd.transfer.importing.file_selection import SelectedFiles
 from pknd.transfer.importing.other_programs.converted_exports import ConvertedExports
 
@@ -34,7 +35,12 @@ class ImportJob:
     """The files and folders as the user named them."""
     converted: ConvertedExports
     default_audience: str
+    documents: DocumentFacts
     selection: SelectedFiles | None = None
+    unmoved_paths: Container[Path] | None = None
+    """Set when a folder is to get more readers: the files whose items keep their readers in any case."""
+    has_own_default: bool = False
+    """Whether the user has set `default_audience`."""
 
     @property
     def roots(self) -> list[Path]:

@@ -21,7 +21,8 @@ from pknd.formats.capture.exports.archive_privacy import is_kept_private
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.unreadable import unreadable_error
 from pknd.formats.capture.notes.drawings import is_canvas
-from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
+from pknd.formats.capture.parsed_content import CaptureError, Credential, ParsedContent
+from pknd.formats.hidden_content import HiddenContent
 from pknd.library.links.file_names import FileNameIndex
 from pknd.library.links.targets import (
     outermost_folders,
@@ -32,6 +33,8 @@ from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.files import digest_of_file
 from pknd.library.sources.planning import AudienceRules
+from pknd.social.trust.audiences import choose_audience
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.sources.imports import import_roots_of
 from pknd.storage.store.sources.source_files import (
@@ -39,6 +42,7 @@ from pknd.storage.store.sources.source_files import (
     SourceFile,
 )
 from pknd.transfer.importing.content_cache import ContentCache
+from pknd.transfer.importing.folder_choices import FolderChoices
 from pknd.transfer.importing.other_programs.converted_exports import ConvertedExports
 from pknd.transfer.importing.other_programs.former_addresses import FormerAddresses
 from pknd.transfer.importing.other_programs.sites import SiteFinder
@@ -79,8 +83,16 @@ class ScannedFile:
     """Whether the file may reveal where it was taken, even after its metadata is removed."""
     needs_link: bool = False
     """Whether the file is part of an export, and stays private unless a page embeds it or links to it."""
-    is_shared_archive: bool = False
-    """Whether the file is an archive that an earlier release shared without checking its contents."""
+    new_rule: str | None = None
+    """Why pkn would now keep back this unchanged file, which an earlier release has shared."""
+    predates_rules: bool = False
+    """Whether a release up to 0.9 published the file's version. It is set only where that matters."""
+    is_document: bool = False
+    """Whether the file's text is known only after the reader of documents has parsed it."""
+    document_warnings: tuple[str, ...] = ()
+    unshown: tuple[HiddenContent, ...] = ()
+    """The kinds of content that readers get with the file, although pkn does not show them."""
+    credentials: tuple[Credential, ...] = ()
     is_doubted: bool = False
     """Whether the user may have retracted the file or kept it private before.
 
@@ -101,6 +113,11 @@ class ScannedFile:
     """Whether the file is a copy of an exported file. No item is matched to it by its name."""
     stated_audience: str | None = None
     """The audience that the file itself stated when it was read."""
+
+    @property
+    def audience(self) -> str:
+        """The audience that the file gets, by what is known so far."""
+        return self.rules.decide(self.old_audience)[0]
 
     @property
     def is_kept_back(self) -> bool:
@@ -158,6 +175,7 @@ class ImportScan:
     keeps_audience: bool = False
     """If true, an item keeps its audience unless its file states one. See `SelectedFiles`."""
     may_widen: bool | None = None
+    choices: FolderChoices | None = None
     converted: ConvertedExports = field(default_factory=ConvertedExports)
     content_cache: ContentCache = field(default_factory=ContentCache)
     written_links: WrittenLinks = field(default_factory=WrittenLinks)
@@ -176,6 +194,25 @@ class ImportScan:
     def is_upload(self) -> bool:
         """Whether a browser has uploaded the files."""
         return any(is_uploaded(path / "-") for path in self.named_paths)
+
+    def chosen_audience(self, path: Path) -> str | None:
+        """Return the audience that a new file gets from a choice about its folder, if that choice counts."""
+        choice = None if self.choices is None else self.choices.find(path.parent)
+        if choice is None or choice.audience == self.requested_audience:
+            return None
+        if self.requested_audience is None:
+            return choice.audience
+        if self.keeps_audience:
+            return choice.audience if any(map(choice.folder.is_relative_to, self.named_paths)) else None
+        # The usual command for a whole folder must not undo the choice of fewer readers for a part of it.
+        if path in self.named_paths or self.named_paths.isdisjoint(choice.folder.parents):
+            return None
+        audience = choose_audience(self.requested_audience, choice.audience, PRIVATE)
+        return None if audience == self.requested_audience else audience
+
+    def usual_audience(self, path: Path) -> str:
+        """Return the audience that a new file at this path gets unless something limits it."""
+        return self.chosen_audience(path) or self.requested_audience or self.default_audience
 
     def may_convert(self, db: sqlite3.Connection, path: Path) -> bool:
         """Tell whether a document may become a page. An exported file stays as it is. Blocking."""
@@ -232,7 +269,10 @@ class ImportScan:
         has_other_readers = parsed.audience != scanned.stated_audience and not is_kept_private(parsed)
         if has_other_readers or digest != scanned.file.digest:
             # It may be for fewer people by now.
-            raise CaptureError("changed", "it changed while it was imported", "import it again")
+            self._reread_errors[number] = CaptureError(
+                "changed", "it changed while it was imported", "import it again"
+            )
+            raise self._reread_errors[number]
         return parsed
 
     def read_as_legacy(self, path: Path) -> ParsedContent | None:
@@ -284,6 +324,10 @@ def begin_scan(
             roots.append(vault)
     team_files = TeamFiles()
     team_files.add_exports(converted, request, people)
+    choices = FolderChoices(db)
+    if not keeps_audience:
+        folders = [path for path in paths if path.is_dir() and path not in converted.folders]
+        choices.add_request(request, [folder for folder in folders if not is_uploaded(folder / "-")], now)
     return ImportScan(
         request.audience,
         default_audience,
@@ -303,6 +347,7 @@ def begin_scan(
         named_paths=frozenset(paths),
         keeps_audience=keeps_audience,
         may_widen=request.widen,
+        choices=choices,
         converted=converted,
     )
 

@@ -6,11 +6,13 @@ import contextlib
 import errno
 import os
 import shutil
+import tempfile
 import threading
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
+from typing import IO
 
 from pkn_protocol.records.ids import BadId, Cid, cid_text, parse_cid
 from pkn_system import system
@@ -171,6 +173,12 @@ class BlockFiles:
                 shutil.rmtree(path, ignore_errors=True)
             else:
                 system.delete(path)
+
+    def open_nameless_file(self) -> IO[bytes]:
+        """Open an unbuffered file on the blocks' volume, which vanishes when it is closed."""
+        folder = self._folder / _UNFINISHED_WRITES_FOLDER
+        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        return tempfile.TemporaryFile(dir=folder, buffering=0)
 
     def make_temporary_folder(self, name: str) -> Path:
         """Make a temporary folder on the blocks' volume. The next start deletes it."""

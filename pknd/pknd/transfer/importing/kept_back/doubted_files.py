@@ -37,7 +37,7 @@ def mark_doubted_files(
         and not scanned.is_retracted
         and PRIVATE
         not in (
-            scan.requested_audience or scanned.rules.stated_in_file or scan.default_audience,
+            scanned.rules.requested or scanned.rules.stated_in_file or scan.default_audience,
             scanned.rules.stated_in_file,
         )
     ]

@@ -233,7 +233,7 @@ class KeptBackCheck:
         return [self._renamed.rows[path]] if path in self._renamed.rows else []
 
     def _note_outgoing_picture(self, scanned: ScannedFile) -> None:
-        audience = scanned.rules.decide(scanned.old_audience)[0]
+        audience = scanned.audience
         content = scanned.file.content
         if not (content and scanned.rules.embedding_audiences) or scanned.is_retracted or scanned.is_doubted:
             return
@@ -292,9 +292,9 @@ class KeptBackCheck:
             hashes = self._hashes.get(number)
             if scanned is None or hashes is None or _is_checked_as_attachment(scanned) != attachments:
                 continue
-            if scanned.is_retracted or scanned.is_doubted:
+            if scanned.is_retracted or scanned.is_doubted or scanned.is_kept_back:
                 continue
-            audience = scanned.rules.decide(scanned.old_audience)[0]
+            audience = scanned.audience
             rows = [*match.rows, *(row for _, row in match.folders)]
             rows += [hashes.to_kept_back_row(Reason.SIMILAR, text.audience) for text in match.vanished_notes]
             causes = [row for row in rows if self._is_restricted_by(row, scanned, audience)]
@@ -380,12 +380,8 @@ class KeptBackCheck:
         """Remember a file if it has fewer readers than the other files of the import get by default."""
         scan = self._scan
         path = scanned.file.path
-        audience = scanned.rules.decide(scanned.old_audience)[0]
-        usual_audience = (
-            scan.default_audience
-            if path in scan.named_paths
-            else scan.requested_audience or scan.default_audience
-        )
+        audience = scanned.audience
+        usual_audience = scan.default_audience if path in scan.named_paths else scan.usual_audience(path)
         if (
             scanned.is_retracted
             or scanned.is_doubted

@@ -1,4 +1,4 @@
-"""Shared files that pkn keeps private since 0.9, although the user has changed nothing.
+"""Shared files that a newer pkn keeps private, although the user has changed nothing.
 
 The user may have meant to share such a file, so imports name it only once.
 """
@@ -17,14 +17,14 @@ from pknd.transfer.importing.scan import ImportScan, ScannedFile
 from pknd.transfer.importing.structure.outside_notes import links_in_left_out_notes
 
 
-def skip_named_archives(db: sqlite3.Connection, scan: ImportScan) -> list[str]:
-    """Drop the notice on each shared archive or list that the user knows of. Return the others' item ids."""
+def skip_named_items(db: sqlite3.Connection, scan: ImportScan) -> list[str]:
+    """Drop the notice on each shared file that the user knows of. Return the others' item ids."""
     unnamed = []
     for file in scan.files.values():
-        if file.is_shared_archive and file.source is not None:
+        if file.new_rule is not None and file.source is not None:
             item = cid_text(file.source.item)
             if IGNORED_ITEM.of(item).exists(db):
-                file.is_shared_archive = False
+                file.new_rule = None
             else:
                 unnamed.append(item)
     return unnamed
@@ -52,11 +52,9 @@ def _is_unchanged_attachment(file: ScannedFile) -> bool:
     return is_unchanged and bool(file.rules.embedding_audiences)
 
 
-def mark_newly_private(
-    db: sqlite3.Connection, named_archives: Sequence[str], drawings: Sequence[str]
-) -> None:
-    """Record that the user knows of these archives, and is to be told only once of these drawings."""
-    for item in named_archives:
+def mark_newly_private(db: sqlite3.Connection, named_items: Sequence[str], drawings: Sequence[str]) -> None:
+    """Record that the user knows of these items, and is to be told only once of these drawings."""
+    for item in named_items:
         IGNORED_ITEM.of(item).put(db, b"")
     for item in drawings:
         NAMED_ONCE.of(item).put(db, b"")

@@ -32,7 +32,7 @@ from pknd.library.sources.erased_words import ENDED_NOTICE, ENDED_TITLE_NOTICE
 from pknd.library.sources.files import find_source_path
 from pknd.library.sources.planning import FilePlan
 from pknd.library.versions.editors import may_edit
-from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.audiences import AUDIENCES
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.sources.source_files import Source, paths_of, sources_of
@@ -208,7 +208,7 @@ def _group_unknown_files(
     unknown = defaultdict[str, dict[int, tuple[str, str]]](dict)
     is_upload = scan.is_upload
     for number, plan in plans.items():
-        may_match_by_name = name_in(plan.audience) is not None or (is_upload and plan.audience == PRIVATE)
+        may_match_by_name = name_in(plan.audience) is not None or (is_upload and plan.audience in AUDIENCES)
         scanned = scan.files[number]
         if scanned.source is None and may_match_by_name and not scanned.is_separate_copy:
             unknown[plan.audience][number] = (

@@ -66,7 +66,7 @@ def match_moved_folders(
             if scanner.skips_retracted and was_retracted(db, replace(scanned.file, path=old_path)):
                 scanned.is_retracted = True
             continue
-        usual_audience = scan.requested_audience or scan.default_audience
+        usual_audience = scan.usual_audience(path)
         audience = audience_of_source(db, source) or PRIVATE
         # Names alone must not bring a text to more readers than a new file gets.
         if is_certain or audience == PRIVATE or not widens_audience(usual_audience, audience, scan.people):

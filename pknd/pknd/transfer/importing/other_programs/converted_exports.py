@@ -25,6 +25,7 @@ from pkn_protocol.control.work import (
     LeftItem,
     PlannedFile,
     Progress,
+    UnshownFile,
 )
 from pkn_protocol.values import dataclass, value_class
 from pknd.formats.capture.exports.archive_privacy import (
@@ -51,7 +52,9 @@ from pknd.transfer.importing.other_programs.vault_folders import nested_tag, wit
 
 _MARKDOWN_TYPE = "text/markdown"
 
-_SummaryLine = TypeVar("_SummaryLine", FailedFile, FileNote, GoneFile, IgnoredFile, LeftItem, PlannedFile)
+_SummaryLine = TypeVar(
+    "_SummaryLine", FailedFile, FileNote, GoneFile, IgnoredFile, LeftItem, PlannedFile, UnshownFile
+)
 
 
 @value_class
@@ -115,7 +118,7 @@ class ConvertedExports:
         for export, files in self._private_files_by_export.items():
             omissions.add(
                 private_export_omission(export),
-                PurePath(self._display_path(f"{format_path(Path(export.folder))}/-")).parent.name,
+                PurePath(self.display_path(f"{format_path(Path(export.folder))}/-")).parent.name,
                 len(files),
             )
         omissions.update(self.omissions)
@@ -157,6 +160,11 @@ class ConvertedExports:
             names = export.members if folder == own_folder else export.members | export.extra_names
             yield from (folder / name for name in sorted(names))
         yield from self._notion_folders.private_paths
+
+    def is_converted_entry(self, path: Path) -> bool:
+        """Tell whether pkn wrote a file from an export, and so left out all that it does not understand."""
+        location = self._locate_in_export(path)
+        return location is not None and not location[0].format.is_zipped_folder
 
     def needs_link(self, path: Path) -> bool:
         """Tell whether an export's file is shared only with the readers of pages linking to it. Blocking."""
@@ -219,7 +227,7 @@ class ConvertedExports:
         if not (self.exports or self._display_paths):
             return step
         if isinstance(step, Progress):
-            return replace(step, what=self._display_path(step.what))
+            return replace(step, what=self.display_path(step.what))
         return replace(
             step,
             failed=(
@@ -236,11 +244,13 @@ class ConvertedExports:
                 *self._rewrite_paths(step.notes),
             ),
             left=self._rewrite_paths(step.left),
-            withheld=tuple(map(self._display_path, step.withheld)),
+            withheld=tuple(map(self.display_path, step.withheld)),
             doubled=self._rewrite_paths(step.doubled),
             continued=self._rewrite_paths(step.continued),
             unconfirmed=self._rewrite_paths(step.unconfirmed),
             cautions=self._rewrite_paths(step.cautions),
+            unshown=self._rewrite_paths(step.unshown),
+            credentials=self._rewrite_paths(step.credentials),
             gone=self._rewrite_paths(step.gone),
             files=self._rewrite_paths(step.files),
             ignored=(
@@ -281,14 +291,15 @@ class ConvertedExports:
                 return export, text[len(folder) :].replace(os.sep, "/")
         return None
 
-    def _display_path(self, path: str) -> str:
+    def display_path(self, path: str) -> str:
+        """Return the path by which the user knows a file, also an entry of an export."""
         if (display_path := self._display_paths.get(Path(path))) is not None:
             return display_path
         location = self._locate_in_export(Path(path))
         return path if location is None else f"{format_path(location[0].file)}/{location[1]}"
 
     def _rewrite_paths(self, lines: Sequence[_SummaryLine]) -> tuple[_SummaryLine, ...]:
-        return tuple(replace(line, path=self._display_path(line.path)) for line in lines)
+        return tuple(replace(line, path=self.display_path(line.path)) for line in lines)
 
 
 def _as_bookmark(parsed: ParsedContent, url: str) -> ParsedContent:

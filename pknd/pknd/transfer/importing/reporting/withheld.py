@@ -18,7 +18,7 @@ from pknd.transfer.importing.scan import MAY_BE_RENAMED, ImportScan, ScannedFile
 def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -> list[FileNote]:
     """List notices on the files that get more readers only if the user agrees.
 
-    Also list the archives that an earlier release shared without asking.
+    Also list the files that an earlier release shared, and that pkn would keep back now.
 
     Raises:
         DomainError: with `strict`, if a file's changes would go to people outside the requested audience.
@@ -27,14 +27,14 @@ def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -
     for scanned in scan.files.values():
         if scanned.old_audience is None or scanned.is_kept_back:
             continue
-        if scanned.is_shared_archive and scanned.source is not None:
+        if scanned.new_rule is not None and scanned.source is not None:
             text = (
-                f"it is still for {describe_audience(people, scanned.old_audience)}, but "
-                f"{scanned.rules.reason}"
+                f"it is still for {describe_audience(people, scanned.old_audience)}, but {scanned.new_rule}"
             )
-            advice = "publish the file by itself to keep it shared"
             make_private = NextStep(Step.MAKE_PRIVATE, {"item": cid_text(scanned.source.item)})
-            notes.append(FileNote(format_path(scanned.file.path), Notice(f"{text}; {advice}", make_private)))
+            notes.append(
+                FileNote(format_path(scanned.file.path), Notice(text, make_private, NoticeCode.NEW_RULE))
+            )
         (actual, _), (desired, _) = (
             scanned.rules.decide(scanned.old_audience),
             scanned.rules.desired_audience(scanned.old_audience),
@@ -89,7 +89,6 @@ def narrow_audience_notes(
 
     Files that state their own audience need no notice.
     """
-    usual_audience = scan.requested_audience or scan.default_audience
     for number, plan in plans.items():
         # The end of `draft: true` changes no text.
         may_be_former_draft = (
@@ -97,6 +96,7 @@ def narrow_audience_notes(
         )
         if plan.is_same and not may_be_former_draft:
             continue
+        usual_audience = scan.usual_audience(plan.file.path)
         if NoticeCode.READERS_OF_SOURCES.matches(plan.reason) or plan.reason == MAY_BE_RENAMED:
             yield FileNote(
                 format_path(plan.file.path),
@@ -126,10 +126,6 @@ def _suggest_sharing_action(scanned: ScannedFile, audience: str, people: PeopleV
     share its pictures.
     """
     label = audience_label(people, audience)
-    if (
-        scanned.links
-        and scanned.source is not None
-        and scanned.rules.decide(scanned.old_audience)[0] == scanned.old_audience
-    ):
+    if scanned.links and scanned.source is not None and scanned.audience == scanned.old_audience:
         return NextStep(Step.SHARE_ITEM, {"item": cid_text(scanned.source.item), "audience": label})
     return NextStep(Step.IMPORT_FOR, {"file": format_path(scanned.file.path), "audience": label})

@@ -22,6 +22,8 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.library.editing.filing import move_to_folders
 from pknd.library.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.library.sources.planning import FilePlan
+from pknd.storage.store.settings import UNSHOWN_KNOWN
+from pknd.storage.store.sources.kept_back import hash_path
 from pknd.storage.store.sources.source_files import (
     mark_maybe_retracted,
     move_source,
@@ -33,7 +35,9 @@ from pknd.storage.store.sources.source_files import (
 from pknd.storage.store.sources.standalone import mark_standalone
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
+from pknd.transfer.importing.folder_choices import remember_choice
 from pknd.transfer.importing.job import ImportJob
+from pknd.transfer.importing.kept_back.item_limits import remember_limits
 from pknd.transfer.importing.kept_back.kept_back_rows import (
     build_left_out_rows,
     folders_to_remember,
@@ -96,6 +100,7 @@ async def apply_plan(
         job.env,
         job.publisher,
         pool,
+        job.documents,
         scan,
         to_write,
         plan.folder_plan,
@@ -103,7 +108,7 @@ async def apply_plan(
     )
     written = writer.progress
     started_at = job.env.now()
-    await _store_findings(job, matched, plan)
+    await _store_findings(job, scan, matched, plan)
     async for progress in _move_items(job, plan.folder_plan, written.notes):
         yield progress
     if scan.sites.addresses.has_changed:
@@ -130,11 +135,14 @@ async def apply_plan(
             async for progress in steps:
                 yield progress
     await _mark_named_once(job, read, plan, published)
+    await remember_limits(job, scan, published)
     yield AppliedImport(published, replaced, written.notes, list(written.failed.values()), relinked_count)
 
 
-async def _store_findings(job: ImportJob, matched: MatchedFiles, plan: ImportPlan) -> None:
+async def _store_findings(job: ImportJob, scan: ImportScan, matched: MatchedFiles, plan: ImportPlan) -> None:
     store = job.env.store
+    for choice in scan.choices.new if scan.choices else ():
+        await store.write(partial(remember_choice, choice=choice))
     if matched.kept_back_check.has_changes:
         await store.write(partial(matched.kept_back_check.save, now=job.env.now()))
     # Store the doubts first, since they may rest on the matched items that are stored next.
@@ -176,6 +184,18 @@ async def _mark_named_once(
     drawings = await asyncio.to_thread(find_earlier_drawings, read.scan, left_items, read.left_out)
     if plan.named_items or drawings:
         await job.env.store.write(lambda db: mark_newly_private(db, plan.named_items, drawings))
+    known_paths = [
+        plan.decisions[number].path
+        for number, file in plan.unshown.items()
+        if file.shared and (number in published or plan.decisions[number].action is Action.KEEP)
+    ]
+
+    def mark_known(db: sqlite3.Connection) -> None:
+        for path in known_paths:
+            UNSHOWN_KNOWN.of(hash_path(path)).put(db, b"")
+
+    if known_paths:
+        await job.env.store.write(mark_known)
 
 
 async def _move_items(

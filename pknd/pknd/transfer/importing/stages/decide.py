@@ -10,6 +10,7 @@ from pathlib import Path
 
 from pkn_protocol.control.work import (
     FileNote,
+    UnshownFile,
 )
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.reading import format_path
@@ -21,9 +22,8 @@ from pknd.storage.store.sources.source_files import (
 )
 from pknd.transfer.importing.job import ImportJob
 from pknd.transfer.importing.kept_back.doubted_files import DOUBTED_REASON, mark_doubted_files
-from pknd.transfer.importing.kept_back.newly_private import (
-    skip_named_archives,
-)
+from pknd.transfer.importing.kept_back.newly_private import skip_named_items
+from pknd.transfer.importing.kept_back.unseen_content import UnshownCheck, hold_credentials
 from pknd.transfer.importing.matching.item_matching import keep_current_folders, match_existing_items
 from pknd.transfer.importing.reporting.left_behind import (
     find_replaced_versions,
@@ -95,6 +95,8 @@ class ImportPlan:
     named_items: Sequence[str]
     """The shared items that `withheld` names only this once."""
     picture_warnings: Sequence[FileNote]
+    unshown: Mapping[int, UnshownFile]
+    """The files to name because they hold data that pkn does not show."""
 
     def select_plans(self, action: Action) -> dict[int, FilePlan]:
         return _select_plans(self.decisions, action)
@@ -118,10 +120,14 @@ def decide(job: ImportJob, read: ReadFiles, matched: MatchedFiles) -> ImportPlan
         doubted = store.read_blocking(
             lambda db: mark_doubted_files(db, scan, matched.discovered_sources, job.people.me)
         )
+    hold_credentials(job, scan)
+    unshown_check = store.read_blocking(lambda db: UnshownCheck(db, job, scan))
+    unshown_check.limit_readers()
     store.read_blocking(matched.kept_back_check.check_notes)
     links.resolve_links()
+    unshown_check.hold_new_files()
     store.read_blocking(matched.kept_back_check.check_attachments)
-    return store.read_blocking(lambda db: _Planner(db, job, scan, matched).plan(doubted))
+    return store.read_blocking(lambda db: _Planner(db, job, scan, matched).plan(doubted, unshown_check))
 
 
 def _select_plans(decisions: Mapping[int, FileDecision], action: Action) -> dict[int, FilePlan]:
@@ -145,7 +151,7 @@ class _Planner:
         self._decisions: dict[int, FileDecision] = {}
         self._old_paths = set(matched.moves.values())
 
-    def plan(self, doubted: Sequence[SourceFile]) -> ImportPlan:
+    def plan(self, doubted: Sequence[SourceFile], unshown_check: UnshownCheck) -> ImportPlan:
         db, job, scan = self._db, self._job, self._scan
         for number, scanned in scan.files.items():
             self._decisions[number] = self._decide_file(scanned)
@@ -157,8 +163,7 @@ class _Planner:
             for number, plan in _select_plans(self._decisions, Action.KEEP).items()
             if may_lack_links(db, scan, number, plan, job.people.me)
         ]
-        # Nobody reads the summary of a followed folder's own import.
-        named_items = [] if scan.keeps_audience else skip_named_archives(db, scan)
+        named_items = skip_named_items(db, scan)
         withheld = withheld_file_notes(scan, job.people, strict=job.selection is None)
         to_write = _select_plans(self._decisions, Action.PUBLISH)
         picture_warnings, postponed = check_uncovered_pictures(scan, to_write)
@@ -174,8 +179,14 @@ class _Planner:
             unconfirmed,
             find_replaced_versions(db, to_write, job.people),
             withheld,
-            named_items,
+            # Nobody reads the summary of a followed folder's own import.
+            [] if scan.keeps_audience else named_items,
             picture_warnings,
+            {
+                number: file
+                for number, file in unshown_check.list_group(db)
+                if number in self._decisions and self._decisions[number].plan is not None
+            },
         )
 
     def _decide_file(self, scanned: ScannedFile) -> FileDecision:

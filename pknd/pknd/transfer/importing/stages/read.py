@@ -22,11 +22,12 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.folder import FoundFile, unreadable_file
 from pknd.formats.capture.files.reading import format_path
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.file_scanner import FileScanner
 from pknd.transfer.importing.file_selection import walk_request
 from pknd.transfer.importing.job import ImportJob
-from pknd.transfer.importing.scan import ImportScan, begin_scan
+from pknd.transfer.importing.scan import ImportScan, ScannedFile, begin_scan
 
 _FILES_PER_READ = 128
 MAX_FILES = 1_000_000
@@ -96,6 +97,37 @@ async def read_files(
     if scan.keeps_audience:
         await job.read_store(partial(scanner.read_parts_shared_early, files=block_files, left_out=left_out))
     yield ReadFiles(replace(found, paths=paths), scan, scanner, left_out)
+
+
+async def read_documents(job: ImportJob, scan: ImportScan) -> AsyncGenerator[Progress, None]:
+    """Read the documents that other people would get, for their credentials and unshown parts."""
+
+    def may_go_out(scanned: ScannedFile) -> bool:
+        # A private upload may be shared later, when its file is gone.
+        is_shared = scanned.audience != PRIVATE or scan.is_upload
+        return is_shared and (scanned.is_changed or scanned.audience != scanned.old_audience)
+
+    documents = await asyncio.to_thread(
+        lambda: [scanned for scanned in scan.files.values() if scanned.is_document and may_go_out(scanned)]
+    )
+    for read_count, scanned in enumerate(documents, 1):
+        await asyncio.to_thread(_read_document, job, scan, scanned)
+        yield Progress(read_count, None, format_path(scanned.file.path))
+
+
+def _read_document(job: ImportJob, scan: ImportScan, scanned: ScannedFile) -> None:
+    try:
+        parsed = scan.parsed_content(scanned.number)
+    except DomainError as error:
+        # The file is not read again, so it cannot go out unchecked.
+        scanned.document_warnings = (error.line(),)
+        return
+    scan.content_cache.put(scanned.number, parsed)
+    document = job.documents.complete(scanned.file.path, scanned.file.digest, parsed, keep=True)
+    scanned.credentials = document.credentials
+    scanned.document_warnings = tuple(text for text in document.warnings if text not in scanned.notices)
+    if not (scanned.export_match or scan.converted.is_converted_entry(scan.path(scanned.number))):
+        scanned.unshown = document.unshown
 
 
 def _begin(db: sqlite3.Connection, job: ImportJob) -> tuple[ImportScan, FileScanner]:

@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
-import asyncio
+import os
 from collections import Counter
-from collections.abc import AsyncGenerator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
 
+from pkn_protocol.amounts import summarise_names
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.control.work import (
     FailedFile,
     FileNote,
     ImportSummary,
     PlannedFile,
-    Progress,
 )
-from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, suffix_of
 from pkn_protocol.records.ids import parse_cid
-from pknd.base.errors import DomainError
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
-from pknd.library.publishing.publisher import Publisher
+from pknd.formats.hidden_content import hidden_content_warning
 from pknd.library.sources.erased_words import ERASED_NOTICE
 from pknd.library.sources.planning import FilePlan
 from pknd.social.trust.audiences import audience_label
@@ -43,21 +43,23 @@ from pknd.transfer.importing.stages.apply import AppliedImport
 from pknd.transfer.importing.stages.decide import Action, ImportPlan
 from pknd.transfer.importing.stages.match import MatchedFiles
 from pknd.transfer.importing.stages.read import ReadFiles
+from pknd.transfer.importing.structure.folder_planning import is_in_imported_folder
 from pknd.transfer.importing.structure.relinking import dead_link_notes
 
+_MAX_NAMED_UNSHOWN = 3
 
-async def preview(
-    job: ImportJob, read: ReadFiles, plan: ImportPlan
-) -> AsyncGenerator[Progress | AppliedImport, None]:
-    """Yield progress, and last the result that applying a plan would have."""
+
+def preview(read: ReadFiles, plan: ImportPlan) -> AppliedImport:
+    """Return the result that applying a plan would have."""
+    scan = read.scan
     to_write = plan.select_plans(Action.PUBLISH)
-    notes = []
-    for checked_count, (number, file_plan) in enumerate(to_write.items() if job.selection is None else (), 1):
-        path = file_plan.file.path
-        if file_plan.audience != PRIVATE and suffix_of(path.name) in STRUCTURED_SUFFIXES:
-            notes += await asyncio.to_thread(_hidden_part_warnings, read.scan, number, job.publisher)
-            yield Progress(checked_count, len(to_write), format_path(path))
-    yield AppliedImport(to_write, plan.replaced, notes)
+    notes = [
+        FileNote(format_path(scan.converted.conversions.path_on_disk(scan.path(number))), warning)
+        for number, file_plan in to_write.items()
+        if file_plan.audience != PRIVATE
+        for warning in scan.files[number].document_warnings
+    ]
+    return AppliedImport(to_write, plan.replaced, notes)
 
 
 def report(
@@ -78,7 +80,10 @@ def report(
         plan.old_paths,
     )
     gone_items = {file.path: parse_cid(file.id) for file in missing_files}
+    waiting = plan.list_notes(Action.WAIT)
+    credentials = _list_credentials(imported, waiting)
     notes = (
+        *credentials,
         *_scan_notices(scan, imported),
         *plan.withheld,
         *scan.notes,
@@ -98,7 +103,7 @@ def report(
         by_audience=dict(Counter(audience_label(people, file.audience) for file in imported.values())),
         dry_run=job.request.dry_run,
         skipped=tuple(plan.list_notes(Action.SKIP)),
-        notes=notes,
+        notes=_with_one_unshown_warning(job, scan, plan, notes),
         left=tuple(
             describe_left_item(left_item, people, moves=number in applied.redirected)
             for number, left_item in describe_old_items(imported).items()
@@ -119,8 +124,27 @@ def report(
         account=store.read_blocking(
             lambda db: build_import_report(db, scan, {**unchanged, **imported}, people)
         ),
-        kept_back=(*plan.list_notes(Action.WAIT), *waiting_folders(left_out)),
+        kept_back=(*(note for note in waiting if not _names_credential(note)), *waiting_folders(left_out)),
+        unshown=tuple(plan.unshown.values()),
+        credentials=credentials,
+        unchosen=_find_unchosen_folders(job, scan, plan) if job.request.dry_run else (),
     )
+
+
+def _names_credential(note: FileNote) -> bool:
+    return NoticeCode.CREDENTIAL_IN_CHANGE.matches(note.note)
+
+
+def _list_credentials(imported: Mapping[int, FilePlan], waiting: Sequence[FileNote]) -> tuple[FileNote, ...]:
+    private_files = (
+        FileNote(
+            format_path(plan.file.path),
+            Notice(f"{plan.reason}, so it stays private", code=NoticeCode.CREDENTIAL),
+        )
+        for plan in imported.values()
+        if NoticeCode.CREDENTIAL.matches(plan.reason) and plan.audience == PRIVATE
+    )
+    return (*filter(_names_credential, waiting), *private_files)
 
 
 def _list_cautions(
@@ -156,14 +180,43 @@ def _scan_notices(scan: ImportScan, plans: Mapping[int, FilePlan]) -> list[FileN
     ]
 
 
-def _hidden_part_warnings(scan: ImportScan, number: int, publisher: Publisher) -> list[FileNote]:
-    """List warnings about the hidden parts of a document, before it is shared."""
-    try:
-        warnings = publisher.with_media_details(scan.parsed_content(number)).warnings
-    except DomainError as error:
-        warnings = (error.line(),)
-    path = format_path(scan.converted.conversions.path_on_disk(scan.path(number)))
-    return [FileNote(path, warning) for warning in warnings if warning not in scan.files[number].notices]
+def _with_one_unshown_warning(
+    job: ImportJob, scan: ImportScan, plan: ImportPlan, notes: Sequence[FileNote]
+) -> tuple[FileNote, ...]:
+    """Replace the warnings about single files' unshown data by one about all that go out without a yes."""
+    covered_paths = {
+        format_path(scanned.file.path): hidden_content_warning(scanned.unshown)
+        for scanned in scan.files.values()
+        if scanned.unshown and scanned.rules.embedding_audiences is None
+    }
+    notes = [note for note in notes if covered_paths.get(note.path) != note.note]
+    unasked = [file for file in plan.unshown.values() if file.shared and not file.agreed]
+    if not unasked:
+        return tuple(notes)
+    first, *others = unasked
+    warning = covered_paths[first.path]
+    if others:
+        names = [Path(job.converted.display_path(file.path)).name for file in others]
+        warning += f"; pkn also cannot show all of {summarise_names(names, _MAX_NAMED_UNSHOWN)}"
+    return (FileNote(first.path, warning), *notes)
+
+
+def _find_unchosen_folders(job: ImportJob, scan: ImportScan, plan: ImportPlan) -> tuple[str, ...]:
+    """List the folders that are imported for the first time, while nothing says who may read them."""
+    if job.request.audience or job.has_own_default or job.selection or scan.choices is None:
+        return ()
+    files = [scan.files[number] for number in plan.decisions]
+    folders = []
+    for folder in filter(Path.is_dir, job.converted.without_exports(job.roots)):
+        is_known = job.env.store.read_blocking(partial(is_in_imported_folder, folder=folder))
+        if is_known or scan.choices.find(folder) is not None:
+            continue
+        # A moved folder, or one from another computer, has its items already.
+        prefix = os.path.join(folder, "")  # noqa: PTH118
+        has_item = [file.source is not None for file in files if str(file.file.path).startswith(prefix)]
+        if 2 * sum(has_item) <= len(has_item):
+            folders.append(format_path(folder))
+    return tuple(folders)
 
 
 def _count_shared_geotagged_files(scan: ImportScan, plans: Mapping[int, FilePlan]) -> int:

@@ -105,9 +105,14 @@ class FolderPlan:
             put_import_root(db, path, import_root)
 
 
+def is_in_imported_folder(db: sqlite3.Connection, folder: Path) -> bool:
+    """Tell whether a folder was imported before, by itself or with a folder around it."""
+    return any(get_import_root(db, path) for path in (folder, *folder.parents))
+
+
 def needs_folder_name_consent(db: sqlite3.Connection, folder: Path) -> bool:
     """Tell whether a followed folder has subfolders, and the user was never asked to share their names."""
-    if any(get_import_root(db, path) for path in (folder, *folder.parents)):
+    if is_in_imported_folder(db, folder):
         return False
     return any(Path(os.fsdecode(path)).parent != folder for path in source_paths_below(db, folder))
 
@@ -140,9 +145,9 @@ class FolderPlanner:
                 _outermost_root(key[0], self._requested_folders) if plan.current_id is None else None
             )
             groups_by_root.setdefault(root, {}).setdefault(key, {})[number] = plan
-        audience = self._scan.requested_audience or self._scan.default_audience
         shares_names = self._request.folder_names
         for path in self._requested_folders:
+            audience = self._scan.usual_audience(path / "-")
             groups_by_root.setdefault(root := self._cached_find_root(path, audience), {})
             stored_root = self._load_import_root(path)
             if shares_names and (
@@ -278,7 +283,7 @@ class FolderPlanner:
         )
         import_root = ImportRoot(
             old_root.shares_names if shares_names is None else shares_names,
-            self._scan.requested_audience or old_root.audience,
+            self._scan.requested_audience or self._request.choice or old_root.audience,
             self._requested_folder or old_root.destination,
         )
         if import_root != stored_root:

@@ -135,7 +135,7 @@ class LinkResolver:
             unrestricted_rules = replace(file.rules, embedding_audiences=None)
             audience = unrestricted_rules.decide(file.old_audience)[0]
             path = self._scan.path(file.number)
-            if audience == file.rules.decide(file.old_audience)[0]:
+            if audience == file.audience:
                 # The assumed note alone must not turn the file into an attachment.
                 file.rules = file.rules if file.number in self._scan.linked else unrestricted_rules
             elif audience == file.old_audience and file.source and file.source.digest == file.file.digest:
@@ -206,10 +206,7 @@ class LinkResolver:
         self._narrow_or_postpone_attachments()
         self._release_unrestricted_files()
         for scanned in self._scan.files.values():
-            if (
-                scanned.old_audience is not None
-                and scanned.rules.decide(scanned.old_audience)[0] != scanned.old_audience
-            ):
+            if scanned.old_audience is not None and scanned.audience != scanned.old_audience:
                 # Links to the file mean the item that it becomes now.
                 del self._scan.items[scanned.number]
 
@@ -333,7 +330,7 @@ class LinkResolver:
         if scanned.is_doubted or scanned.is_kept_back:
             # The note may merely have changed, so its attachments keep their readers.
             return attachment.old_audience or PRIVATE
-        return PRIVATE if scanned.is_retracted else scanned.rules.decide(scanned.old_audience)[0]
+        return PRIVATE if scanned.is_retracted else scanned.audience
 
 
 def _is_plain_text(path: Path) -> bool:

@@ -1,0 +1,42 @@
+"""Two questions of an import: who may read a folder, and whether to share what pkn cannot show."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import click
+
+from pkn_cli.output.amounts import count
+from pkn_cli.output.import_plan import unshown_lines
+from pkn_cli.output.paths import short_path
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import prose_width
+from pkn_cli.output.wrapping import wrap
+from pkn_protocol.control.work import UnshownFile
+
+_CHOICES = (
+    ("private", "Only me", "You search it, and pkn suggests a note when a friend asks."),
+    ("trusted", "The people I trust", "They find and read it, also those whom you trust later."),
+    ("public", "Everybody", "Anyone can find it, read it and keep a copy."),
+)
+_INDENT = " " * 5
+
+
+def ask_for_readers(folders: Sequence[str]) -> str:
+    """Ask who may read these folders. Return an audience, or the name that the user typed for one."""
+    click.echo(sanitized(f"Who may read {', '.join(map(short_path, folders))}?"), err=True)
+    for number, (_, label, meaning) in enumerate(_CHOICES, 1):
+        lines = wrap(f"{label}. {meaning}", prose_width() - len(_INDENT))
+        click.echo(f"  {number}  " + f"\n{_INDENT}".join(lines), err=True)
+    audiences = {str(number): audience for number, (audience, _, _) in enumerate(_CHOICES, 1)}
+    answer = str(click.prompt("A number, or a team's name", default="1", err=True)).strip()
+    return audiences.get(answer, answer)
+
+
+def ask_about_unshown(files: Sequence[UnshownFile], roots: Sequence[str]) -> tuple[str, ...]:
+    """List the files that hold more than pkn shows, and return the paths that the user agrees to share."""
+    for line in unshown_lines(files, roots, prose_width()):
+        click.echo(line, err=True)
+    pronoun = "it" if len(files) == 1 else "them"
+    question = f"Share {count(len(files), 'such file')} too? If not, nobody new gets {pronoun}."
+    return tuple(file.path for file in files) if click.confirm(question, err=True) else ()

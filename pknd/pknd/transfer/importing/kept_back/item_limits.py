@@ -1,0 +1,88 @@
+"""The widest audience that an imported file allowed, for the day when its folder gets more readers.
+
+By then a draft may have lost its mark, and an upload's file is gone.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+from pkn_protocol.records.ids import Cid
+from pknd.library.contents.secret_check import describe_credentials
+from pknd.social.trust.audiences import AUDIENCES
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.storage.store.settings import ITEM_LIMIT
+from pknd.storage.store.sources.source_files import source_at
+from pknd.transfer.importing.job import ImportJob
+from pknd.transfer.importing.scan import ImportScan, ScannedFile
+
+
+class ItemLimit(NamedTuple):
+    """An audience that an item gets at most together with its folder, and the reason."""
+
+    audience: str
+    reason: str = ""
+
+
+ATTACHMENT_LIMIT = ItemLimit(PRIVATE, "no note that gets the new readers shows it")
+"""The limit of an uploaded file that gets other readers only together with a note."""
+
+
+def limit_of(db: sqlite3.Connection, item: Cid) -> ItemLimit | None:
+    value = ITEM_LIMIT.of(item).get(db)
+    return None if value is None else ItemLimit(*value)
+
+
+def put_limit(db: sqlite3.Connection, item: Cid, limit: ItemLimit) -> None:
+    ITEM_LIMIT.of(item).put(db, limit)
+
+
+async def remember_limits(job: ImportJob, scan: ImportScan, published: Iterable[int]) -> None:
+    """Store the limits of the files that an import has published outside of teams."""
+
+    def find_limits() -> dict[Path, ItemLimit]:
+        is_upload = scan.is_upload
+        files = (scan.files[number] for number in published)
+        shown = {target for file in scan.files.values() for target in (*file.links, *file.shown)}
+        limits = (
+            (file.file.path, _upload_limit(file, file.number in shown) if is_upload else _stated_limit(file))
+            for file in files
+            if (is_upload or file.rules.stated_in_file) and file.audience in AUDIENCES
+        )
+        return {path: limit for path, limit in limits if limit is not None}
+
+    def store_limits(db: sqlite3.Connection) -> None:
+        for path, limit in limits.items():
+            if (source := source_at(db, path)) is None:
+                continue
+            # A former draft keeps its limit.
+            if limit.reason or limit_of(db, source.item) is None:
+                put_limit(db, source.item, limit)
+
+    if limits := await asyncio.to_thread(find_limits):
+        await job.env.store.write(store_limits)
+
+
+def _stated_limit(file: ScannedFile) -> ItemLimit | None:
+    stated = file.rules.stated_in_file
+    if stated is None or stated == PUBLIC:
+        return None
+    return ItemLimit(stated, f"when it was imported, {file.rules.reason or f'its text said {stated}'}")
+
+
+def _upload_limit(file: ScannedFile, is_shown: bool) -> ItemLimit:
+    if limit := _stated_limit(file):
+        return limit
+    if file.credentials:
+        return ItemLimit(PRIVATE, f"it holds {describe_credentials(file.credentials)}")
+    if file.rules.saved_from is not None:
+        return ItemLimit(file.rules.saved_from, file.rules.saved_reason)
+    if file.is_attachment and (is_shown or file.rules.embedding_audiences is not None):
+        return ATTACHMENT_LIMIT
+    if file.unshown:
+        return ItemLimit(PRIVATE, f"pkn cannot show all of it: {', '.join(file.unshown)}")
+    return ItemLimit(PUBLIC)

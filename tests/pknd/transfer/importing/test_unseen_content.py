@@ -1,0 +1,145 @@
+"""Files with data that pkn does not show, and notes with credentials."""
+
+from __future__ import annotations
+
+import json
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from pkn_protocol.control.folders import FollowRequest
+from pkn_protocol.control.items import PublishRequest
+from pknd.base.errors import DomainError
+from pknd.storage.store.settings import OLD_RULES_UNTIL
+from tests.support.folders import imported, items, write
+from tests.support.following import REST, Garden, following
+from tests.support.inside import Inside, until_so
+
+pytestmark = pytest.mark.slow
+
+PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
+CARDS = json.dumps([{"text": f"Ask for a higher salary before merger {number}."} for number in range(20)])
+BOARD = f'<title>Board</title><img src="pin.png"><script type="application/json">{CARDS}</script>'
+TOKEN = "gh" + "p_" + "R7kq2ZmV9xLw4TnB8cYd3HsJ6uPe1GaF5oKi"
+FOLDER: dict[str, str | bytes] = {
+    "kiln.md": "# Kiln\n\nThe [log](log.json) has the numbers.\n",
+    "log.json": '{"degrees": 1200}',
+    "board.html": BOARD,
+    "pin.png": PICTURE,
+    "cards.json": CARDS,
+    "clay.csv": "clay,kilos\nstoneware,20\n",
+}
+
+
+async def shared(home: Inside) -> set[str]:
+    found = await items(home)
+    return {title for title in found if any(item.audience != "private" for item in found[title])}
+
+
+def names(files: list[dict[str, Any]]) -> set[str]:
+    return {Path(file["path"]).name for file in files}
+
+
+async def test_unshown_data_needs_its_own_yes_which_covers_later_versions(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", FOLDER)
+    async with ann.running():
+        summary = await imported(ann, notes, audience="trusted", unshown=())
+        assert names(summary["unshown"]) == {"board.html", "cards.json"}
+        assert await shared(ann) == {"Kiln", "log.json", "clay.csv"}
+
+        await imported(ann, notes, audience="trusted", widen=True, unshown=(str(notes / "board.html"),))
+        assert await shared(ann) == {"Kiln", "log.json", "clay.csv", "Board", "pin.png"}
+
+        write(notes, {"board.html": BOARD + "<p>Thursday</p>"})
+        summary = await imported(ann, notes, unshown=())
+        assert (summary["by_audience"], summary["unshown"], summary["notes"]) == ({"trusted": 1}, [], [])
+
+
+async def test_a_script_shares_unshown_data_with_one_warning(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", FOLDER)
+    async with ann.running():
+        summary = await imported(ann, notes)
+        assert summary["by_audience"] == {"trusted": 6}
+        [warning] = summary["notes"]
+        assert "board.html" in str(warning) and "cards.json" in str(warning)
+        assert (await imported(ann, notes))["notes"] == []
+
+
+async def test_new_unshown_files_wait_in_a_folder_that_was_followed_with_the_question(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    garden = Garden(ann, write(tmp_path / "notes", {"leek.md": "# Leek\n"}))
+    async with ann.running():
+        request = FollowRequest(str(garden.folder), "trusted", REST, unshown=())
+        async for _ in ann.daemon.transfer.folders.follow(request):
+            pass
+        write(garden.folder, {"board.html": BOARD, "pin.png": PICTURE})
+        await until_so("the waiting files", garden.kept, {"board.html", "pin.png"})
+    async with ann.running():
+        await imported(ann, garden.folder)
+        await until_so("the waiting files", garden.kept, {"board.html", "pin.png"})
+        assert await garden.shared() == {"Leek"}
+        await garden.share("board.html")
+        await garden.share("pin.png")
+        assert await garden.shared() == {"Leek", "Board", "pin.png"}
+
+
+async def test_a_note_with_a_token_stays_private_and_a_shared_one_keeps_its_version(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    files = {"deploy.md": f"# Deploy\n\n![](pin.png) {TOKEN}\n", "pin.png": PICTURE, "kiln.md": "# Kiln\n"}
+    notes = write(tmp_path / "notes", files)
+    async with ann.running():
+        summary = await imported(ann, notes, audience="trusted")
+        assert await shared(ann) == {"Kiln"}
+        [held] = summary["credentials"]
+        assert "a GitHub token in line 3" in held["note"] and TOKEN not in str(summary)
+
+        before = (await items(ann))["Kiln"]
+        write(notes, {"kiln.md": f"# Kiln\n{TOKEN}\n"})
+        summary = await imported(ann, notes, audience="trusted", share_kept=True)
+        assert (summary["imported"], names(summary["credentials"])) == (0, {"kiln.md"})
+        assert [item.id for item in (await items(ann))["Kiln"]] == [item.id for item in before]
+
+        summary = await imported(ann, notes, audience="trusted", everything=True)
+        assert summary["by_audience"] == {"trusted": 3}
+
+
+async def test_publishing_a_token_needs_a_yes(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    path = str(write(tmp_path / "notes", {"deploy.md": f"# Deploy\n{TOKEN}\n"}) / "deploy.md")
+    async with ann.running() as daemon:
+        for request in (PublishRequest(path=path), PublishRequest(text=f"Deploy\n{TOKEN}")):
+            with pytest.raises(DomainError, match="a GitHub token in line 2"):
+                await daemon.library.items.publish(request)
+        await daemon.library.items.publish(PublishRequest(path=path, secret=True))
+        assert await shared(ann) == {"Deploy"}
+
+
+async def test_a_followed_note_waits_until_its_token_is_gone(tmp_path: Path) -> None:
+    async with following(tmp_path, {"kiln.md": "# Kiln\n"}) as garden:
+
+        async def alerts() -> list[str]:
+            return [alert.code for alert in await garden.one.daemon.transfer.folders.list_alerts()]
+
+        write(garden.folder, {"kiln.md": f"# Kiln\n{TOKEN}\n"})
+        await until_so("the alert", alerts, ["folder-credential"])
+        assert await garden.versions("Kiln") == 1
+        write(garden.folder, {"kiln.md": "# Kiln\nThe token is in the safe.\n"})
+        await until_so("the versions", partial(garden.versions, "Kiln"), 2)
+        await until_so("the alert", alerts, [])
+
+
+async def test_a_token_that_an_earlier_release_shared_is_named_once(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", {"deploy.md": f"# Deploy\n{TOKEN}\n"})
+    async with ann.running():
+        await imported(ann, notes, everything=True)
+        assert (await imported(ann, notes))["notes"] == []
+        await ann.env.store.write(lambda db: OLD_RULES_UNTIL.put(db, ann.env.now()))
+        [note] = (await imported(ann, notes))["notes"]
+        assert "--to private" in note["note"]
+        assert (await imported(ann, notes))["notes"] == []
+        assert await shared(ann) == {"Deploy"}
