@@ -119,6 +119,11 @@ def repeat_migration(db: sqlite3.Connection, number: int) -> None:
     recompute(db)
 
 
+def forget_deleted_rows(db: sqlite3.Connection) -> None:
+    """Let the next record take the row of a deleted one, as after a deletion by a release up to 0.9.0."""
+    db.execute("UPDATE last_deleted_record SET serial = 0")
+
+
 def garbage(path: Path) -> None:
     path.write_bytes(b"not a database " * 1000)
 

@@ -366,7 +366,9 @@ class Deliveries:
         untrusting_readers = readers & untrusting if pages else frozenset()
         if untrusting_readers:
             missing_trust = not_trusted_yet(sorted(map(view.label, untrusting_readers)))
-            reason = f"{reason}; {missing_trust}" if reason else missing_trust
+            reason = (
+                f"{reason}; {missing_trust}" if reason else f"{missing_trust}, so the whole text may wait"
+            )
         is_fetched_soon = not (readers - untrusting).isdisjoint(self._network.connected_authors())
         return Undelivered(
             label,

@@ -21,6 +21,7 @@ from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.settings import DOUBTED_AUTHOR
 from tests.pknd.finding.news.conftest import Reader, titles, told
+from tests.support.homes import forget_deleted_rows
 from tests.support.people import NOW, Person
 
 HOUR = 3_600_000
@@ -212,6 +213,7 @@ async def test_a_row_that_was_given_before_is_news_as_any_other(reader: Reader, 
 
     before = await reader.env.store.read(row)
     await reader.env.store.write(lambda db: remove_records(db, [before]))
+    await reader.env.store.write(forget_deleted_rows)
     await reader.takes(second)
     held = await reader.env.store.read(lambda db: get_record(db, second.id))
     assert held is not None and held.rowid == before

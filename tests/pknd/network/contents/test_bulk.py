@@ -35,6 +35,7 @@ from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.lookup import get_by_rowid, get_record
 from tests.support.disk import small_volume
+from tests.support.homes import forget_deleted_rows
 from tests.support.inside import Inside, until
 from tests.support.party import LOOPBACK, Party
 from tests.support.settling import settle
@@ -551,7 +552,7 @@ async def test_an_item_that_is_retracted_while_it_comes_leaves_nothing(tmp_path:
 
 
 async def test_an_item_that_follows_a_removed_one_gets_none_of_its_download(tmp_path: Path) -> None:
-    """The newest item expires during its download. SQLite gives its row to the next record."""
+    """The newest item expires during its download. The next record gets its row."""
     is_asked, may_come = asyncio.Event(), asyncio.Event()
 
     async def held_back() -> None:
@@ -567,6 +568,7 @@ async def test_an_item_that_follows_a_removed_one_gets_none_of_its_download(tmp_
         rows = "SELECT rowid, (SELECT max(rowid) FROM record) FROM record WHERE id = ?"
         row, last = ben.env.store.read_blocking(lambda db: db.execute(rows, (item,)).fetchone())
         await ben.env.store.write(lambda db: remove_records(db, range(row, last + 1)))
+        await ben.env.store.write(forget_deleted_rows)
         await ben.daemon.library.items.publish(PublishRequest(text="Mine.", audience="public"))
         following = ben.env.store.read_blocking(lambda db: get_by_rowid(db, row))
         assert following is not None and following.record.id != item

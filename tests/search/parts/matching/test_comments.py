@@ -19,7 +19,7 @@ from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_one_step
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.answering import answered
-from tests.support.homes import repeat_migration
+from tests.support.homes import forget_deleted_rows, repeat_migration
 from tests.support.people import NOW, Person
 
 ME = Person("me")
@@ -102,6 +102,7 @@ def test_a_comment_that_went_is_not_found_even_where_its_row_is_used_again(
     [[row]] = db.execute("SELECT rowid FROM record WHERE kind = 'comment'")
     db.execute("DELETE FROM record WHERE kind = 'comment'")
     assert found(db, "turbulence", near) == {}
+    forget_deleted_rows(db)
     comment(db, bruno, other, "Laminar", time=NOW - 1)
     assert db.execute("SELECT rowid FROM record WHERE kind = 'comment'").fetchall() == [(row,)]
     assert found(db, "turbulence", near) == {}

@@ -21,6 +21,7 @@ from pknd.storage.store.index.index import add_document
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.deleting.removal import remove_records
 from tests.support.empty_store import new_database
+from tests.support.homes import forget_deleted_rows
 from tests.support.indexing import texts
 from tests.support.people import NOW, Person
 from tests.support.sizes import examples
@@ -106,6 +107,7 @@ def test_a_reused_row_keeps_its_readers_in_each_snapshot(db, tmp_path):
         earlier.execute("BEGIN")
         assert not catalogue.readable_subset(earlier, is_open).mask[row]
         remove_records(db, [row])
+        forget_deleted_rows(db)
         assert ingest(db, OPEN.note("Wings"), now=NOW).rowid == row
         assert catalogue.readable_subset(db, is_open).mask[row]
         assert not catalogue.readable_subset(earlier, is_open).mask[row]
