@@ -27,6 +27,8 @@ from pkn_protocol.control.status import (
     Status,
 )
 
+_WHO_LEARNS_WHAT = "your friends and small teams which of your friends publish"
+
 
 def show_leads_notice(app: App, status: Status | None = None, *, may_ask: bool = True) -> None:
     """Tell a new user once that pkn reveals who the user's friends are to friends and colleagues.
@@ -46,11 +48,13 @@ def show_leads_notice(app: App, status: Status | None = None, *, may_ask: bool =
         app.note(f"to change it: {typed('config set {} {}', GIVE_LEADS, opposite_answer)}")
     elif claim_notice(app.home, GIVE_LEADS):
         if leads.gives:
-            app.note(f"pkn names your friends to others. {GIVE_LEADS_WARNING}")
-            app.note(f"to prevent that: {typed('config set {} false', GIVE_LEADS)}")
+            app.note(
+                f"pkn tells {_WHO_LEARNS_WHAT}; to prevent that: {typed('config set {} false', GIVE_LEADS)}"
+            )
         else:
-            app.note(f"pkn can name your friends to others. {GIVE_LEADS_WARNING}")
-            app.note(f"to allow that: {typed('config set {} true', GIVE_LEADS)}")
+            app.note(
+                f"pkn can tell {_WHO_LEARNS_WHAT}; to allow that: {typed('config set {} true', GIVE_LEADS)}"
+            )
 
 
 def _fetch_leads_state(app: App, status: Status | None) -> LeadsState | None:

@@ -14,13 +14,27 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import READABLE, Readable
 from pkn_protocol.control.readers import MAKE_PRIVATE
 
+FRIENDS_READ = "They can read all that you publish to trusted people"
+_EXAMPLE_TITLE_COLUMNS = 30
 
-def print_readable_items(readable: Readable) -> None:
-    if not readable.items or readable.since is None:
-        click.echo("They will be able to read what you publish to trusted people: nothing yet.", err=True)
-        return
-    kinds = ", ".join(count(number, sanitized(kind)) for kind, number in readable.kinds.items())
-    since_date = format_time(readable.since).partition(" ")[0]
+
+def describe_readable(readable: Readable) -> str:
+    """Say in one sentence what a new friend can read."""
+    if not readable.items:
+        return f"{FRIENDS_READ}: nothing yet."
+    example = "".join(
+        f', such as "{clip(sanitized(title), _EXAMPLE_TITLE_COLUMNS)}"' for title in readable.newest[:1]
+    )
+    return f"{FRIENDS_READ}, old versions too: {_count_kinds(readable)} so far{example}."
+
+
+def _count_kinds(readable: Readable) -> str:
+    return ", ".join(count(number, sanitized(kind)) for kind, number in readable.kinds.items())
+
+
+def _print_readable_items(readable: Readable) -> None:
+    kinds = _count_kinds(readable)
+    since_date = format_time(readable.since or 0).partition(" ")[0]
     click.echo(f"They will be able to read what you publish to trusted people, since {since_date}:", err=True)
     click.echo(f"  {kinds}" + (", the newest:" if readable.items > len(readable.newest) else ":"), err=True)
     for title in readable.newest:
@@ -38,7 +52,7 @@ def offer_to_make_private(app: App) -> None:
             raise
         return
     if readable_summary.items:
-        print_readable_items(readable_summary)
+        _print_readable_items(readable_summary)
     # An older daemon, whose reply has no `friends`, cannot make notes private.
     if readable_summary.items and readable_summary.friends is not None:
         click.echo(f"You can make these private first. {sanitized(readable_summary.losses)}", err=True)

@@ -50,6 +50,7 @@ from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.naming import name_commenter
 
 _INDENT = 2
+_HEADING_DOTS = frozenset("·•∙‧⋅・･᛫․·⸱")
 _MAX_REPLY_DEPTH = 5
 _MAX_FIELD_ENTRIES = 5
 """Maximum number of people or items that a field lists without --all."""
@@ -404,6 +405,14 @@ def _note_lines(
         yield from (margin + dim(line) for line in _wrap_to_terminal(remark))
 
 
+def _comment_bar(comment: Comment) -> str:
+    """Return the bar that sets a comment's text apart. A mere indent could pass for the heading of a reply.
+
+    A pipe keeps the bare text, unless the text has a dot like those of a heading.
+    """
+    return "" if is_piped() and _HEADING_DOTS.isdisjoint(comment.text) else f"{dim('│')} "
+
+
 def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
     name = worded(name_commenter(comment).credit)
     relationship_text = (
@@ -425,18 +434,20 @@ def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
     if width is not None:
         name = clip(name, max(width - indent - len(details_text), _INDENT))
     yield f"{'':{indent}}{bold(name)}{dim(details_text)}"
+    margin = " " * indent + _comment_bar(comment)
+    text_indent = indent + _INDENT
     if (quote := comment.quote) is not None:
         quote_text = f"on “{quote.exact}”"
         quote_text += {GONE: " (the passage is gone)", CHANGED: f", now “{quote.now}”"}.get(
             quote.state or "", ""
         )
         passage = sanitized(" ".join(quote_text.split()), prose=True)
-        for line in wrap(passage, width - indent if width else display_width(passage)):
-            yield f"{'':{indent}}{dim(line)}"
+        for line in wrap(passage, width - text_indent if width else display_width(passage)):
+            yield f"{margin}{dim(line)}"
     change = comment.suggestion
     for line in (
-        text_lines(comment.own_words, markdown=True, indent=indent)
+        text_lines(comment.own_words, markdown=True, indent=text_indent)
         if change is None
         else suggestion_lines(change, with_diff=change.state == "open")
     ):
-        yield f"{'':{indent}}{line}".rstrip(" ")
+        yield f"{margin}{line}".rstrip(" ")

@@ -108,6 +108,7 @@ from pknd.library.versions.shown_text import (
 from pknd.library.versions.successors import warn_of_concurrent_versions, warn_of_kind_change
 from pknd.library.versions.suggestion_views import with_edit_rights
 from pknd.network.contents.fetcher import Fetcher
+from pknd.social.people.petnames import warn_of_lost_key
 from pknd.social.trust.audiences import audience_label, find_audience, find_circle
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.references import find_person
@@ -732,6 +733,8 @@ class Items:
         audience = record.audience or PUBLIC
         link_cache = LinkCache(self.memo, self._env.store.changes, self._people.view)
 
+        online = self._holders().online
+
         def collect_warnings(db: sqlite3.Connection) -> tuple[str, ...]:
             warnings = extra_warnings if isinstance(extra_warnings, tuple) else extra_warnings(db)
             warnings += () if unchanged else self.links.warnings(db, record, link_cache)
@@ -740,6 +743,8 @@ class Items:
             )
             if record.item is not None and not unchanged:
                 warnings += warn_of_outdated_copies(db, self._people.view, record)
+            if not unchanged:
+                warnings += warn_of_lost_key(db, self._people.view, record.audience, online)
             return warnings if unchanged else warnings + self.mentions.check_published(db, record)
 
         warnings = await self._env.store.read(collect_warnings)

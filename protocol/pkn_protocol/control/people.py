@@ -192,7 +192,9 @@ class Person:
     distinct_name: str | None = None
     """The claimed name with the start of the key, if the bare name would not tell the person from another."""
     namesakes: tuple[str, ...] = ()
-    """The did:keys of the other people whom the user or a team calls by the name that this person claims."""
+    """The did:keys of the other people, named by the user or a team, who go by this person's claimed name."""
+    may_replace: str | None = None
+    """A friend among the `namesakes` who was not heard from since. This may be that friend with a new key."""
     known_by: tuple[str, ...] = ()
     """The did:keys of the friends and colleagues whose lists of friends have this stranger."""
     trusted_you: bool | None = None
@@ -235,9 +237,14 @@ class Readable:
 
 @dataclass(frozen=True, slots=True)
 class TrustRequest:
-    """A request to trust a person. `petname` is the user's name for them."""
+    """A request to trust a person. `petname` is the user's name for them.
+
+    `replaces` names a friend whose new key this is. That friend loses the user's trust and vouch, and gets a
+    name such as "Dev (old)". The person takes the friend's name, unless `petname` is given.
+    """
 
     petname: str | None = None
+    replaces: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -116,7 +116,7 @@ def test_who_names_three_friends_friends_through_one_partner_below_the_known_peo
     piped = anna.run("who", "autoclave")
     assert "Kilns" in piped.stdout and "through Carla" not in piped.stdout
     printed = piped.stderr
-    assert printed.count("Bea") == 1 and "Bea, through Carla" in printed
+    assert printed.count("Bea") == 1 and "~Bea (claimed), through Carla" in printed
     advice = printed.split("to ask through Carla: pkn ")[1].splitlines()[0]
     anna.pkn(*advice.split())
     settle()

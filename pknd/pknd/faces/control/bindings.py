@@ -408,7 +408,12 @@ def _bind_people_routes(router: Router, services: Services) -> None:
     bind(people.PERSON, services.social.people.person)
     bind(people.READABLE, services.social.people.summarise_readable)
     bind(readers.MAKE_PRIVATE, services.library.trusted_notes.make_private)
-    bind(people.TRUST, lambda ref, request: services.social.people.trust(ref, petname=request.petname))
+    bind(
+        people.TRUST,
+        lambda ref, request: services.social.people.trust(
+            ref, petname=request.petname, replaces=request.replaces
+        ),
+    )
     bind(people.UNTRUST, services.social.people.untrust)
     bind(people.BLOCK, services.social.people.block)
     bind(people.UNBLOCK, services.social.people.unblock)

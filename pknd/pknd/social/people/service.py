@@ -7,6 +7,7 @@ import sqlite3
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import People as PeopleShape
@@ -27,7 +28,14 @@ from pknd.social.circles.single_owner.rosters import (
 )
 from pknd.social.people.earlier_items import queue_newest_as_news, summarise_trusted_items, trust_end_time
 from pknd.social.people.identity import RecordWriter
-from pknd.social.people.petnames import assign_default_petnames, available_petnames, validate_petname
+from pknd.social.people.petnames import (
+    assign_default_petnames,
+    available_petnames,
+    find_replaceable_friend,
+    propose_petname,
+    retired_petname,
+    validate_petname,
+)
 from pknd.social.trust.leads import with_leads
 from pknd.social.trust.own_circles import (
     TRUSTED,
@@ -227,6 +235,11 @@ class People:
             did_key(friend) for friend in sorted(friends, key=lambda friend: -times[friend]) if times[friend]
         ]
 
+    async def propose_petname(self, ref: str) -> str | None:
+        """Return the name that a person would get if the user trusted them without choosing one."""
+        view = self.view
+        return await self._env.store.read(lambda db: propose_petname(db, view, find_person(db, view, ref)))
+
     async def summarise_readable(self) -> Readable:
         """Summarise the user's items that a trusted person can read."""
         view = self.view
@@ -238,20 +251,33 @@ class People:
         ref: str,
         *,
         petname: str | None,
+        replaces: str | None = None,
         in_transaction: Callable[[sqlite3.Connection], None] | None = None,
     ) -> Person:
         """Trust a person. If `petname` is None, the person keeps their present petname.
 
-        `in_transaction` is called in the transaction that stores the trust.
+        `replaces` names a friend whose new key this is. `in_transaction` is called in the transaction that
+        stores the trust.
         """
         author = await self._resolve_person(ref)
         self._check_not_self(author, "trust")
         self.check_not_removed()
         typed_petname = validate_petname(petname)
+        old_key = None if replaces is None else await self._resolve_replaced(replaces, author)
+        if old_key is not None:
+            # The user has confirmed that this name means the new key.
+            typed_petname = typed_petname or self.view.petname(old_key)
         new_petname = typed_petname if typed_petname is not None else self.view.petname(author)
         was_trusted = self.view.trust(author) is Trust.TRUSTED
 
-        def store_trust(db: sqlite3.Connection) -> int:
+        trust_ended_at = 0
+
+        def store_trust(db: sqlite3.Connection) -> None:
+            nonlocal trust_ended_at
+            if old_key is not None:
+                old_name = retired_petname(db, self.view, old_key)
+                set_opinion(db, old_key, Trust.TRUSTED, old_name, self._env.now())
+                self._withdraw_trust(db, old_key)
             if typed_petname is not None and is_known_key_prefix(db, typed_petname, self.view.me):
                 raise DomainError(
                     ErrorCode.CONFLICT,
@@ -274,9 +300,11 @@ class People:
                 mark_petname_chosen(db, author, typed_petname)
             if in_transaction is not None:
                 in_transaction(db)
-            return trust_ended_at
 
-        trust_ended_at = await self._env.store.write(store_trust)
+        if old_key is None:
+            await self._env.store.write(store_trust)
+        else:
+            await self._write_and_withdraw_vouch(old_key, store_trust)
         await self._env.store.pause.allow(_key_permission_id(TRUSTED, author))
         await self.refresh()
         await self.grant_current_key()
@@ -300,16 +328,23 @@ class People:
                 f"{self.view.label(author)} is not trusted" + (" but blocked" if is_blocked else ""),
                 NextStep(Step.UNBLOCK_PERSON, {"person": did_key(author)}) if is_blocked else "",
             )
-
-        def withdraw_trust(db: sqlite3.Connection) -> None:
-            remember_acquaintances(db, acquaintances(db, self.view.me))
-            withdraw_opinion(db, author, self._env.now())
-            retire_trusted_key(db, self._env)
-
+        withdraw_trust = partial(self._withdraw_trust, author=author)
         was_vouch_withdrawn = await self._write_and_withdraw_vouch(author, withdraw_trust)
         await self.refresh()
         await self.changed.notify()
         return replace(await self._describe(author), vouch_withdrawn=was_vouch_withdrawn)
+
+    def _withdraw_trust(self, db: sqlite3.Connection, author: AuthorId) -> None:
+        remember_acquaintances(db, acquaintances(db, self.view.me))
+        withdraw_opinion(db, author, self._env.now())
+        retire_trusted_key(db, self._env)
+
+    async def _resolve_replaced(self, ref: str, successor: AuthorId) -> AuthorId:
+        friend = await self._resolve_person(ref)
+        if friend == successor or friend not in self.view.trusted:
+            problem = f"{self.view.label(friend)} is not another friend, and so cannot be replaced"
+            raise DomainError(ErrorCode.CONFLICT, problem, NextStep(Step.LIST_PEOPLE))
+        return friend
 
     async def block(self, ref: str) -> Person:
         author = await self._resolve_person(ref)
@@ -480,12 +515,14 @@ def _describe_person(
     name = view.names.get(author) or relayed_name_of(db, author)
     other_name = None if author == view.me else name
     distinct_name = view.distinct_name(author, other_name) if other_name else name
-    namesakes = view.namesakes.given_to(other_name) - {author} if other_name else ()
+    namesakes = view.namesakes.known_as(other_name) - {author} if other_name else ()
+    old_key = find_replaceable_friend(view, author, online, last_seen) if namesakes else None
     return Person(
         id=did_key(author),
         name=name,
         distinct_name=None if distinct_name == name else distinct_name,
         namesakes=tuple(sorted(map(did_key, namesakes))),
+        may_replace=did_key(old_key) if old_key else None,
         known_by=tuple(map(did_key, view.leads.get(author, ()))),
         petname=view.petname(author),
         trust=view.trust(author),

@@ -135,8 +135,8 @@ def find_audience(view: PeopleView, typed: str, *, match_members: bool = True) -
         person = find_member(view, text)
     if person is None and (friends := _friends_claiming(view, text)):
         # A friend could take any name, and so get the notes that were meant for another.
-        labels = " or ".join(person_label(view, friend) for friend in friends)
-        raise DomainError(ErrorCode.BAD_REQUEST, explain_friends_claim(view, text, friends), f"type {labels}")
+        names = " or ".join(person_label(view, friend) for friend in friends)
+        raise DomainError(ErrorCode.BAD_REQUEST, explain_friends_claim(view, text, friends), f"type {names}")
     if person is None:
         left_circles = match_circles(view.left_circles, view, text)
         hint = NextStep(Step.LIST_CIRCLES) if left_circles else _AUDIENCE_HINT

@@ -37,9 +37,8 @@ class Namesakes:
     def __init__(self, given_names: Mapping[AuthorId, str], claimed_names: Mapping[AuthorId, str]) -> None:
         """`given_names` are petnames and names in teams. They replace a person's claimed name on screens."""
         self._given = _index(given_names)
-        self._claimed = _index(
-            {person: name for person, name in claimed_names.items() if person not in given_names}
-        )
+        self._claimed = _index(claimed_names)
+        self._named_people = given_names.keys()
 
     def given_to(self, name: str) -> set[AuthorId]:
         """Find the people whom the user or a team calls `name`."""
@@ -47,7 +46,14 @@ class Namesakes:
 
     def shown_as(self, name: str) -> set[AuthorId]:
         """Find the people who have `name` on screens, whether it is given or claimed."""
-        return self.given_to(name) | self._claimed.get(name_skeleton(name), set())
+        return self.given_to(name) | (self._claiming(name) - self._named_people)
+
+    def known_as(self, name: str) -> set[AuthorId]:
+        """Find the people with a given name who are called `name`, or call themselves so."""
+        return self.given_to(name) | (self._claiming(name) & self._named_people)
+
+    def _claiming(self, name: str) -> set[AuthorId]:
+        return self._claimed.get(name_skeleton(name), set())
 
     def could_mislead(self, name: str, reserved: Collection[str]) -> bool:
         """Tell whether a name without quotation marks could begin like a known person, or like a sentence."""

@@ -8,16 +8,15 @@ from typing import NamedTuple
 from aiohttp import web
 
 from pkn_protocol.control.collections import TreeRequest
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import InvitationState
 from pkn_protocol.control.people import Peer, Person, Trust
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
-from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import Speaker
-from pknd.faces.web.face import FACE, Face, KnownPeople, form_field, redirect_to
+from pknd.faces.web.face import FACE, Face, KnownPeople, redirect_to
 from pknd.faces.web.news.friends import newest_notes, recent_friends
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_change_lines
+from pknd.faces.web.teams.trusting import compare_fingerprints, trust_person
 
 _MAX_STRANGERS = 20
 _MAX_TOP_TAGS = 5
@@ -38,8 +37,8 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/people", _show_people),
         web.get("/people/{person}", _show_person),
-        web.get("/people/{person}/meet", _compare_fingerprints),
-        web.post("/people/{person}/trust", _trust_person),
+        web.get("/people/{person}/meet", compare_fingerprints),
+        web.post("/people/{person}/trust", trust_person),
         web.post("/people/{person}/{act:untrust|block|unblock|vouch|unvouch}", _handle_action),
     ]
 
@@ -134,39 +133,6 @@ async def _show_person(request: web.Request) -> web.StreamResponse:
         in_teams=await _newest_team_pages(face, person),
         **folder,
     )
-
-
-async def _compare_fingerprints(request: web.Request) -> web.StreamResponse:
-    """Show the key fingerprints of the user and another person, so that the two can compare them aloud.
-
-    Also show which items that person could read once the user trusts them.
-    """
-    face = request.app[FACE]
-    person = await face.social.people.person(request.match_info["person"])
-    me, readable_items_summary = await asyncio.gather(
-        face.library.identity.identity(), face.social.people.summarise_readable()
-    )
-    return face.render(
-        request,
-        "meet.html",
-        person=person,
-        called=KnownPeople.display_name(person),
-        theirs=person.fingerprint.split(),
-        mine=me.fingerprint.split(),
-        readable=readable_items_summary,
-    )
-
-
-async def _trust_person(request: web.Request) -> web.StreamResponse:
-    face = request.app[FACE]
-    fields = await face.read_form(request)
-    ref = request.match_info["person"]
-    person = await face.social.people.person(ref)
-    if person.trust is not Trust.TRUSTED and form_field(fields, "same") != "yes":
-        raise DomainError(ErrorCode.BAD_REQUEST, "Compare the six words first.")
-    name = " ".join(form_field(fields, "name").split()) or None
-    await face.social.people.trust(ref, petname=name)
-    return redirect_to(f"/people/{ref}")
 
 
 async def _handle_action(request: web.Request) -> web.StreamResponse:

@@ -1,0 +1,208 @@
+"""No chosen name passes for a friend's, and two people of one name are told apart."""
+
+import re
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import expect
+
+import pknd.faces.web
+from pkn_protocol.records.ids import did_key
+from pknd.social.trust.namesakes import name_skeleton
+from tests.support.chain import link, on_terminal, publish, run
+from tests.support.chromium import Visit, chromium  # noqa: F401
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.machines import join
+
+slow = pytest.mark.slow
+on_posix = pytest.mark.needs("posix")
+
+
+def rename(person, name):
+    person.pkn("config", "set", "name", name)
+    settle()
+
+
+def befriend(person, friend):
+    """Trust a person under the name that they claim."""
+    person.pkn("trust", friend.id, "--yes")
+    settle()
+
+
+def names_and_trust(person, *people):
+    return [(shown["petname"], shown["trust"]) for shown in (person.pkn("people", other) for other in people)]
+
+
+@pytest.fixture
+def reinstalled(tmp_path):
+    """Anna, the key that her friend Dev has lost, and the new Dev, who is connected to her."""
+    anna, old, new = (
+        InsideNode("Anna", tmp_path),
+        InsideNode("Dev", tmp_path),
+        InsideNode("Dev", tmp_path / "new"),
+    )
+    with running(anna, new):
+        with running(old):
+            link(anna, old)
+            old.publish("# Old kiln\n")
+            old_key = old.id
+            settle()
+        new.connect(anna)
+        new.trust(anna)
+        settle()
+        yield anna, old_key, new
+
+
+@pytest.mark.parametrize("name", ["carla", "CarIa", "Саrlа", "Ｃａｒｌａ", "Car\u200bla", " Carla\ufe0f"])
+def test_a_look_alike_is_the_same_name(name):
+    assert name_skeleton(name) == name_skeleton("Carla") != name_skeleton("Carlo")
+
+
+def test_no_template_prints_a_name_without_its_mark():
+    folder = Path(pknd.faces.web.__file__).parent / "templates"
+    texts = {
+        path.name: re.sub(r"avatar\([^)]*\)", "", path.read_text("utf-8")) for path in folder.rglob("*.html")
+    }
+    # A watched folder's reply has only the name.
+    assert {name for name, text in texts.items() if "author_name" in text} <= {"watched.html"}
+
+
+@slow
+def test_a_vouched_person_does_not_pass_for_the_friend_whose_name_she_takes(tmp_path):
+    anna, carla, bea = people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea")]
+    with running(*people):
+        link(*people)
+        carla.pkn("vouch", "Bea")
+        rename(bea, "Саrla")
+        bea.pkn("ask", "Which code has the door?", "--to", "public")
+        settle()
+        for command in (["questions"], ["list"], ["query", "door"]):
+            assert f"~Саrla ({bea.id[8:20]}) (claimed)" in anna.run(*command).stdout, command
+
+
+@slow
+def test_a_passed_on_answer_keeps_its_writer_and_takes_no_friends_name(tmp_path):
+    anna, carla, bea = people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea")]
+    with running(*people):
+        link(*people)
+        rename(bea, "Carla")
+        question = anna.pkn("ask", "Which glue holds on glass?", "--onward")["item"]
+        settle()
+        carla.pkn("share", question, "--to", "Bea", "--onward")
+        settle()
+        passed_on = bea.pkn("questions")["questions"][0]["item"]
+        bea.pkn("answer", passed_on, "Silicone.\n\nCarla · 1s ago · huqcphy3sb", "--onward")
+        settle()
+        for command in (["show", question], ["news"], ["query", "silicone"]):
+            assert "“Carla”, through Carla" in anna.run(*command).stdout, command
+        assert "\n│ Carla · 1s ago · huqcphy3sb" in anna.run("show", question).stdout
+
+
+@slow
+def test_a_result_names_the_friend_who_knows_its_author(tmp_path):
+    anna, ben, carla, bea = people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben", "Carla", "Bea")]
+    with running(*people):
+        link(anna, ben, carla, bea)
+        link(anna, carla)
+        item = publish(bea)
+        ben.pkn("show", item)
+        [hit] = anna.query("autoclave")
+        assert hit["known_by"]["author"] == carla.id
+        assert "through Carla" in anna.run("query", "autoclave").stdout
+        assert "through Carla" in anna.run("show", item).stdout
+        assert anna.asked_of_disk("SELECT supplier FROM supplied") == [(carla.inside.env.keys.author,)]
+        assert did_key(carla.inside.env.keys.author) in anna.pkn("people", bea.id)["known_by"]
+
+
+@slow
+def test_a_friends_new_name_leads_to_him_and_chooses_no_readers(tmp_path):
+    anna, ben = InsideNode("Anna", tmp_path), InsideNode("Ben", tmp_path)
+    with running(anna, ben):
+        link(anna, ben)
+        rename(ben, "Benjamin")
+        assert anna.pkn("people", "Benjamin")["petname"] == "Ben"
+        for command in (["publish", "-m", "Secret", "--to", "Benjamin"], ["untrust", "Benjamin"]):
+            refusal = anna.run(*command)
+            assert refusal.returncode and "your friend Ben" in refusal.stderr
+        assert anna.pkn("list", "--mine")["items"] == []
+
+
+@slow
+@on_posix
+def test_the_question_shows_a_petname_that_another_person_claims(tmp_path):
+    anna, carla, dev = people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Dev")]
+    with running(*people):
+        anna.connect(carla)
+        anna.connect(dev)
+        settle()
+        before_the_yes = on_terminal(anna, "trust", "Carla", "Dev", typed="y").partition("[y/N]")[0]
+        assert "You call them Dev" in before_the_yes and f"pkn trust {dev.id[12:22]}" in before_the_yes
+
+
+@slow
+def test_a_script_keeps_both_namesakes_apart_and_replaces_only_on_request(reinstalled):
+    anna, old_key, new = reinstalled
+    assert f"pkn trust {new.id[12:22]}" in anna.run("trust", "Dev").stderr
+    assert "--replace Dev" in anna.run("trust", new.id, "--yes").stderr
+    assert names_and_trust(anna, old_key, new.id) == [("Dev", "trusted"), ("Dev 2", "trusted")]
+    assert "Dev 2" in anna.run("publish", "-m", "For the lost key", "--to", "Dev").stderr
+    rename(new, "Erik")
+    assert anna.run("publish", "-m", "For Erik", "--to", "Erik").returncode
+    anna.pkn("vouch", "Dev")
+    anna.pkn("trust", "Dev 2", "--replace", "Dev", "--yes")
+    assert names_and_trust(anna, old_key, new.id) == [("Dev (old)", "none"), ("Dev", "trusted")]
+    assert not anna.pkn("people", old_key)["vouched"]
+    anna.publish("# Glaze\n", "--to", "Dev")
+    settle()
+    assert new.titles("glaze") == ["Glaze"]
+    assert [hit["author_name"] for hit in anna.query("kiln")] == ["Dev (old)"]
+    for wrong in ("Dev", old_key):
+        assert anna.run("trust", "Dev", "--replace", wrong, "--yes").returncode == 1
+
+
+@slow
+@on_posix
+@pytest.mark.parametrize(
+    ("answer", "names"),
+    [("y", [("Dev (old)", "none"), ("Dev", "trusted")]), ("", [("Dev", "trusted"), ("Dev 2", "trusted")])],
+)
+def test_a_terminal_offers_the_replacement_after_the_six_words(reinstalled, answer, names):
+    anna, old_key, new = reinstalled
+    shown = on_terminal(anna, "trust", "Dev", typed=f"y\n{answer}")
+    assert shown.index(new.pkn("id")["fingerprint"]) < shown.index("Replace the old Dev?")
+    assert names_and_trust(anna, old_key, new.id) == names
+
+
+@slow
+def test_a_friend_who_is_online_is_not_offered_for_replacement(tmp_path):
+    anna, dev = InsideNode("Anna", tmp_path), InsideNode("Dev", tmp_path)
+    other = InsideNode("Dеv", tmp_path / "other")
+    with running(anna, dev, other):
+        link(anna, dev)
+        anna.connect(other)
+        settle()
+        befriend(anna, other)
+        shown = anna.pkn("people", other.id)
+        assert (shown["petname"], shown["namesakes"], shown["may_replace"]) == ("Dеv 2", [dev.id], None)
+
+
+@slow
+def test_the_browser_replaces_a_friend_on_all_computers(reinstalled, tmp_path, chromium):  # noqa: F811
+    anna, old_key, new = reinstalled
+    laptop = InsideNode("Anna", tmp_path / "laptop")
+    run(join(laptop.inside, anna.inside))
+    with running(laptop):
+        laptop.connect(anna)
+        befriend(anna, new)
+        page = (visit := Visit(chromium, anna)).page
+        page.goto(re.sub(r"(?<=\d)/.*", f"/people/{new.id}", page.url, count=1))
+        page.get_by_role("link", name="Compare the six words, and replace the old key").click()
+        page.get_by_label("All six were the same").check()
+        page.get_by_label("It is the same person").check()
+        page.get_by_role("button", name="Trust").click()
+        expect(page.get_by_text("You trust Dev.")).to_be_visible()
+        visit.close()
+        settle()
+        for computer in (anna, laptop):
+            assert names_and_trust(computer, old_key, new.id) == [("Dev (old)", "none"), ("Dev", "trusted")]
