@@ -10,7 +10,7 @@ import re
 import unicodedata
 from urllib.parse import unquote
 
-HEADING_ID = re.compile(r"\{:? ?(?:#|id=[\"']?)([\w.:-]+)[^{}]*\}$")
+HEADING_ID = re.compile(r"\{:? ?(?:#|id=[\"']?)([\w.:-]++)[^{}]*+\}$")
 """Explicit anchor after a heading, such as `{#name}`."""
 _TAG = re.compile(r"<(/?)([a-z][a-z0-9]*+)([^<>]*+)>")
 _ID = re.compile(r'\sid="([^"]*)"')

@@ -30,7 +30,9 @@ from pknd.storage.store.contents.reading import read_payload
 
 _TITLED_MEDIA_TYPES = ("text/markdown", "text/html")
 """Media types that can state a title. Other texts are titled by their first line or their file name."""
-_LEGACY_HEADING_PATTERN = re.compile(r"^#{1,6}[ \t]+(.+?)[ \t]*#*[ \t]*$", re.MULTILINE)
+_LEGACY_HEADING_PATTERN = re.compile(
+    r"^#{1,6}[ \t]++(.+?)(?<![ \t])[ \t]*+(?:(?<!#)#++)?[ \t]*+$", re.MULTILINE
+)
 """The pattern by which earlier releases found a title. It also matches a heading inside a code block."""
 _MAX_HASHED_BYTES = 4 * 1024 * 1024
 """Most bytes that `_reconstruct_old_file` hashes, summed over its guesses at a file's old metadata."""

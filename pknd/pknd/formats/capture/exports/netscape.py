@@ -18,12 +18,12 @@ MAX_BOOKMARK_FILE_BYTES = 256 * 1024 * 1024
 """Maximum size of a bookmark file, enough for about 500,000 bookmarks with their icons."""
 _STRUCTURE_TAG_PATTERN = lazy_pattern(
     r"<(/?)(a|h1|h3|dl|dt|dd|li|ul)(?=[\s/>])"
-    r"((?>[^>\"']++|\"[^\"]{0,500000}+\"|'[^'>]{0,4000}+'|[\"'])*+)>",
+    r"((?>[^>\"']++|\"[^\"]{0,500000}+\"|'[^'>]{0,4000}+'|[\"'])*+)(?:>|\Z)",
     re.IGNORECASE,
 )
-_HTML_ATTRIBUTE_PATTERN = lazy_pattern(r"([\w-]+)\s*=\s*(?:\"([^\"]*)\"|'([^']*)'|([^\s\"'>]+))")
+_HTML_ATTRIBUTE_PATTERN = lazy_pattern(r"(?<![\w-])([\w-]++)\s*+=\s*+(?:\"([^\"]*)\"|'([^']*)'|([^\s\"'>]+))")
 _ANY_HTML_TAG_PATTERN = lazy_pattern(r"<[^<>]{0,2000}>")
-_LINKDING_NOTES_PATTERN = lazy_pattern(r"\[linkding-notes\](.*?)\[/linkding-notes\]", re.DOTALL)
+_LINKDING_NOTES_PATTERN = lazy_pattern(r"\[linkding-notes\](.*?)(?:\[/linkding-notes\]|\Z)", re.DOTALL)
 _BUILT_IN_FOLDERS = frozenset(
     {
         *("bookmarks", "bookmarks bar", "bookmarks toolbar", "bookmarks menu", "bookmarksmenu"),

@@ -21,6 +21,7 @@ from pknd.formats.capture.fields.audience import (
 from pknd.formats.capture.fields.audience_lines import check_stray_privacy, find_audience_line
 from pknd.formats.capture.fields.lines import (
     FENCES,
+    LINE_VALUE,
     TOML_FENCE,
     YAML_FENCE,
     find_closing_fence,
@@ -45,9 +46,11 @@ from pknd.formats.capture.fields.parsing import (
 
 _PROPERTY_LINE = lazy_pattern(
     r"[ \t]*(?:[-*][ \t]+)?[*_]{0,3}+([^\W\d_][\w /.-]{0,40}?)[*_]{0,3}::"
-    r"(?:[ \t]+([^\n]*?))?[ \t\r]*(?:\n|\Z)"
+    rf"(?:[ \t]++{LINE_VALUE})?[ \t\r]*(?:\n|\Z)"
 )
-_KEY_VALUE_LINE = lazy_pattern(r"([^\W\d][\w.-]*(?: [\w-]+){0,2}):(?:[ \t]+([^\n]*?))?[ \t\r]*(?:\n|\Z)")
+_KEY_VALUE_LINE = lazy_pattern(
+    rf"([^\W\d][\w.-]*(?: [\w-]+){{0,2}}):(?:[ \t]++{LINE_VALUE})?[ \t\r]*(?:\n|\Z)"
+)
 # Blank lines, the title, and lines like a fence are passed over.
 _LINES_BEFORE_PROPERTIES = lazy_pattern(r"(?>[ \t\r]*\n|#[ \t][^\n]*(?:\n|\Z)|[-–—―−+=]{1,20}[ \t\r]*\n)*+")
 # A paragraph counts as fields only if it has one of these names. Others, such as `Note:`, occur in prose.

@@ -10,6 +10,8 @@ YAML_FENCE = "---"
 TOML_FENCE = "+++"
 # Closes YAML as well: the end of a document (YAML 1.2.2, 9.1.2), as pandoc reads it.
 YAML_END = "..."
+LINE_VALUE = r"((?>[ \t\r]*+[^ \t\r\n])*+)"
+"""Regex group for the rest of a line without its last spaces. A lazy one would rescan each run of spaces."""
 FENCES = (YAML_FENCE, TOML_FENCE, YAML_END)
 
 

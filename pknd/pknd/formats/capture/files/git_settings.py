@@ -18,7 +18,7 @@ from pknd.formats.capture.files.rule_files import read_rule_file
 _MAX_CONFIG_FILES = 50
 """Limit on the settings files that are read for one repository. It ends a loop of includes."""
 _CONFIG_LINE = lazy_pattern(
-    r'\s*(?:\[\s*(?P<section>[\w.-]+)(?>"[^"]*"|[^\]"])*+\])?\s*'
+    r'\s*+(?:\[\s*+(?P<section>[\w.-]++)(?>"[^"]*"|[^\]"])*+\])?\s*'
     r'(?:(?P<key>[\w-]+)\s*=(?P<value>(?>"(?>[^"\\]|\\.)*+"|\\.|[^"#;\\])*+))?'
 )
 _QUOTE_OR_ESCAPE = lazy_pattern(r'"|\\(.)')

@@ -9,6 +9,7 @@ from dataclasses import replace
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.fields.audience import affects_audience
 from pknd.formats.capture.fields.front_matter import FrontMatter
+from pknd.formats.capture.fields.lines import LINE_VALUE
 from pknd.formats.capture.fields.parsing import Field, normalise_key
 from pknd.formats.capture.syntax.headings import plain_title
 
@@ -16,17 +17,17 @@ from pknd.formats.capture.syntax.headings import plain_title
 _MAX_HEADER_CHARS = 16 * 1024
 _BLANK_LINE = lazy_pattern(r"[ \t\r]*(?:\n|\Z)")
 
-_ORG_FIELD = lazy_pattern(r"[ \t]*(?:#\+([\w-]+)|:([\w-]+)):[ \t]*([^\n]*?)[ \t\r]*(?:\n|\Z)")
+_ORG_FIELD = lazy_pattern(rf"[ \t]*(?:#\+([\w-]+)|:([\w-]+)):[ \t]*+{LINE_VALUE}[ \t\r]*(?:\n|\Z)")
 # Org-roam's users list the notes that one belongs to.
 _ORG_TAG_LIST = lazy_pattern(r"-[ \t]+(tags)[ \t]+::[ \t]*([^\n]*)(?:\n|\Z)")
 _ORG_COMMENT = lazy_pattern(r"[ \t]*#(?: [^\n]*)?(?:\n|\Z)")
 _ORG_HEADING = lazy_pattern(r"^\*[ \t]+([^\n]*)", re.MULTILINE)
 _ORG_HEADING_METADATA = lazy_pattern(
-    r"^(?:TODO|NEXT|DONE|WAITING|CANCELLED)\s+|\[#[A-Z]\]\s*|\s+(?P<tags>:[\w@#%:]+:)\s*$"
+    r"^(?:TODO|NEXT|DONE|WAITING|CANCELLED)\s+|\[#[A-Z]\]\s*|(?<!\s)\s++(?P<tags>:[\w@#%:]+:)\s*$"
 )
-_ORG_LINK = lazy_pattern(r"\[\[[^\]]*\]\[([^\]]*)\]\]")
+_ORG_LINK = lazy_pattern(r"\[\[[^\[\]]*+\]\[([^\]]{0,1000}+)\]\]")
 
-_ADOC_FIELD = lazy_pattern(r":(!?)([\w][\w-]*)(!?):(?:[ \t]+([^\n]*?))?[ \t\r]*(?:\n|\Z)")
+_ADOC_FIELD = lazy_pattern(rf":(!?)([\w][\w-]*)(!?):(?:[ \t]++{LINE_VALUE})?[ \t\r]*(?:\n|\Z)")
 _ADOC_TITLE = lazy_pattern(r"[=#][ \t]+([^\n]*)(?:\n|\Z)")
 _ADOC_COMMENT = lazy_pattern(
     r"//(?!//)[^\n]*(?:\n|\Z)|(/{4,})[ \t]*\n.*?\n\1[ \t]*(?:\n|\Z)|\[[^\]\n]*\][ \t]*\n", re.DOTALL
@@ -34,16 +35,16 @@ _ADOC_COMMENT = lazy_pattern(
 _ADOC_AUTHOR = lazy_pattern(r"[^\W\d][^\n]*(?:\n|\Z)")
 _ADOC_REVISION = lazy_pattern(r"(?:v?[\d.]+,[ \t]*)?(\d{4}-\d\d-\d\d)\b[^\n]*(?:\n|\Z)")
 
-_RST_FIELD = lazy_pattern(r":([^:\n]+):[ \t]+([^\n]*?)[ \t\r]*(?:\n|\Z)")
+_RST_FIELD = lazy_pattern(rf":([^:\n]+):[ \t]++{LINE_VALUE}[ \t\r]*(?:\n|\Z)")
 # Nikola writes its fields as comments; other comments and directives are passed over, with what is indented.
 _RST_COMMENT = lazy_pattern(
-    r"\.\.(?:[ \t]+(?:([\w-]+):(?!:)[ \t]*)?([^\n]*?))?[ \t\r]*(?:\n|\Z)(?:[ \t]+\S[^\n]*(?:\n|\Z))*"
+    rf"\.\.(?:[ \t]+(?:([\w-]+):(?!:)[ \t]*)?{LINE_VALUE})?[ \t\r]*(?:\n|\Z)(?:[ \t]+\S[^\n]*(?:\n|\Z))*"
 )
 _RST_TITLE = lazy_pattern(
     r"(?:([!-/:-@\[-`{-~])\1+[ \t\r]*\n)?[ \t]*(?P<title>\S[^\n]*)\n"
     r"([!-/:-@\[-`{-~])\3+[ \t\r]*(?:\n|\Z)"
 )
-_RST_ROLE = lazy_pattern(r":[\w:-]+:`([^`<]*?)(?:\s*<[^`]*>)?`")
+_RST_ROLE = lazy_pattern(r":[\w:-]{1,60}:`((?>\s*+[^`<\s])*+)\s*+(?:<[^`]*>)?`")
 
 _ZIM_HEADER = lazy_pattern(r"Content-Type: text/x-zim-wiki[ \t\r]*+\n(?>[\w-]++:[^\n]*+\n)*+")
 _ZIM_TITLE = lazy_pattern(r"\s*+={2,6}[ \t]([^\n]*+)")
@@ -87,7 +88,7 @@ def _parse_org_header(text: str) -> tuple[list[Field], int, str]:
     if len(headings) != 1 or headings[0].start() != offset:
         return entries, offset, ""
     title = headings[0][1].strip()
-    if tags := re.search(r"\s+(:[\w@#%:]+:)$", title):
+    if tags := re.search(r"\s(:[\w@#%:]+:)$", title):
         entries.append(Field("filetags", tags[1], _line_number_at(text, offset)))
     return entries, offset, plain_title(_ORG_LINK.sub(r"\1", _ORG_HEADING_METADATA.sub("", title)))
 

@@ -17,7 +17,7 @@ _TAG_LIST_FIELDS = frozenset(
 )
 # A field of these names holds one tag, which may have several words.
 _SINGLE_TAG_FIELDS = frozenset({"tag", "keyword", "category", "label"})
-_WIKI_LINK_TAG = lazy_pattern(r"#?\[\[([^\]]+)\]\]")
+_WIKI_LINK_TAG = lazy_pattern(r"#?\[\[([^\]]{1,200}+)\]\]")
 _COMMAS = lazy_pattern(r"[,;，、；]")
 _ORG_TAGS = lazy_pattern(r":?[^\s:]+(?::[^\s:]+)*:")
 
@@ -48,7 +48,7 @@ def split_tags(text: str, *, is_single: bool = False) -> Iterator[str]:
     elif _ORG_TAGS.fullmatch(text):
         parts = text.split(":")
     elif "#" in text:
-        parts = re.split(r"(?:^|\s+)#", text)
+        parts = re.split(r"(?:^|(?<!\s)\s++)#", text)
     else:
         parts = [text] if is_single else text.split()
     yield from (part for part in parts if part.strip("#\"' "))

@@ -36,7 +36,7 @@ _ATTRIBUTE = lazy_pattern(rf"""([\w:-]+)(?:\s*=\s*("[^"]*"|'[^']*'|{_BALANCED_BR
 _TAG = lazy_pattern(
     rf"""<(/?)([A-Za-z][\w.]*)((?:\s(?>[^<>"'{{}}]++|"[^"]*+"|'[^']*+'|{_BALANCED_BRACES}){{0,99}}+)?/?)>"""
 )
-_STRING_IN_EXPRESSION = lazy_pattern(r"""["'`]([^\n]*?)["'`]\s*(?:\)|\}$)""")
+_STRING_IN_EXPRESSION = lazy_pattern(r"""["'`]([^\n]{0,500}?)["'`]\s*+(?:\)|\}$)""")
 _TAB_VALUES_OBJECT = lazy_pattern(r"""\{[^{}]*\}""")
 _VARIABLE_EXPRESSION = lazy_pattern(r"\{(?:props|frontMatter|siteConfig)\.[\w.]+\}")
 _CONTAINER_COMPONENTS = (
@@ -220,5 +220,5 @@ def _convert_component(
 
 def _light_theme_picture(sources: str) -> str:
     """Return the light-theme picture from the `sources` attribute of a `<ThemedImage>`."""
-    match = re.search(r"""light\s*:[^"',]*["']([^"']+)""", sources)
+    match = re.search(r"""light\s*:[^"',]{0,200}+["']([^"']+)""", sources)
     return match[1] if match else ""

@@ -155,7 +155,7 @@ def convert_roles(text: str, page: SourcePage) -> str:
     """
 
     def convert_labels(match: re.Match[str]) -> str:
-        anchor_tags = "".join(map(_format_anchor, re.findall(r"\((.*)\)=", match[1])))
+        anchor_tags = "".join(map(_format_anchor, re.findall(r"(?m)^[^(\n]*+\((.*)\)=", match[1])))
         # The title stays first.
         return f"{match[2].rstrip()}\n\n{anchor_tags}\n\n" if match[2] else f"\n{anchor_tags}\n\n"
 

@@ -39,7 +39,7 @@ _NAV_LIST_FILES = (".pages", ".pages.yml", ".nav.yml")
 FOLDER_ORDER_FILES = frozenset({*CATEGORY_FILES, *_NAV_LIST_FILES, ".order"})
 """Names of files that set the page order or the title of their folder."""
 POSITION_FIELDS = ("sidebar_position", "nav_order")
-TITLED_TARGET = lazy_pattern(r"(.*?)\s*<([^<>]+)>", re.DOTALL)
+TITLED_TARGET = lazy_pattern(r"(.*?)(?<!\s)\s*+<([^<>]++)>", re.DOTALL)
 """Pattern for Sphinx's link syntax `Link text <target>`."""
 _TOCTREE = lazy_pattern(
     r"^[ \t]*(?:```+|:::+|~~~+) *\{toctree\}(.*?)^[ \t]*(?:```|:::|~~~|\Z)"

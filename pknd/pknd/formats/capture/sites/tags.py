@@ -30,11 +30,12 @@ _COMMENT_DELIMITERS = [
         (r"\{::comment\}", r"\{:/(?:comment)?\}"),  # kramdown
     )
 ]
-_TEMPLATE_TAG = lazy_pattern(r"\{%-?\s*([\w-]+)((?>[^%{]|%(?!\})|\{(?!%)){0,2000}+)%\}")
+_TEMPLATE_TAG = lazy_pattern(r"\{%-?\s*+([\w-]++)((?>[^%{]|%(?!\})|\{(?!%)){0,2000}+)%\}")
 _LINK_TAG_WITH_CAPTION = lazy_pattern(
-    r"\{% *(embed|file|content-ref) ((?>[^%\n]|%(?!\})){0,2000}+)%\}((?>[^{]|\{(?!%))*+)\{% *end\1 *%\}"
+    r"\{% *(embed|file|content-ref) ((?>[^%{\n]|%(?!\})|\{(?!%)){0,2000}+)%\}"
+    r"((?>[^{]|\{(?!%))*+)\{% *end\1 *%\}"
 )
-_ATTRIBUTE = lazy_pattern(r"""([\w-]+)=(?:"([^"]*)"|'([^']*)')""")
+_ATTRIBUTE = lazy_pattern(r"""(?<![\w-])([\w-]++)=(?:"([^"]*)"|'([^']*)')""")
 _LAYOUT_TAGS = ("tabs", "tab", "stepper", "step", "columns", "column", "code", "updates", "update")
 _SUPPORTED_TAGS = ("hint", "endhint", "link", "post_url")
 _PLACEHOLDER = lazy_pattern(

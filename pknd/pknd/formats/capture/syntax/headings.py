@@ -33,11 +33,11 @@ _HEADING = lazy_pattern(
 # A title stands in the first lines, or the text has none.
 _TITLE_SEARCH_CHARS = 4096
 _CONFLICT_START = lazy_pattern(r"^<{7}\r?$", re.MULTILINE)
-_CLOSING_HASHES = lazy_pattern(r"(?:^|[ \t]+)#+[ \t]*$")
+_CLOSING_HASHES = lazy_pattern(r"(?:^|(?<![ \t])[ \t]++)#++[ \t]*+$")
 _WORD = lazy_pattern(r"[^\W\d_]+")
 _DATE = lazy_pattern(r"\d{4}[-_.]?\d\d")
 _CONTENTS_HEADINGS = ("contents", "table of contents", "toc")
-_PLACEHOLDER = lazy_pattern(r"\{\{(.*?)\}\}|<%.*?%>|\$\{.*?\}|\{%.*?%\}")
+_PLACEHOLDER = lazy_pattern(r"\{\{(.{0,200}?)\}\}|<%.{0,200}?%>|\$\{.{0,200}?\}|\{%.{0,200}?%\}")
 
 
 def title_heading(body: str) -> str:

@@ -66,7 +66,7 @@ _DATA_ATTRIBUTE = lazy_pattern(
 )
 _MAX_PLAIN_SCRIPT_CHARS = 2000
 """A longer script may hold data in any encoding."""
-_LINE_ENDS = lazy_pattern(r"\s*\n\s*")
+_LINE_ENDS = lazy_pattern(r" ?\n\s*+")
 _SPACES = lazy_pattern(r"[^\S\n]+")
 
 

@@ -45,7 +45,7 @@ _EXTENSION_BLOCK_START = lazy_pattern(r"^(?=:[ :]|!!!|\?\?\?|\|)", re.MULTILINE)
 _CODE_LANGUAGE_CLASS = lazy_pattern(r"(?:language-|lang-|highlight-source-|brush: *)([\w#+-]{1,30})")
 _TAGS_KEPT_AS_HTML = ("sub", "sup", "u", "ins", "mark")
 _CHECKBOX = lazy_pattern(r"(?:- )?\[([x ])\]\s+")
-_STRIKETHROUGH_STYLE = lazy_pattern(r"text-decoration[\w-]*:[^;]*line-through")
+_STRIKETHROUGH_STYLE = lazy_pattern(r"text-decoration[\w-]{0,20}+:[^;]{0,200}line-through")
 _HIDING_STYLE = lazy_pattern(r"display: *none|visibility: *hidden|mso-hide: *all", re.IGNORECASE)
 _CELL_BULLETS = {"- [x] ": "☑ ", "- [ ] ": "☐ ", "- ": "• "}
 _CELL_LIST_ITEM = lazy_pattern(r"^( *)(- (?:\[[x ]\] )?|(?=\d+\. ))", re.MULTILINE)

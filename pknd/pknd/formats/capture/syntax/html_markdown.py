@@ -31,7 +31,9 @@ EMPHASIS_MARKERS = {
     **dict.fromkeys(("s", "del", "strike"), "~~"),
 }
 _ENTITY = lazy_pattern(r"&(?!(?:amp|lt|gt|quot|apos);)(\w{2,32});")
-_DOCTYPE = lazy_pattern(r"<!DOCTYPE[^>\[]{0,1000}(?:\[.*?\]\s*)?>", re.DOTALL | re.IGNORECASE)
+_DOCTYPE = lazy_pattern(
+    r"<!DOCTYPE[^>\[]{0,1000}(?:\[(?>[^\]<]|<(?!!DOCTYPE)|\](?!\s*+>))*+\]\s*+)?>", re.DOTALL | re.IGNORECASE
+)
 _LIKELY_MARKDOWN_SYNTAX = lazy_pattern(
     r"`|\*(?=\S)|<(?=[a-zA-Z/!?])|\[(?=\[|[^\[\]]{0,200}\]\()|(?<!\w)_(?=\w)|(?<=\w)_(?!\w)"
 )

@@ -18,7 +18,7 @@ from pknd.formats.media.pages.tidying import (
 _CONDITIONAL_DIRECTIVE = re.compile(r"(ifdef|ifndef|ifeval|endif)::([^\[]*)\[(.*)\]\s*")
 _ATTRIBUTE = re.compile(r":(!?)([\w-]+)(!?):\s*(.*)")
 _INCLUDE_DIRECTIVE = re.compile(r"include::([^\[]+)\[.*\]\s*")
-_PICTURE = re.compile(r"(?<!\w)(image::?+)(?![/:\s]|\w+://)(?=[^\[\s]+\[)")
+_PICTURE = re.compile(r"(?<!\w)(image::?+)(?![/:\s]|\w+://)(?=[^\[\s]{1,500}+\[)")
 _FENCE = re.compile(r"-{4,}|\.{4,}|/{4,}")
 _HEADING = re.compile(r"={1,5} +\S")
 _INCLUDE_LINK_PREFIX = "pkn-included/"

@@ -23,7 +23,7 @@ _LINK = re.compile(
     r"(?s)<(code|file|nowiki)\b.*?(?:</\1>|\Z)|%%.{0,1000}?%%"
     r"|\[\[(?P<page>[^\[\]|\n]*)(?=[|\]])|\{\{(?P<media>[^{}|\n]*)(?:\|(?P<words>[^{}]*))?\}\}"
 )
-_WRAP_OR_BOX_TAG = re.compile(r"</?(?:WRAP|wrap|box|note)\b[^<>|\n]*\|?([^<>\n]*)>")
+_WRAP_OR_BOX_TAG = re.compile(r"</?(?:WRAP|wrap|box|note)\b[^<>|\n]*+\|?([^<>\n]*+)>")
 _INTERNAL_URL_PREFIX = "https://dokuwiki.invalid/"
 """Prefix that makes the ids of pages and files look like URLs, so that pandoc leaves them unchanged."""
 _GROUPS_OF_ALL_USERS = frozenset({"@ALL", "@user"})

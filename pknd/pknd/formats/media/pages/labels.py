@@ -16,7 +16,7 @@ _RST_TITLE = r"(?:[!-/:-@\[-`{-~]{2,}\n)? ?(?P<title>\S.*)\n(?P<line>[!-/:-@\[-`
 _RST_LABEL = re.compile(rf"(?m)^ *\.\. _`?(?P<name>[^:`\n]+)`?: *$(?=(?>\s+\.\. _.*)*+\s*{_RST_TITLE}|)")
 _ADOC_TITLE = r"=+ +(?P<title>.*)"
 _ADOC_LABEL = re.compile(
-    rf"""(?m)\[(?:\[|#|id=["']?)(?P<name>[\w:{{}}-]+)[^\]\n]*\]+(?=\s*^{_ADOC_TITLE}|)"""
+    rf"""(?m)\[(?:\[|#|id=["']?)(?P<name>[\w:{{}}-]++)[^\]\n]{{0,500}}+\]+(?=\s*^{_ADOC_TITLE}|)"""
 )
 _RST_FIRST_TITLE = re.compile(f"(?m)^{_RST_TITLE}")
 _ADOC_FIRST_TITLE = re.compile(f"(?m)^{_ADOC_TITLE}")
@@ -81,4 +81,4 @@ def label_key(name: str) -> str:
 
 
 def _strip_markup(title: str) -> str:
-    return re.sub(r":[\w:-]+:(?=`)|[`*]", "", title).strip()
+    return re.sub(r":[\w:-]{1,60}:(?=`)|[`*]", "", title).strip()

@@ -11,7 +11,7 @@ from pknd.formats.capture.syntax.lost_words import lost_words, words_in
 
 _HIDDEN_MARKUP = {
     "rst": re.compile(
-        r"(?m)^( *)\.\.(?: (?!\[|(?!index|meta)[\w:-]+ ?::).*)?\n(?>\1 +.*\n| *\n)*+|^ +:[\w-]+:.*"
+        r"(?m)^( *)\.\.(?: (?!\[|(?!index|meta)[\w:-]+ ?::).*)?\n(?>\1 .*+\n| *+\n)*+|^ +:[\w-]+:.*"
     ),
     "asciidoc": re.compile(r"(?m)^/{4,}\n(?s:.*?)(?:^/{4,}$|\Z)|^(?://|:[\w!-]+:|\[).*"),
     "mediawiki": re.compile(r"(?s)<!--.*?(?:-->|\Z)|<[^<>]*+>|=\"[^\"\n]*+\""),

@@ -13,9 +13,9 @@ from pknd.formats.media.pages.tidying import relative_href, replace_element, tid
 _TOCTREE = re.compile(r"(?m)^( *)\.\. toctree::.*\n((?>\1 +.*\n?| *\n)*+)")
 _INCLUDE = re.compile(r"(?m)^( *)\.\. (?:literal)?include:: +([^<\s].*)\n(?>\1 +:.*\n)*+")
 _FILE_DIRECTIVE = re.compile(
-    r"(?m)^( *)\.\. (?:csv-table|raw)::.*\n(?:\1 +:.*\n)*?\1 +:file: +(.+)\n(?>\1 +:.*\n)*+"
+    r"(?m)^( *)\.\. (?:csv-table|raw)::.*\n(?:\1 +:.*\n)*?\1 +:file: ++(.++)\n(?>\1 +:.*\n)*+"
 )
-_TITLED_TARGET = re.compile(r"(?s)(.*?)\s*<([^<>]+)>")
+_TITLED_TARGET = re.compile(r"(?s)(.*?)(?<!\s)\s*+<([^<>]++)>")
 _ROLES_SHOWN_AS_PROSE = frozenset({"term", "abbr", "guilabel", "menuselection", "dfn"})
 
 

@@ -1,0 +1,199 @@
+"""No cut or repetitive text makes a parser in the daemon work for more than a multiple of its length.
+
+A regular expression holds the interpreter's lock, so a quadratic one would freeze the whole daemon. Each
+parser gets a sample that is cut at random, followed by many copies of a piece of it. The work for a long
+input is compared with that for a short one. The parsers in child processes have time limits instead.
+"""
+
+from __future__ import annotations
+
+import inspect
+import itertools
+import random
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
+from importlib import import_module
+from pathlib import Path
+
+import pytest
+
+from pknd import formats
+from pknd.formats.capture.exports.conversion import ConversionOutput
+from pknd.formats.capture.exports.formats import detect_export_format
+from pknd.formats.capture.files.folder import walk
+from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.notes.drawings import shown_files
+from pknd.base.errors import DomainError
+from pknd.formats.capture.fields.parsing import FieldSyntaxError
+from pknd.formats.capture.sites.generators import Generator, SiteLayout, detect_layout
+from pknd.formats.capture.sites.site import Site
+from pknd.formats.capture.sites.translation import translate_page
+from pknd.formats.html.org import OrgNote
+from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
+from pknd.formats.media.pages.labels import collect_labels
+from pknd.formats.media.pages.losses import words_lost_by_pandoc
+from pknd.library.publishing.analysis import analyse_items
+from pknd.library.publishing.drafts import analysis_input_of
+from tests.support import foreign_exports as exports
+from tests.support import syntax_samples as samples
+from tests.support.sizes import sizes
+
+Parser = Callable[[str, Path], object]
+"""Takes a text, and an empty folder for files."""
+
+_LENGTHS = (1_500, 6_000, 24_000, 96_000)
+_MAX_GROWTH = 7
+"""For four times the text, a linear parser works 4 times as long, and a quadratic one 16 times."""
+_NOISE_SECONDS = 0.002
+_STALL_SECONDS = 0.25
+"""Steep growth counts once it has led to this much work. Caches make smaller figures jump."""
+_folder_numbers = itertools.count()
+
+
+def _import_file(name: str, text: str, folder: Path) -> None:
+    """Do with a folder of one file what an import does before it signs."""
+    path = folder / name
+    path.parent.mkdir(exist_ok=True)
+    path.write_bytes(text.encode())
+    (folder / "page.md").touch()
+    list(walk([folder]))
+    detect_layout(folder, {name})
+    if export_format := detect_export_format(path):
+        list(export_format.convert(path, ConversionOutput(folder / "out", name, lambda _: None)))
+        return
+    capture_file(folder / "page.md")
+    parsed = capture_file(path)
+    shown_files(path, text, is_drawing=False)
+    analyse_items([analysis_input_of(parsed, "en")])
+
+
+def _translate(generator: Generator, text: str, folder: Path) -> None:
+    (path := folder / "page.md").write_bytes(text.encode())
+    site = Site(SiteLayout(generator, folder, folder), folder, ["https://a.example"], lambda _: False)
+    translate_page(capture_file(path), path, site)
+
+
+def _prepare_markup(syntax: str, text: str, folder: Path) -> None:
+    (path := folder / f"page.{syntax.replace('asciidoc', 'adoc')}").write_bytes(text.encode())
+    if syntax == "rst":
+        sphinx.preprocess(text, path, folder)
+    else:
+        {"asciidoc": asciidoc, "dokuwiki": dokuwiki, "mediawiki": mediawiki}[syntax].preprocess(text, [])
+    collect_labels(folder, path.suffix)
+    words_lost_by_pandoc(text, syntax, "")
+
+
+def _call(function: Callable[[str], object], text: str, _: Path) -> object:
+    return function(text)
+
+
+def _functions_of_a_text() -> Iterator[Callable[[str], object]]:
+    """Find the public functions that need only a text, so that a new parser is tested without a new row."""
+    top = Path(formats.__file__).parent
+    for pattern in ("capture/syntax/*.py", "capture/fields/*.py", "capture/sites/*.py", "html/csv_tables.py"):
+        for file in sorted(top.glob(pattern)):
+            module = import_module(".".join((formats.__name__, *file.relative_to(top).with_suffix("").parts)))
+            for name, function in inspect.getmembers(module, inspect.isfunction):
+                parameters = inspect.signature(function).parameters.values()
+                required = [p.annotation for p in parameters if p.default is inspect.Parameter.empty]
+                is_public = function.__module__ == module.__name__ and not name.startswith("_")
+                if is_public and required in (["str"], ["str | Element"]):
+                    yield function
+
+
+_SAMPLES_BY_FILE: Mapping[str, str] = {
+    "a.md": samples.MARKDOWN,
+    "a.html": samples.HTML,
+    "a.org": samples.ORG,
+    "a.tex": samples.LATEX,
+    "a.rst": samples.RST,
+    "a.adoc": samples.ASCIIDOC,
+    **{f"{number}.txt": text for number, text in enumerate(samples.PLAIN_TEXTS)},
+    "a.canvas": samples.JSON,
+    "a.edn": samples.EDN,
+    "a.ipynb": samples.NOTEBOOK,
+    "logseq/config.edn": samples.EDN,
+    "quartz.config.ts": samples.SCRIPT,
+    "docusaurus.config.js": samples.SCRIPT,
+    "mkdocs.yml": samples.YAML,
+    "_quarto.yml": samples.YAML,
+    ".gitignore": samples.IGNORE_RULES,
+    ".git/config": samples.GIT_CONFIG,
+    "firefox.html": exports.FIREFOX,
+    "linkding.html": exports.LINKDING,
+    "pinboard.json": exports.PINBOARD_JSON,
+    "pinboard.xml": exports.PINBOARD_XML,
+    "pocket.csv": exports.POCKET_CSV,
+    "a.enex": exports.enex(exports.enex_note("A", "<div>a <b>b</b><en-todo/></div>")),
+}
+_MARKUP = {
+    "rst": samples.RST,
+    "asciidoc": samples.ASCIIDOC,
+    "dokuwiki": samples.WIKI,
+    "mediawiki": samples.WIKI,
+}
+_PARSERS: Mapping[str, tuple[Parser, str]] = {
+    **{name: (partial(_import_file, name), text) for name, text in _SAMPLES_BY_FILE.items()},
+    **{generator.name: (partial(_translate, generator), samples.SITE_PAGE) for generator in Generator},
+    **{syntax: (partial(_prepare_markup, syntax), text) for syntax, text in _MARKUP.items()},
+    "OrgNote": (partial(_call, OrgNote), samples.ORG),
+    **{
+        f"{function.__module__.rpartition('.')[2]}.{function.__name__}": (
+            partial(_call, function),
+            samples.HTML if "html" in function.__module__ else samples.MARKDOWN + samples.SCRIPT,
+        )
+        for function in _functions_of_a_text()
+    },
+}
+
+
+def _work(parse: Parser, text: str, top: Path) -> float:
+    (folder := top / str(next(_folder_numbers))).mkdir()
+    started = time.thread_time()
+    # A parser may refuse such a text.
+    with suppress(DomainError, FieldSyntaxError, OSError, ValueError):
+        parse(text, folder)
+    return time.thread_time() - started
+
+
+def _stalls(parse: Parser, beginning: str, piece: str, top: Path) -> bool:
+    previous_work = 0.0
+    for length in _LENGTHS:
+        work = _work(parse, beginning + piece * (length // len(piece)) + "x", top)
+        if previous_work and (work < _NOISE_SECONDS or work < _MAX_GROWTH * previous_work):
+            return False
+        if previous_work and work > _STALL_SECONDS and length > _LENGTHS[1]:
+            return True
+        previous_work = work or _NOISE_SECONDS
+    return False
+
+
+@pytest.mark.slow
+@sizes("trials", 8, 100)
+@pytest.mark.parametrize("name", _PARSERS)
+def test_a_parsers_work_grows_with_the_length_of_its_input(name, trials, tmp_path):
+    parse, sample = _PARSERS[name]
+    chance = random.Random(name)
+    _work(parse, sample, tmp_path)
+    stalling_inputs = []
+    for _ in range(trials):
+        cut = chance.randrange(len(sample))
+        piece = sample[cut : cut + chance.choice((1, 1, 2, 3, 5, 8, 13, 21, 55))]
+        if _stalls(parse, sample[:cut], piece, tmp_path):
+            stalling_inputs.append((sample[:cut][-30:], piece))
+    assert stalling_inputs == []
+
+
+@pytest.mark.parametrize(
+    ("name", "beginning", "piece"),
+    [
+        ("a.canvas", '{"text": "', '\\"k\\": '),
+        ("logseq/config.edn", '{:a "', '\\"'),
+        ("quartz.config.ts", "a = '", "\\'"),
+        ("quartz.config.ts", "", "ignorePatterns: ["),
+    ],
+)
+def test_an_unclosed_string_or_list_ends_with_its_file(name, beginning, piece, tmp_path):
+    assert not _stalls(_PARSERS[name][0], beginning, piece, tmp_path)
