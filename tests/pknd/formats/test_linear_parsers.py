@@ -20,13 +20,13 @@ from pathlib import Path
 import pytest
 
 from pknd import formats
+from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.formats import detect_export_format
+from pknd.formats.capture.fields.parsing import FieldSyntaxError
 from pknd.formats.capture.files.folder import walk
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.drawings import shown_files
-from pknd.base.errors import DomainError
-from pknd.formats.capture.fields.parsing import FieldSyntaxError
 from pknd.formats.capture.sites.generators import Generator, SiteLayout, detect_layout
 from pknd.formats.capture.sites.site import Site
 from pknd.formats.capture.sites.translation import translate_page
@@ -193,7 +193,9 @@ def test_a_parsers_work_grows_with_the_length_of_its_input(name, trials, tmp_pat
         ("logseq/config.edn", '{:a "', '\\"'),
         ("quartz.config.ts", "a = '", "\\'"),
         ("quartz.config.ts", "", "ignorePatterns: ["),
+        (".gitignore", "", "*"),
+        (".gitignore", "", "?*"),
     ],
 )
-def test_an_unclosed_string_or_list_ends_with_its_file(name, beginning, piece, tmp_path):
+def test_unclosed_strings_and_runs_of_wildcards_do_not_stall(name, beginning, piece, tmp_path):
     assert not _stalls(_PARSERS[name][0], beginning, piece, tmp_path)

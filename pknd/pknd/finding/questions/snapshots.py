@@ -25,7 +25,7 @@ from pknd.library.links.targets import item_id_in_link, local_hrefs
 OMITTED_LINK_TEXT = "(link left out)"
 _HEADING = re.compile(r"^ {0,3}(?:(#{1,6})[ \t].*|[^\s#>*+|-].*\n {0,3}(=+|--+)[ \t]*$)", re.MULTILINE)
 _TAG_LINE = re.compile(r"^(?>#[^\W\d][\w/-]*+[ \t,]*+)++(?:\n|\Z)", re.MULTILINE)
-_INLINE_LINK_END_PATTERN = re.compile(r""">?\s*+(?:"[^"]*"|'[^']*'|\([^()]*\))?[^()\n]*\)""")
+_INLINE_LINK_END_PATTERN = re.compile(r""">?\s*+(?:"[^"]*"|'[^']*'|\([^()]*\))?[^()\n]*+\)""")
 _REST_OF_LINE = re.compile(".*")
 _URL_FRAGMENT_PATTERN = re.compile(r"(?:#[\w%^-]*)?")
 _MAX_LABEL_CHARS = 1000

@@ -21,7 +21,7 @@ InternalLinkTest = Callable[[str], bool]
 _RELATION_ADDRESS = lazy_pattern(r" \((\S{0,2000}?[0-9a-f]{32}(?:\.(?:md|csv|html)|\?[\w=&]*)?)\)(?:, |$)")
 """Regex for the address in a relation (a property that points at other pages): `Title (address)`."""
 _PROPERTY_LINE = lazy_pattern(r"(?![-+*>#|] |\d+\. |[!\[<`*\s])([^:]{1,60}): (.*)")
-_CALLOUT_ICON = lazy_pattern(r"<img [^<>]*> *|([^\w\s\0-\u203b]+|ℹ\ufe0f?)(?: +|$)")
+_CALLOUT_ICON = lazy_pattern(r"<img [^<>]*> *|([^\w\s\0-\u203b]++|ℹ\ufe0f?)(?: +|$)")
 _ASIDE_TAG = lazy_pattern(rf"(?m)^( *)(?:</aside> *$|<aside> *(\n *)(?:{_CALLOUT_ICON.pattern})?)")
 _MAX_CALLOUT_DEPTH = 20
 """Maximum nesting depth of callouts. A limit is needed because each level adds a prefix to every line."""

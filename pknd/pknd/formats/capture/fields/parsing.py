@@ -27,7 +27,7 @@ _YamlLoader: type[yaml.SafeLoader] = getattr(yaml, "CSafeLoader", yaml.SafeLoade
 _YAML_NULL_TAG = "tag:yaml.org,2002:null"
 # A line at the left edge that begins a field.
 _FIELD_LINE = lazy_pattern(
-    r"[\"']?(?P<key>[^\W\d][\w. /-]*?)[\"']?[ \t]*(?::(?=\s|$)|[:=：])[ \t]*(?P<value>.*)"
+    r"[\"']?(?P<key>[^\W\d](?> *+[\w./-])*+)(?: *+[\"'])?[ \t]*+(?::(?=\s|$)|[:=：])[ \t]*(?P<value>.*)"
 )
 _LIST_ITEM = lazy_pattern(r"[ \t]*-[ \t]+(.+)")
 _NAME_SEPARATORS = lazy_pattern(r"[\s._-]+")

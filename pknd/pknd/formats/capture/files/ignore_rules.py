@@ -22,7 +22,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.formats.capture.files.git_settings import outer_ignore_files
 from pknd.formats.capture.files.program_rules import SETTINGS_ENTRIES, read_program_rules
-from pknd.formats.capture.files.rule_files import read_rule_file
+from pknd.formats.capture.files.rule_files import read_rule_file, simplify_wildcards
 from pknd.formats.capture.files.unreadable import file_exists, read_error
 
 _PKNIGNORE = ".pknignore"
@@ -225,7 +225,8 @@ def _read_program_files(folder: str, names: Container[str]) -> tuple[_IgnoreFile
 
 def _parse_globs(folder: str, name: str, patterns: Sequence[str]) -> _IgnoreFile:
     """Compile a program's glob patterns. Raises OSError if they are too many."""
-    variants = _spelling_variants("\n".join(patterns))
+    simple_patterns = (simplify_wildcards(pattern, Path(folder, name)) for pattern in patterns)
+    variants = _spelling_variants("\n".join(simple_patterns))
     try:
         matchers = dict(enumerate(map(cache(_compile_globs), variants)))
     except Exception as error:
@@ -243,6 +244,7 @@ def _compile_globs(lines: str) -> _PathMatcher:
 
 
 def _parse_ignore_file(folder: str, name: str, text: str) -> _IgnoreFile:
+    text = "\n".join(simplify_wildcards(line, Path(folder, name)) for line in re.split(r"\r?\n", text))
     # Older programs of Windows write its Western code page.
     decoded = re.sub("[\udc80-\udcff]", lambda byte: chr(ord(byte[0]) & 0xFF), text)
     with_forward_slashes = (

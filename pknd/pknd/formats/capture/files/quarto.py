@@ -11,7 +11,7 @@ import yaml
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.audience import has_privacy_marker
 from pknd.formats.capture.fields.parsing import Value
-from pknd.formats.capture.files.rule_files import read_rule_file
+from pknd.formats.capture.files.rule_files import read_rule_file, simplify_wildcards
 from pknd.formats.capture.files.unreadable import read_error
 
 _PROJECT_FILES = ("_quarto.yml", "_quarto.yaml")
@@ -34,7 +34,10 @@ class QuartoProject:
             *(pattern for kind in ("website", "book") for pattern in _strings(settings, kind, "drafts")),
             *(pattern[1:] for pattern in _strings(settings, "project", "render") if pattern[:1] == "!"),
         ]
-        patterns = [pattern.removeprefix("./").strip("/") for pattern in patterns]
+        patterns = [
+            simplify_wildcards(pattern.removeprefix("./").strip("/"), self.settings_path)
+            for pattern in patterns
+        ]
         flags = glob.GLOBSTAR | glob.IGNORECASE | glob.FORCEUNIX
         for part in (relative, *relative.parents[:-1]) if patterns else ():
             if glob.globmatch(part.as_posix(), patterns, flags=flags, limit=0):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import codecs
+import re
 from pathlib import Path
 
 from pknd.formats.capture.files.regular_files import open_regular
@@ -10,6 +11,26 @@ from pknd.formats.capture.files.unreadable import read_error, suppress_missing
 
 _MAX_RULE_FILE_BYTES = 1024 * 1024
 """Limit on a file of rules or settings, far more than people write."""
+_MAX_WILDCARDS = 6
+"""Limit on the `*` in one name of a pattern. Each further one multiplies the work of matching."""
+
+
+def simplify_wildcards(pattern: str, path: Path) -> str:
+    """Shorten the runs of `*` in a glob pattern from the file `path`, such as those of a banner line.
+
+    Raises:
+        OSError: matching the pattern could still take hours.
+    """
+    if pattern.count("*") <= _MAX_WILDCARDS or pattern.startswith("#"):
+        return pattern
+    negation = "!" * pattern.startswith("!")
+    names = [
+        name[:2] if not name.strip("*") else re.sub(r"(?<!\\)\*+", "*", name)
+        for name in pattern.removeprefix(negation).split("/")
+    ]
+    if max(names.count("**"), *(name.count("*") - name.count("\\*") for name in names)) > _MAX_WILDCARDS:
+        raise read_error(path, f"one of its patterns has more than {_MAX_WILDCARDS} wildcards in a name")
+    return negation + "/".join(names)
 
 
 def read_rule_file(path: Path) -> str | None:

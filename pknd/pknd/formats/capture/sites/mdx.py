@@ -26,7 +26,8 @@ from pknd.formats.capture.sites.source_page import (
 from pknd.formats.capture.syntax.entities import unescape_whole_entities
 
 _IMPORT_STATEMENT = lazy_pattern(
-    r"""^import\s+(?:([\w$]*+)[\w$\s{},*]{0,999}?from\s*)?["']([^"'\n]+)["'];?[ \t]*(?:\n|\Z)""", re.MULTILINE
+    r"""^import\s++(?:([\w$]*+)[\w$\s{},*]{0,999}?from\s*)?["']([^"'\n]+)["'];?[ \t]*(?:\n|\Z)""",
+    re.MULTILINE,
 )
 _EXPORT_STATEMENT_START = lazy_pattern(r"^export (?:const|let|var|function|default|\{)", re.MULTILINE)
 _EXPORT_STATEMENT_END = lazy_pattern(r"\n\n(?=[^\s})\]])|\Z")

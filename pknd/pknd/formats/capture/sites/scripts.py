@@ -9,7 +9,7 @@ from pknd.formats.capture.fields.parsing import Value
 
 _TOKEN = lazy_pattern(
     r"""//[^\n]*|/\*.*?(?:\*/|\Z)"""
-    r"""|("(?>[^"\\\n]|\\.)*+"|'(?>[^'\\\n]|\\.)*+'|`[^`]*+`|\.\.\.|[\w$]+|\S)""",
+    r"""|("(?>[^"\\\n]|\\.)*+"?|'(?>[^'\\\n]|\\.)*+'?|`[^`]*+`?|\.\.\.|[\w$]+|\S)""",
     re.DOTALL,
 )
 _OPENING_BRACKETS = ("{", "[", "(")
@@ -112,4 +112,4 @@ class _ScriptParser:
 
 
 def _unquote_token(lexeme: str) -> str:
-    return re.sub(r"\\(.)", r"\1", lexeme[1:-1]) if lexeme[:1] in "\"'`" else lexeme
+    return re.sub(r"\\(.)", r"\1", lexeme[1:].removesuffix(lexeme[:1])) if lexeme[:1] in "\"'`" else lexeme

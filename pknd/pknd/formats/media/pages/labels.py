@@ -13,7 +13,9 @@ _MAX_FILES = 20_000
 _MAX_FILE_BYTES = 1024 * 1024
 _MAX_FOLDER_LEVELS = 8
 _RST_TITLE = r"(?:[!-/:-@\[-`{-~]{2,}\n)? ?(?P<title>\S.*)\n(?P<line>[!-/:-@\[-`{-~])(?P=line)+ *$"
-_RST_LABEL = re.compile(rf"(?m)^ *\.\. _`?(?P<name>[^:`\n]+)`?: *$(?=(?>\s+\.\. _.*)*+\s*{_RST_TITLE}|)")
+_RST_LABEL = re.compile(
+    rf"(?m)^ *\.\. _`?(?P<name>[^:`\n]+)`?: *$(?=(?>\s++\.\. _.*){{0,20}}+\s*{_RST_TITLE}|)"
+)
 _ADOC_TITLE = r"=+ +(?P<title>.*)"
 _ADOC_LABEL = re.compile(
     rf"""(?m)\[(?:\[|#|id=["']?)(?P<name>[\w:{{}}-]++)[^\]\n]{{0,500}}+\]+(?=\s*^{_ADOC_TITLE}|)"""

@@ -22,7 +22,7 @@ _HEADING_LEVELS = 6
 _MAX_INDENT = 128
 _HEADING = re.compile(r"(#{1,6}) (.*)")
 _BULLET = re.compile(r"(?:[-*+]|[0-9]+[.)]) +")
-_LINK = re.compile(r"\[(.*)\]\((?:<([^>]*)>|(\S*))(?: +\"[^\"]*\")?\)")
+_LINK = re.compile(r"\[(.{0,1000})\]\((?:<([^>]*+)>|(\S{0,1000}))(?: ++\"[^\"]*+\")?\)")
 _LABEL_MARKUP_PATTERN = re.compile(r"\\(\W|_)|</?a\b[^<>]*>|\*\*|`")
 
 
