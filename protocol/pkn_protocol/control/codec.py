@@ -102,13 +102,22 @@ def _field_names(shape: type) -> tuple[str, ...]:
 
 
 @cache
-def _field_layout(shape: type) -> dict[str, tuple[Any, bool]]:
-    """Map each field's name to its type, and whether it is required."""
+def _field_layout(shape: type) -> dict[str, tuple[Any, bool, frozenset[type]]]:
+    """Map each field's name to its type, whether it is required, and the types that need no decoding."""
     hints = get_type_hints(shape)
     return {
-        field.name: (hints[field.name], field.default is MISSING and field.default_factory is MISSING)
+        field.name: (
+            hints[field.name],
+            field.default is MISSING and field.default_factory is MISSING,
+            _scalars_in(hints[field.name]),
+        )
         for field in fields(shape)
     }
+
+
+def _scalars_in(hint: Any) -> frozenset[type]:
+    alternatives = get_args(hint) if get_origin(hint) in (Union, types.UnionType) else (hint,)
+    return _SCALARS.intersection(alternatives)
 
 
 def _decode_shape(shape: Any, value: object, path: str, strict: bool) -> Any:
@@ -121,8 +130,10 @@ def _decode_shape(shape: Any, value: object, path: str, strict: bool) -> Any:
                 known_keys = ", ".join(layout) or "nothing"
                 raise BadShape(f"unknown key {_join_path(path, str(key))!r}; known are {known_keys}")
     arguments: dict[str, Any] = {}
-    for name, (hint, required) in layout.items():
-        if name in value:
+    for name, (hint, required, scalars) in layout.items():
+        if name in value and type(value[name]) in scalars:
+            arguments[name] = value[name]
+        elif name in value:
             arguments[name] = _decode_value(hint, value[name], _join_path(path, name), strict)
         elif required:
             raise BadShape(f"{_join_path(path, name)} is missing")
