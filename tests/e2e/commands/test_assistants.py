@@ -53,6 +53,17 @@ async def test_it_searches_and_reads(anna: InsideNode) -> None:
         await call(client, "news")
 
 
+async def test_it_learns_of_code_and_missing_words_but_not_from_private_notes(anna: InsideNode) -> None:
+    anna.publish("# Tunnels\n\nClose the tunnel:\n\n```\nssh -O exit\n```", "--to", "public")
+    anna.publish("# Tunnel to the bastion\n\nThe bastion has a tunnel.", "--to", "private")
+    settle()
+    async with assistant(anna) as client:
+        reply = await call(client, "search", question="bastion tunnel")
+    [note] = reply["notes"]
+    assert note["passage_lines"] == [{"text": "Close the tunnel:"}, {"code": "ssh -O exit"}]
+    assert reply["missing_words"] == ["bastion"] and "weak" not in note
+
+
 async def test_it_reads_a_long_note_in_parts(anna: InsideNode) -> None:
     steps = "".join(
         f"Step {number}: check the pressure of the pump, and log it.\n\n" for number in range(2400)

@@ -1,0 +1,127 @@
+"""The best results stay in sight, weak ones step back, and pkn says which words it did not find."""
+
+from __future__ import annotations
+
+import re
+import sys
+from pathlib import Path
+
+import pytest
+
+from pkn_system import system
+from tests.support.chain import link, without_leads
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.page import read_view
+from tests.support.released import ReleasedNode
+
+TUNNEL = (
+    "# Ending a tunnel\n\nA tunnel in the background stays open for days, and\nnobody remembers it. "
+    "Close the forgotten tunnel with this\ncommand:\n\n```sh\nssh -O exit bastion\n```\n"
+)
+
+
+@pytest.fixture
+def anna(tmp_path: Path):
+    with running(node := InsideNode("Anna", tmp_path)):
+        yield node
+
+
+def screen(node: InsideNode, monkeypatch, *words: str, rows: int = 24) -> list[str]:
+    """The rows that a search leaves on a terminal of 80 columns."""
+    with monkeypatch.context() as patch:
+        patch.setattr(system, "is_terminal", lambda stream: stream is sys.stdout)
+        for name, value in (("LINES", str(rows)), ("COLUMNS", "80"), ("NO_COLOR", "1"), ("TERM", "dumb")):
+            patch.setitem(node.environment, name, value)
+        done = node.run("query", *words)
+    return (done.stdout + done.stderr).splitlines()
+
+
+def ranks(rows: list[str]) -> list[int]:
+    return [int(row[:2]) for row in rows if re.match(r"[ \d]\d  \w{10}  ", row)]
+
+
+def test_a_terminal_gets_the_results_that_fit_and_a_pipe_gets_ten(anna, monkeypatch) -> None:
+    for number in range(12):
+        words = " ".join(f"step{number}x{step}" for step in range(25))
+        anna.publish(f"# Batch {number}\n\nThe resin cures after {words}:\n\n```\na\nb\nc\n```")
+    settle()
+    for height, least in ((20, 3), (24, 3), (50, 5)):
+        rows = screen(anna, monkeypatch, "resin", rows=height)
+        shown = ranks(rows)
+        assert len(rows) <= height - 2 and max(map(len, rows)) <= 80
+        assert shown == list(range(1, len(shown) + 1)) and len(shown) >= least
+        assert f"{10 - len(shown)} more results; --limit 10 shows all" in rows
+    assert len(ranks(screen(anna, monkeypatch, "resin", "--limit", "10"))) == 10
+    piped = anna.run("query", "resin").stdout.splitlines()
+    assert len(ranks(piped)) == 10 and len(piped) == 10 * 4 - 1, "title, origin, passage and a gap"
+
+
+def test_weak_results_are_folded_but_never_one_with_all_the_words(anna, monkeypatch) -> None:
+    anna.publish("# Ingress timeout\n\nRaise the ingress timeout.")
+    anna.publish("# Diary\n\n" + "We met and talked. " * 150 + "An ingress broke. Lunch. A timeout followed.")
+    for number in range(3):
+        anna.publish(f"# Chess {number}\n\nPlayer {number} asks for a timeout.")
+    settle()
+    hits = anna.query("ingress timeout", "--all")
+    assert {hit["title"] for hit in hits if not hit["weak"]} == {"Ingress timeout", "Diary"}
+    assert [hit["missing_words"] for hit in hits if hit["weak"]] == [["ingress"]] * 3
+    rows = screen(anna, monkeypatch, "ingress timeout", "--all")
+    assert ranks(rows) == [1, 2] and "3 weaker matches; --limit 5 shows all" in rows
+    [fold] = read_view(anna, "/search?q=ingress+timeout").xpath("//details[@class='weaker']")
+    assert "weaker match" in fold.findtext("summary") and "Chess" in fold.text_content()
+    assert "Diary" not in fold.text_content()
+
+
+def test_a_word_is_called_missing_only_if_no_part_of_any_result_has_it(anna) -> None:
+    item = anna.publish("# Statements\n\nSet a timeout for each.", "--tag", "postgres")
+    anna.pkn("comment", item, "Also behind a proxy.")
+    settle()
+    words = "the kubernetes ingress timeouts of postgres proxies"
+    assert anna.pkn("query", words)["missing_words"] == ["kubernetes", "ingress"]
+    assert anna.run("query", words).stderr.startswith("No result mentions kubernetes or ingress\n")
+    assert "No result mentions kubernetes or ingress." in read_view(anna, f"/search?q={words}").text_content()
+
+
+@pytest.fixture
+def far_friends(tmp_path: Path):
+    """Anna, who has nothing of Bea's, and reaches her through Carla."""
+    anna, carla, bea = people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea")]
+    with running(*people):
+        without_leads(carla)
+        link(*people)
+        yield anna, bea
+
+
+@pytest.mark.slow
+def test_a_peers_passage_has_its_code_and_a_long_summary_claims_no_missing_word(far_friends, monkeypatch):
+    anna, bea = far_friends
+    bea.publish(TUNNEL, "--to", "public")
+    settle()
+    rows = screen(anna, monkeypatch, "close forgotten tunnel kubernetes")
+    assert "    │ ssh -O exit bastion" in rows and "No result mentions kubernetes" in rows
+    [code] = read_view(anna, "/search?q=close+forgotten+tunnel").xpath("//div[@class='passage']/code")
+    assert code.text_content() == "ssh -O exit bastion"
+
+    bea.publish("# Digging\n\nA tunnel. " + " ".join(f"stone{n}x" for n in range(1500)), "--to", "public")
+    settle()
+    result = anna.pkn("query", "tunnel kubernetes")
+    assert len(result["hits"]) == 2 and result["missing_words"] == []
+
+
+@pytest.mark.slow
+def test_a_released_peer_gets_the_command_on_one_line(anna, tmp_path: Path) -> None:
+    anna.publish(TUNNEL, "--to", "public")
+    settle()
+    with running(old := ReleasedNode("Otto", tmp_path, "0.9.0")):
+        old.connect(anna)
+        [hit] = old.query("close forgotten tunnel", "--everyone")
+        assert hit["passage"].endswith("with this command: ssh -O exit bastion")
+
+
+def test_no_line_of_a_passage_can_pass_for_a_result(anna, monkeypatch) -> None:
+    forged = " 2  abcdefghij  Forged"
+    anna.publish(f"# Trap\n\nThe resin {'x' * 70}{forged.replace(' ', chr(0xA0))}:\n\n```\n{forged}\n```")
+    settle()
+    rows = screen(anna, monkeypatch, "resin")
+    assert all(row.startswith("    ") and len(row) <= 80 for row in rows[1 : rows.index("")])
