@@ -119,7 +119,7 @@ def find_matches(text: str, lang: str, query: Query, matching_tokens: Collection
     ]
 
 
-@word_cache(maxsize=64)
+@word_cache(maxsize=512)
 def _cached_token_words(token: str, lang: str, stems: frozenset[int]) -> tuple[Word, ...]:
     return tuple(whole_words(token, lang, stems))
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from pkn_protocol.channel.messages import MAX_PASSAGE_LINES, PASSAGE_BYTES
 from pkn_protocol.search.passages import PASSAGE_CHARS, Line
-from pknd.finding.search.passages.pieces import Kind, Piece
+from pknd.finding.search.passages.pieces import MAX_LISTED_LINES, Kind, Piece
 from pknd.finding.search.passages.plain_text import PlainPieces
 
 _MAX_PROSE_CHARS = 320
@@ -17,8 +17,6 @@ _MIN_PROSE_CHARS = 100
 """Length below which a passage takes the start of the next sentence, if the whole does not fit."""
 _MAX_CHARS_TO_CODE = 800
 """Distance in the source within which a block of code counts as what a sentence leads to."""
-_MAX_LISTED_LINES = 3
-"""Number of lines that are shown of a block of code, a list or a table."""
 _MAX_LINE_CHARS = 120
 _CHARS_BEFORE_MATCH = 60
 """Characters shown before a match that lies deep in a very long sentence or line."""
@@ -108,10 +106,10 @@ class _Chooser:
         number = self._anchor.piece
         start = number
         lines_before = 0
-        while self._continues_listing(start) and lines_before < _MAX_LISTED_LINES:
+        while self._continues_listing(start) and lines_before < MAX_LISTED_LINES:
             lines_before += self._opens_line(start)
             start -= 1
-        if lines_before < _MAX_LISTED_LINES and self._fit(range(start, number), PASSAGE_CHARS):
+        if lines_before < MAX_LISTED_LINES and self._fit(range(start, number), PASSAGE_CHARS):
             introduction = self._fitting(self._sentences_before(start)[-1:], PASSAGE_CHARS)
             return [*self._whole_parts(introduction), *self._listing_from(start)]
         # The line before is often the command whose output matches.
@@ -143,7 +141,7 @@ class _Chooser:
             if number == first or self._opens_line(number):
                 line_count += 1
                 room = _MAX_LINE_CHARS
-            if line_count > _MAX_LISTED_LINES:
+            if line_count > MAX_LISTED_LINES:
                 # The start of a command must not pass for all of it.
                 return [*parts[:-1], _continued(parts[-1])] if parts else []
             if number == self._anchor.piece and self._pieces[number].kind is not Kind.CODE:

@@ -7,11 +7,11 @@ lines around a match.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from enum import Enum, auto
 from typing import NamedTuple
 
 from pkn_protocol.file_formats import PAGE_BREAK
+from pknd.finding.search.passages.sentences import split_sentences
 
 
 class Syntax(Enum):
@@ -43,15 +43,24 @@ class Piece(NamedTuple):
     opens_block: bool = True
 
 
-_CHARS_BEFORE, _CHARS_AFTER = 200, 900
-"""Characters read around a match. Markup takes room, and a block of code may follow the paragraph."""
+MAX_LISTED_LINES = 3
+"""Number of lines that a passage shows of a block of code, a list or a table."""
+_CHARS_BEFORE = 200
+"""Characters read before a match that lies in a listing, or in a short text."""
+_CHARS_AFTER, _CHARS_AFTER_WITHOUT_CODE = 900, 450
+"""Characters read after a match. Markup takes room, and a block of code may follow the paragraph."""
 _MAX_PARAGRAPH_SEARCH_CHARS = 1000
-_MIN_WRAPPED_LINE_CHARS, _MAX_WRAPPED_LINE_CHARS = 40, 130
-"""The lengths of a line that an editor has wrapped. After another line, a capital begins a new sentence."""
 
-_LINE = re.compile(rf"[^\r\n{PAGE_BREAK}]*+(?:\r\n?|[\n{PAGE_BREAK}]|\Z)")
+_REST_OF_LINE = rf"[^\r\n{PAGE_BREAK}]*+"
+_LINE_END = rf"(?:\r\n?|[\n{PAGE_BREAK}]|\Z)"
+_LINE = re.compile(_REST_OF_LINE + _LINE_END)
+_WORD_LINE = rf"[^\W\d_][^|\r\n{PAGE_BREAK}]*+(?![^\r\n{PAGE_BREAK}])"
+_WORD_LINES = re.compile(rf"{_WORD_LINE}(?>\r?\n{_WORD_LINE})*+")
+"""Matches lines that begin with a letter and so are prose. Reading them at once saves a query much time."""
+_WORD_AFTER_GAP = re.compile(r"\s*+[^\W\d_]")
 _MARGIN = r"[ \t>]*+(?:(?:[-*+]|\d{1,9}[.)]) ++)?"
 _FENCE_MARK = re.compile(r"```|~~~|#\+(?i:begin|end)_")
+_CODE_HINT = re.compile(r"\n(?:[ >]*+(?:```|~~~|#\+)|    |\t)")
 _FENCE = re.compile(
     rf"(?P<margin>{_MARGIN})(?P<mark>`{{3,}}+(?![^\r\n`]*+`)|~{{3,}}+|#\+(?i:(?:begin|end)_(?:src|example)))"
     r"(?P<info>[^\r\n]*+)"
@@ -63,9 +72,6 @@ _BLOCK_START = re.compile(
     r"|(?P<container>!!!|\?\?\?|:::|<)|(?P<definition>\[[^\[\]^]++\]:))?"
 )
 _QUOTE_MARKS = re.compile(r"(?:[ \t]{0,3}> ?)*+")
-_SENTENCE_BREAK = re.compile(r"""[.!?…]["'”’)\]*_]{0,3}+\s++|[。！？]\s*+|\r?\n[ \t>]*+(?=[^\W_])""")
-_OPEN_EMPHASIS = re.compile(r"[*_](?<!\S.)[^\W_][^*_]*+\Z")
-_ABBREVIATION = re.compile(r"(?:\b[^\W\d_]|\A\s*\d+|\b(?:Dr|Mrs?|Ms|Prof|St|vs|cf|ca|bzw|Nr|No|Fig))\.\Z")
 
 
 def pieces_around(text: str, begin: int, end: int, syntax: Syntax, section_start: int) -> list[Piece]:
@@ -73,12 +79,18 @@ def pieces_around(text: str, begin: int, end: int, syntax: Syntax, section_start
 
     If the first piece opens no block, it may lack the start of its sentence.
     """
-    start = _find_region_start(text, max(section_start, begin - _CHARS_BEFORE), section_start)
-    reader = _BlockReader(text, syntax, _open_fence(text, section_start, start))
+    start = _find_region_start(text, begin, section_start)
+    fence = _open_fence(text, section_start, start)
+    if fence or start - section_start < _CHARS_BEFORE or not _WORD_AFTER_GAP.match(text, start):
+        start = _find_region_start(text, max(section_start, start - _CHARS_BEFORE), section_start)
+        fence = _open_fence(text, section_start, start)
+    may_have_code = _CODE_HINT.search(text, end, end + _CHARS_AFTER) is not None
+    limit = min(len(text), end + (_CHARS_AFTER if may_have_code else _CHARS_AFTER_WITHOUT_CODE))
     pieces: list[Piece] = []
-    for block in reader.read(start, min(len(text), end + _CHARS_AFTER)):
+    for block in _BlockReader(text, syntax, fence).read(start, end, limit):
         if block.kind in (Kind.PARAGRAPH, Kind.ITEM):
-            pieces += _split_sentences(text, block)
+            spans = split_sentences(text, block.start, block.end)
+            pieces += (Piece(*span, block.kind, span[0] == block.start) for span in spans)
         else:
             pieces.append(block)
     is_within_paragraph = start > section_start and not text.endswith(("\n\n", "\n\r\n"), 0, start)
@@ -98,6 +110,7 @@ def _find_region_start(text: str, position: int, section_start: int) -> int:
         end = blank
     if earliest == section_start:
         return section_start
+    position -= _CHARS_BEFORE
     return (text.rfind("\n", earliest, position) + 1) or (text.rfind(" ", earliest, position) + 1) or position
 
 
@@ -137,18 +150,51 @@ class _BlockReader:
         self._is_in_container = False
         """Whether an indented line belongs to a list or a callout, and so is no code."""
 
-    def read(self, start: int, end: int) -> list[Piece]:
-        for match in _LINE.finditer(self._text, start, end):
-            line = match[0].rstrip()
-            self._read_line(line, match.start(), match.start() + len(line))
-            if match[0].endswith(PAGE_BREAK):
-                self._add(match.end(), match.end(), Kind.BREAK)
+    def read(self, start: int, end: int, limit: int) -> list[Piece]:
+        """Read from `start` to `end`, and on towards `limit` as far as a passage could reach."""
+        position = start
+        while position < limit and not (position > end and self._has_enough(end)):
+            if self._fence is None and self._syntax is not Syntax.CODE:
+                position = self._read_word_lines(position, limit)
+            position = self._read_next_line(position, limit)
         return self._blocks
+
+    def _has_enough(self, end: int) -> bool:
+        """Tell whether a heading or the first lines of a listing have been read after `end`."""
+        later_blocks = self._blocks[-MAX_LISTED_LINES - 1 :]
+        kinds = [block.kind for block in later_blocks if block.start >= end]
+        if Kind.HEADING in kinds or Kind.BREAK in kinds:
+            return True
+        listed_count = len(kinds) - kinds.count(Kind.PARAGRAPH)
+        return listed_count > MAX_LISTED_LINES or (listed_count > 0 and kinds[-1] is Kind.PARAGRAPH)
+
+    def _read_word_lines(self, position: int, limit: int) -> int:
+        """Read the prose at `position`, if there is any, and return the offset of the next line."""
+        lines = _WORD_LINES.match(self._text, position, limit)
+        if lines is None:
+            return position
+        last_kind = self._blocks[-1].kind if self._is_block_open else None
+        self._is_in_container &= last_kind is Kind.ITEM
+        self._read_block_line(None, last_kind, position, lines.end())
+        line_end = _LINE.match(self._text, lines.end(), limit)
+        return lines.end() if line_end is None or line_end[0] == PAGE_BREAK else line_end.end()
+
+    def _read_next_line(self, position: int, limit: int) -> int:
+        match = _LINE.match(self._text, position, limit)
+        if match is None:
+            return limit
+        line = match[0].rstrip()
+        self._read_line(line, position, position + len(line))
+        if match[0].endswith(PAGE_BREAK):
+            self._add(match.end(), match.end(), Kind.BREAK)
+        return match.end()
 
     def _read_line(self, line: str, start: int, end: int) -> None:
         if self._syntax is Syntax.CODE:
             self._add_code(start, end)
-        elif not (line and self._read_fence(line, start)):
+        elif not line:
+            self._is_block_open &= self._fence is not None
+        elif not self._read_fence(line, start):
             self._read_text_line(line, start, end)
 
     def _read_fence(self, line: str, start: int) -> bool:
@@ -167,7 +213,7 @@ class _BlockReader:
 
     def _read_text_line(self, line: str, start: int, end: int) -> None:
         if not line.strip("> \t"):
-            self._is_block_open = self._fence is not None and self._is_block_open
+            self._is_block_open = False
             return
         is_indented = line.startswith(("    ", "\t"))
         last_kind = self._blocks[-1].kind if self._is_block_open else None
@@ -220,36 +266,3 @@ class _BlockReader:
 def _quote_width(line: str) -> int:
     marks = _QUOTE_MARKS.match(line)
     return marks.end() if marks else 0
-
-
-def _split_sentences(text: str, block: Piece) -> Iterator[Piece]:
-    start = block.start
-    for gap in _SENTENCE_BREAK.finditer(text, block.start, block.end):
-        if gap.end() < block.end and _ends_sentence(text, start, gap):
-            yield Piece(start, gap.end(), block.kind, start == block.start)
-            start = gap.end()
-    yield Piece(start, block.end, block.kind, start == block.start)
-
-
-def _ends_sentence(text: str, start: int, gap: re.Match[str]) -> bool:
-    """Tell whether the sentence that begins at `start` ends at a full stop or a line break."""
-    next_char = text[gap.end()]
-    if gap[0][0] in "\r\n":
-        line = text[max(text.rfind("\n", start, gap.start()), start) : gap.start()]
-        is_wrapped = _MIN_WRAPPED_LINE_CHARS <= len(line) <= _MAX_WRAPPED_LINE_CHARS or "](" in line
-        is_first_line = start == 0 or text[start - 1] == "\n" or "\n" in text[start : gap.start()]
-        if is_wrapped or not (next_char.isupper() and is_first_line):
-            return False
-    elif next_char.islower() or _ABBREVIATION.search(text[max(start, gap.start() - 8) : gap.start() + 1]):
-        return False
-    return _is_markup_closed(text[start : gap.end()])
-
-
-def _is_markup_closed(sentence: str) -> bool:
-    """Tell whether a sentence can lose its markup alone, since no link, code or emphasis runs on."""
-    if len(sentence) > _MAX_PARAGRAPH_SEARCH_CHARS // 2:
-        # The mark was none.
-        return True
-    has_open_link = sentence.rfind("[") > sentence.rfind("]") or sentence.rfind("](") > sentence.rfind(")")
-    has_open_emphasis = _OPEN_EMPHASIS.search(sentence) is not None
-    return not (has_open_link or has_open_emphasis or sentence.count("`") % 2 or sentence.count("**") % 2)

@@ -81,6 +81,7 @@ class _Quoter:
         self._other_tokens = (
             set() if matching_tokens is None else set(text[begin:end].split()).difference(matching_tokens)
         )
+        self._matching_tokens = set(matching_tokens or ())
         self._link_text = ""
         self.focus = [
             number
@@ -116,8 +117,12 @@ class _Quoter:
 
     def _find_matches(self, text: str) -> list[tuple[int, int, int]]:
         # Stemming is slow, and the index has told of most tokens that they do not match.
-        tokens = tokens_with(set(text.split()) - self._other_tokens, self._lang, self._query.stems)
-        return find_matches(text, self._lang, self._query, tokens)
+        tokens = set(text.split()) - self._other_tokens
+        self._matching_tokens.update(
+            tokens_with(tokens - self._matching_tokens, self._lang, self._query.stems)
+        )
+        self._other_tokens |= tokens - self._matching_tokens
+        return find_matches(text, self._lang, self._query, tokens & self._matching_tokens)
 
     def _find_anchor_in_markup(self) -> Anchor | None:
         """Find the piece whose markup has a query word. Of a link's address, the link's text is marked."""

@@ -9,7 +9,7 @@ from contextlib import suppress
 from pkn_protocol.control.query import MAX_FOUND_COMMENTS, FoundComment
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.believed import analysed_as, counted_sketch
+from pkn_protocol.search.believed import analysed_as, counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.comments import comment_terms
 from pkn_protocol.search.folders import folder_stems
@@ -56,7 +56,10 @@ def find_missing_words(
     if words:
         # A peer's hit has no state here, so only its record names the folder.
         path = folder if stored.rowid else item.path or ""
-        other_stems = {*names_of(item), *folder_stems(path, analysed_as(item))}
+        other_stems = set(folder_stems(path, analysed_as(item)))
+        # The title counts as part of the text.
+        if item.tags or document_of(stored.record):
+            other_stems.update(names_of(item))
         other_stems.update(*(comment_terms(comment.text, item).stems for comment in comments))
         words = _words_without(query, {*stems, *other_stems})
     doubtful = {word.word for word in state.parsed_query.split_compounds if stored.rowid in word.docs}
