@@ -106,7 +106,10 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
         reply = app.client.json(
             ITEM.of(item), ShowOptions(timeout_ms=max(round(timeout * 1000), 1), page=local_options.page)
         )
-    detail = app.read_result(ItemDetail, reply)
+        detail = read(ItemDetail, reply)
+    if app.json:
+        app.print_json(reply)
+        return
     if detail.earlier_text is not None:
         detail = replace(detail, text=detail.earlier_text)
     is_html_source = detail.media_type == _HTML_MEDIA_TYPE and detail.text is not None
