@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import gc
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from functools import partial
 from pathlib import Path
 from random import Random
 
@@ -22,6 +23,7 @@ _QUERIES = sized(10, 100, 200)
 _AWAKE = 0.3
 """The part of a day that a person is awake."""
 _DAYS = 3
+"""The days before the searches, and the days for which they keep looking."""
 
 
 def run() -> Iterator[Figure]:
@@ -34,7 +36,24 @@ def run() -> Iterator[Figure]:
     yield Figure(f"friends of each of {len(friends)} people", sum(map(len, friends)) / len(friends), "")
     # Looking for cycles among millions of living objects would take most of the time.
     gc.disable()
-    without_leads = measure(friends, notes, queries, leads=False, awake=_AWAKE, days=_DAYS)
+    run_world = partial(measure, friends, notes, queries, awake=_AWAKE, days=_DAYS)
+    without_leads = run_world(leads=False)
     gc.collect()
-    for name, share in measure(friends, notes, queries, leads=True, awake=_AWAKE, days=_DAYS).items():
-        yield Figure(name, 100 * share, "%", beside=("friends' summaries only", 100 * without_leads[name]))
+    shares = run_world(leads=True, looking_days=_DAYS)
+    for name, share in without_leads.items():
+        yield Figure(name, 100 * shares[name], "%", beside=("friends' summaries only", 100 * share))
+    yield from _looking_figures(shares, "")
+    gc.collect()
+    shares = run_world(leads=True, looking_days=_DAYS, fixed_hours=True)
+    yield Figure("fixed hours: found at once", 100 * shares["central first ten found"], "%")
+    yield from _looking_figures(shares, "fixed hours: ")
+
+
+def _looking_figures(shares: Mapping[str, float], prefix: str) -> Iterator[Figure]:
+    for day, period in (1, "one day"), (_DAYS, "three days"):
+        without_asking = ("by sync alone", 100 * shares[f"sync alone, day {day}"])
+        name = f"{prefix}found after {period} of looking"
+        yield Figure(name, 100 * shares[f"looking, day {day}"], "%", beside=without_asking)
+    yield Figure(
+        f"{prefix}computers that the late queries of a search reached", shares[f"computers, day {_DAYS}"], ""
+    )

@@ -1,14 +1,14 @@
 """Friends as a graph file has them, awake by turns. Their summaries travel by the daemon's machines.
 
-Each person is awake for one stretch of each day, at a time of chance. A day has ten turns. Only the first
-minutes of a turn are simulated, since all that can travel has arrived by then.
+Each person is awake for one stretch of each day, at a time of chance or always at the same. A day has ten
+turns. Only the first minutes of a turn are simulated, since all that can travel has arrived by then.
 """
 
 from __future__ import annotations
 
 import gzip
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from random import Random
 
@@ -107,7 +107,9 @@ class _Partner(Node):
 class FriendGraph(Simulation):
     """All `texts` are public from the start, and only their authors have them. Nobody vouches."""
 
-    def __init__(self, friends: Friends, texts: Sequence[str], *, leads: bool, seed: int = 1) -> None:
+    def __init__(
+        self, friends: Friends, texts: Sequence[str], *, leads: bool, fixed_hours: bool = False, seed: int = 1
+    ) -> None:
         count = len(friends)
         settings = Settings(
             count,
@@ -122,6 +124,8 @@ class FriendGraph(Simulation):
         )
         super().__init__(settings, Ties(friends, [frozenset()] * count, [()] * count, frozenset()))
         self.friends = friends
+        self._has_fixed_hours = fixed_hours
+        self._wakes: list[int] = []
         self.nodes = [(_Partner if leads else Node)(self, number) for number in range(count)]
         self.overlay = Overlay(self, ViewLimits())
         # Both kinds of run draw the same authors and hours.
@@ -130,11 +134,12 @@ class FriendGraph(Simulation):
         writers = self._chance.choices(range(count), shares, k=len(texts))
         self.notes = [self._note(number, text) for number, text in zip(writers, texts, strict=True)]
 
-    def live_a_day(self, awake: float) -> None:
+    def live_a_day(self, awake: float, after_turn: Callable[[], None] = lambda: None) -> None:
         """Let each person be awake for that part of a day. Those of the last turn stay so."""
-        wakes = [self._chance.randrange(TURNS_A_DAY) for _ in self.nodes]
+        if not (self._has_fixed_hours and self._wakes):
+            self._wakes = [self._chance.randrange(TURNS_A_DAY) for _ in self.nodes]
         for turn in range(TURNS_A_DAY):
-            for node, wake in zip(self.nodes, wakes, strict=True):
+            for node, wake in zip(self.nodes, self._wakes, strict=True):
                 is_awake = (turn - wake) % TURNS_A_DAY < round(awake * TURNS_A_DAY)
                 if is_awake and not node.up:
                     self.events.after(self.random.uniform(0, _WAKING_MS), self._begin, node.number)
@@ -143,6 +148,7 @@ class FriendGraph(Simulation):
                     node.stop()
                     self.overlay.stopped(node.number)
             self.events.run_until(self.events.now + _TURN_MS)
+            after_turn()
 
     def within(self, person: int, steps: int) -> set[int]:
         people = {person}

@@ -3,6 +3,7 @@
 Summaries travel for some days by the real sync.
 Then people who are awake ask by its matcher, fan-out and budget, over the connections that they have.
 A result opens at once if its text is on the asker's disk, or a chain of connected go-betweens has it.
+Each search may then keep looking for some days, with the budget of the daemon.
 The central index has all notes within three steps of the asker.
 """
 
@@ -13,9 +14,11 @@ import sqlite3
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import closing
+from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
 from random import Random
+from statistics import fmean
 from tempfile import TemporaryDirectory
 
 from bench.documents import COLLECTIONS, collection, is_there, questions, texts
@@ -24,6 +27,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.fanout import AskPeer, FanOut
+from pkn_protocol.search.ongoing import LATE_NODES, late_budget
 from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS
 from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
@@ -42,6 +46,19 @@ TOP = 10
 _HIT_BYTES = 340
 """A hit with its passage."""
 Hits = dict[Cid, float]
+
+
+@dataclass
+class Search:
+    """One person's search, with all that it has found so far."""
+
+    asker: Node
+    words: str
+    first_hits: Hits
+    late_hits: Hits
+    awaited: set[int]
+    """The friends who have not answered."""
+    nodes_left: int = LATE_NODES
 
 
 class Searches:
@@ -63,9 +80,10 @@ class Searches:
         notes = (note.id for note in self._world.notes if self._world.number_of[note.author] in people)
         return [*self._match(notes, words)]
 
-    def ask(self, asker: Node, words: str) -> list[Cid]:
-        """Run the fan-out in virtual time, and return the first ten."""
+    def ask(self, asker: Node, words: str) -> Search:
+        """Run the fan-out in virtual time."""
         world = self._world
+        awaited = set(world.friends[asker.number])
         self._suppliers.clear()
         local = self._ranked(asker, self._answer(asker, words, leads=True))
         promise = defaultdict[AuthorId, float](float)
@@ -91,7 +109,9 @@ class Searches:
             for effect in effects:
                 if isinstance(effect, AskPeer):
                     peer = peers[effect.device]
-                    answers = self._parts(asker, peer, words, effect.budget)
+                    awaited.discard(peer.number)
+                    others = _forwarded_to(world, peer, {asker.number, *asker.by_node}, effect.budget)
+                    answers = self._parts(peer, others, words, effect.budget)
                     for number, hits in enumerate(answers, start=1):
                         due = now + 2 * number * _rtt_ms(asker, peer)
                         heapq.heappush(parts, (due, effect.device, number < len(answers), hits))
@@ -103,7 +123,30 @@ class Searches:
                 now, device, more, hits = heapq.heappop(parts)
                 self._note_supplier(asker, peers[device], hits)
                 effects = fan.answered(device, self._ranked(asker, hits), now, more=more)
-        return fan.top()
+        return Search(asker, words, {cid: fan.scores[cid] for cid in fan.top()}, {}, awaited)
+
+    def ask_late(self, search: Search) -> None:
+        """Ask the awaited friends who are connected now (SPEC, Keep looking)."""
+        world = self._world
+        asker = search.asker
+        connected = asker.by_node.keys() if asker.up else set()
+        for number in sorted(search.awaited & connected):
+            budget = late_budget(search.nodes_left, len(search.awaited) - 1, is_friend=True, may_forward=True)
+            if budget is None:
+                return
+            peer = world.nodes[number]
+            answered = world.friends[asker.number] - search.awaited
+            others = _forwarded_to(world, peer, {asker.number, *connected, *answered}, budget)
+            search.awaited.remove(number)
+            search.nodes_left -= 1 + len(others)
+            for hits in self._parts(peer, others, search.words, budget):
+                search.late_hits = _merged(search.late_hits, self._ranked(asker, hits))
+
+    def first_ten(self, search: Search, *, with_late_hits: bool) -> Collection[Cid]:
+        """List the results of a search that is opened again. Sync may have brought further ones."""
+        local = self._ranked(search.asker, self._answer(search.asker, search.words, leads=True))
+        hits = _merged(local, search.first_hits, search.late_hits if with_late_hits else {})
+        return heapq.nlargest(TOP, hits, key=hits.__getitem__)
 
     def opens(self, node: Node, note: Cid, *, lead_texts: bool, steps: int = MAX_THROUGH_STEPS) -> bool:
         """Tell whether a result of the last query opens at once (SPEC, Queries, Opening; Leads, Texts).
@@ -132,13 +175,10 @@ class Searches:
         for cid in hits:
             self._suppliers.setdefault((node.number, cid), supplier)
 
-    def _parts(self, asker: Node, peer: Node, words: str, budget: Budget) -> list[Hits]:
+    def _parts(self, peer: Node, others: Sequence[Node], words: str, budget: Budget) -> list[Hits]:
         """Answer and forward as the daemon's responder does (SPEC, Queries, Cost; Leads, Queries)."""
         own = _best(self._answer(peer, words, leads=True), budget.bytes)
-        unasked = peer.by_node.keys() - asker.by_node.keys() - {asker.number}
-        others = [self._world.nodes[other] for other in sorted(unasked)]
-        others.sort(key=lambda other: (not _knows_others(peer, other), _rtt_ms(peer, other)))
-        if not (others := others[: budget.nodes if budget.hops else 0]):
+        if not others:
             return [own]
         first = {cid: score for cid, score in own.items() if self._is_near(peer, cid)}
         heard: Hits = {}
@@ -178,6 +218,20 @@ class Searches:
         return self._world.library.by_id[note].author in node.distances
 
 
+def _forwarded_to(world: FriendGraph, peer: Node, seen: set[int], budget: Budget) -> list[Node]:
+    others = [world.nodes[other] for other in sorted(peer.by_node.keys() - seen)]
+    others.sort(key=lambda other: (not _knows_others(peer, other), _rtt_ms(peer, other)))
+    return others[: budget.nodes if budget.hops else 0]
+
+
+def _merged(*parts: Hits) -> Hits:
+    """Give each hit its best score."""
+    hits: Hits = {}
+    for cid, score in chain.from_iterable(part.items() for part in parts):
+        hits[cid] = max(score, hits.get(cid, 0.0))
+    return hits
+
+
 def _best(hits: Mapping[Cid, float], max_bytes: int) -> Hits:
     count = min(TOP, (max_bytes - 64) // _HIT_BYTES)
     return dict(sorted(hits.items(), key=lambda hit: -hit[1])[:count])
@@ -193,10 +247,21 @@ def _knows_others(node: Node, peer: Node) -> bool:
 
 
 def measure(
-    friends: Friends, notes: Sequence[str], queries: Collection[str], *, leads: bool, awake: float, days: int
+    friends: Friends,
+    notes: Sequence[str],
+    queries: Collection[str],
+    *,
+    leads: bool,
+    awake: float,
+    days: int,
+    looking_days: int = 0,
+    fixed_hours: bool = False,
 ) -> dict[str, float]:
-    """Return shares by name: of the summaries that have arrived after each day, and of the hits found."""
-    world, figures = FriendGraph(friends, notes, leads=leads), {}
+    """Return shares by name: of the summaries that have arrived after each day, and of the hits found.
+
+    With `looking_days`, there are the figures of `_keep_looking` too.
+    """
+    world, figures = FriendGraph(friends, notes, leads=leads, fixed_hours=fixed_hours), {}
     for day in range(1, days + 1):
         world.live_a_day(awake)
         for steps in 1, 2:
@@ -207,9 +272,13 @@ def measure(
     due, found = Counter[str](), Counter[str]()
     with TemporaryDirectory() as folder, closing(new_database(Path(folder) / "pkn.db")) as db:
         searches = Searches(world, db)
+        begun: list[tuple[Search, list[Cid]]] = []
         for words in queries:
             asker = chance.choice(askers)
-            shown = searches.ask(asker, words)
+            search = searches.ask(asker, words)
+            shown = search.first_hits
+            central = searches.central(asker.number, words)
+            begun.append((search, central))
             for name, lead_texts in (
                 ("first ten that open", True),
                 ("first ten that open, with `lead_texts` off", False),
@@ -217,13 +286,39 @@ def measure(
                 due[name] += len(shown)
                 found[name] += sum(searches.opens(asker, cid, lead_texts=lead_texts) for cid in shown)
             near = [world.within(asker.number, steps) for steps in (1, 2)]
-            for cid in searches.central(asker.number, words):
+            for cid in central:
                 author = world.number_of[world.library.by_id[cid].author]
                 step = 3 - sum(author in people for people in near)
                 for name in "central first ten found", f"of these at step {step}":
                     due[name] += 1
                     found[name] += cid in shown
-    return figures | {name: found[name] / due[name] for name in sorted(due)}
+        figures |= {name: found[name] / due[name] for name in sorted(due)}
+        return figures | _keep_looking(world, searches, begun, awake, looking_days)
+
+
+def _keep_looking(
+    world: FriendGraph, searches: Searches, begun: Sequence[tuple[Search, list[Cid]]], awake: float, days: int
+) -> dict[str, float]:
+    """Return the share found after each day, with and without late queries, and their cost."""
+
+    def ask_late() -> None:
+        for search, _ in begun:
+            searches.ask_late(search)
+
+    def share_found(*, with_late_hits: bool) -> float:
+        found = sum(
+            len(set(central).intersection(searches.first_ten(search, with_late_hits=with_late_hits)))
+            for search, central in begun
+        )
+        return found / sum(len(central) for _, central in begun)
+
+    figures = {}
+    for day in range(1, days + 1):
+        world.live_a_day(awake, ask_late)
+        figures[f"looking, day {day}"] = share_found(with_late_hits=True)
+        figures[f"sync alone, day {day}"] = share_found(with_late_hits=False)
+        figures[f"computers, day {day}"] = fmean(LATE_NODES - search.nodes_left for search, _ in begun)
+    return figures
 
 
 def draw_material(notes: int, queries: int, chance: Random) -> tuple[list[str], list[str]]:

@@ -37,3 +37,12 @@ def test_with_most_people_asleep_leads_find_more(tmp_path):
     with_texts, without_texts = (share for name, share in with_leads.items() if "that open" in name)
     assert with_texts == 1 > without_texts
     assert with_leads["central first ten found"] > without["central first ten found"]
+
+
+@pytest.mark.slow
+def test_a_search_that_keeps_looking_finds_more_than_sync_brings(tmp_path):
+    (file := tmp_path / "graph.txt").write_text(RING)
+    chance = Random(1)
+    world = read_graph(file, 12, chance), *draw_material(100, 10, chance)
+    shares = measure(*world, leads=True, awake=0.3, days=3, looking_days=3)
+    assert shares["looking, day 3"] > shares["sync alone, day 3"] >= shares["central first ten found"]

@@ -41,6 +41,7 @@ _HEADLINES = (
         "asleep",
         "central first ten found",
     ),
+    Headline("The same after the search has kept looking for three days", "asleep", "found after three days"),
     Headline("Ten results among 10,000 notes", "answers", "10 results"),
     Headline("CPU time of showing a page again, in a wiki of 1,000 real pages", "wiki", "text of 3 kB"),
     Headline("CPU time of a search there", "wiki", "search for two words"),

@@ -1,0 +1,59 @@
+"""Rules of a search that keeps looking: its budget, and which results are good (SPEC, Keep looking)."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Mapping
+
+from pkn_protocol.search.budget import MAX_BYTES, MAX_HOPS, MAX_NODES, Budget
+from pkn_protocol.search.experts import MIN_SHARED_WORDS, WORD_THRESHOLD, score_by_words
+from pkn_protocol.search.names import Name, best_name
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.scoring import Statistics
+
+LATE_NODES = 64
+"""Computers that all late queries of one search may reach together, those behind friends included."""
+MAX_ATTEMPTS = 3
+"""Times that one person is asked, if the answer keeps breaking off."""
+FIRST_RESULTS = 10
+"""A late result counts only if it stands among so many."""
+_NODES_BEHIND_OTHERS = 2
+"""Computers to which somebody who is no friend may forward. A large team would use up the budget."""
+_REPLY_BYTES = MAX_BYTES // 4
+"""Room for ten hits from a friend, and for some from each of her friends."""
+
+
+def late_budget(nodes_left: int, other_friends: int, *, is_friend: bool, may_forward: bool) -> Budget | None:
+    """Return the budget of one late query, or None if it must not be sent. It costs `1 + nodes`.
+
+    Each of the `other_friends` who are still awaited keeps an even share. Colleagues and people who are only
+    vouched for get nothing that a friend would then lack.
+    """
+    if nodes_left <= (0 if is_friend else other_friends):
+        return None
+    if not may_forward:
+        return Budget(0, _REPLY_BYTES, 0)
+    share = max(1, nodes_left // (other_friends + 1))
+    limit = MAX_NODES - 1 if is_friend else _NODES_BEHIND_OTHERS
+    return Budget(min(share - 1, limit), _REPLY_BYTES, MAX_HOPS - 1)
+
+
+def is_good_result(
+    query: Query, statistics: Statistics, stems: Container[int], names: Mapping[int, int], text_score: float
+) -> bool:
+    """Tell whether an item has all the words of a query, or may answer it as a note may answer a question.
+
+    `stems` are those that the item is known to have, and `names` those of its title and tags, with roles.
+    """
+    found_terms = [term for term in query.terms if any(stem in stems for stem in term.stems)]
+    if all(term in found_terms for term in query.content_terms or query.terms):
+        return True
+    if len({term.word for term in found_terms}) < MIN_SHARED_WORDS:
+        return False
+    weights = statistics.weights()
+    title_weight = sum(
+        weight
+        for term, weight in zip(query.terms, weights, strict=True)
+        if best_name(term.stems, names) not in (None, Name.TAG)
+    )
+    total_weight = sum(weights)
+    return score_by_words(text_score / total_weight, title_weight / total_weight) >= WORD_THRESHOLD.score
