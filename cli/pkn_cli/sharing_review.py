@@ -27,6 +27,7 @@ _SECTIONS_BY_KIND = {
     "feed": ("Served feeds", "feed serve --stop NUMBER"),
     "invitation": ("Open invitations", "invite remove NUMBER"),
     "join": ("Invitations that you accepted", "join --give-up NUMBER"),
+    "search": ("Searches that keep looking, and would ask people", "watch remove NAME"),
     "remarks": ("Comments and ratings", ""),
     "setting": ("Settings", "config set KEY VALUE"),
 }

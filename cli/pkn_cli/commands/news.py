@@ -16,9 +16,11 @@ from pkn_cli.line_numbers import remember_items
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import listed_id
+from pkn_cli.output.looking import print_search_news
 from pkn_cli.output.news import format_people_news, print_news
 from pkn_cli.output.sign_offs import print_read_requests
 from pkn_cli.output.tables import line_number
+from pkn_protocol.control.looking import SearchNews
 from pkn_protocol.control.news import (
     DEFAULT_LINES,
     FOLLOW_NEWS,
@@ -27,6 +29,7 @@ from pkn_protocol.control.news import (
     NEWS,
     News,
     NewsFilter,
+    NewsLine,
     SeenRequest,
 )
 from pkn_protocol.news_words import people_sentences
@@ -89,7 +92,7 @@ def news(
     else:
         _print_news_reply(app, latest_news, following=False)
     sys.stdout.flush()
-    if latest_news.lines or latest_news.has_people:
+    if _has_news(latest_news):
         if not peek:
             _mark_seen(app, latest_news, circle)
         if latest_news.left:
@@ -117,32 +120,44 @@ def _follow_news(app: App, news_filter: NewsFilter, *, peek: bool, ready: bool) 
         if app.json:
             for line in reply.get("lines") or ():
                 click.echo(json.dumps(line))
-            # Scripts expect only items on stdout, but news of people are marked as seen with them.
-            if latest_news.has_people and not peek:
+            # Scripts expect only items on stdout, but news of people and searches are marked as seen too.
+            if (latest_news.has_people or latest_news.searches) and not peek:
                 click.echo(json.dumps({"news": {**reply, "lines": []}}), err=True)
         else:
             _print_news_reply(app, latest_news, following=True)
         sys.stdout.flush()
-        if (latest_news.lines or latest_news.has_people) and not peek:
+        if _has_news(latest_news) and not peek:
             _mark_seen(app, latest_news, news_filter.circle)
     raise Failure(
         "cut-off", "pknd has stopped", f"start it with: {typed('up')}, and then run this command again"
     )
 
 
+def _has_news(latest_news: News) -> bool:
+    return bool(latest_news.lines or latest_news.has_people or latest_news.searches)
+
+
 def _print_news_reply(app: App, latest_news: News, *, following: bool) -> None:
     print_read_requests(app, latest_news.to_read)
     for sentence in people_sentences(latest_news):
         app.say_wrapped(format_people_news(sentence))
-    show_line_numbers = not following and remember_items(
-        app.home, [listed_id(line.item) for line in latest_news.lines]
+    lines: list[SearchNews | NewsLine] = [*latest_news.searches, *latest_news.lines]
+    ids = [listed_id(line.item) for line in lines if line.item]
+    show_line_numbers = not following and remember_items(app.home, ids)
+    numbers = (
+        line_number(number, len(ids)) if show_line_numbers else "" for number in range(1, len(ids) + 1)
     )
-    for number, line in enumerate(latest_news.lines, 1):
-        print_news(line, line_number(number, len(latest_news.lines)) if show_line_numbers else "")
+    for line in lines:
+        if isinstance(line, SearchNews):
+            print_search_news(line, next(numbers) if line.item else "")
+        else:
+            print_news(line, next(numbers))
 
 
 def _mark_seen(app: App, latest_news: News, circle: str | None) -> None:
     entries = tuple(line.item.item for line in latest_news.lines if line.item.feed)
-    app.client.json(MARK_SEEN, SeenRequest(latest_news.upto, circle, entries or None))
+    app.client.json(
+        MARK_SEEN, SeenRequest(latest_news.upto, circle, entries or None, latest_news.searches_upto)
+    )
     if not app.json and (unread := sum(line.count - 1 for line in latest_news.lines if line.feed)):
         app.note(f"{count(unread, 'more entry', 'more entries')} to read: {typed('feed read --unread')}")

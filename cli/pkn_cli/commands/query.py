@@ -19,6 +19,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.first_screen import all_hits, first_screen
 from pkn_cli.output.hits import preview_hits
 from pkn_cli.output.items import listed_id
+from pkn_cli.output.looking import describe_beginning, offer_looking
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.query_report import report_lines
 from pkn_cli.output.safe_text import sanitized
@@ -26,6 +27,7 @@ from pkn_cli.output.terminal import can_ask, is_piped, terminal_height
 from pkn_cli.output.wrapping import wrap_for_stream
 from pkn_cli.query_words import check_query_words
 from pkn_protocol.control.filters import Filters
+from pkn_protocol.control.looking import KEEP_LOOKING, OngoingSearch
 from pkn_protocol.control.query import (
     DEFAULT_HITS,
     DEFAULT_TIMEOUT_MS,
@@ -50,6 +52,7 @@ _RESERVED_ROWS = 3
         "pkn query layer -turbulent",
         "pkn query '\"boundary layer\" drag' --tag physics --since 30d",
         "pkn query 'git push --force'",
+        "pkn query wireguard --keep-looking",
         "pkn query drag --local --explain",
     ],
     # Words may begin with a hyphen, so this command has no short options.
@@ -61,6 +64,7 @@ _RESERVED_ROWS = 3
 @options.team("Only what is in this team, or private, trusted or public.")
 @click.option("--local", is_flag=True, help="Search only this computer; ask no peers.")
 @click.option("--everyone", is_flag=True, help="Ask strangers too.")
+@click.option("--keep-looking", is_flag=True, help="For seven days, ask those who did not answer.")
 @click.option("--all", "each", is_flag=True, help="Show copies and cuttings as separate results.")
 @click.option("--as-typed", is_flag=True, help="Correct no word, and keep a phrase that no item has.")
 @click.option("--words-only", is_flag=True, help="Leave out search by meaning, if it is on.")
@@ -74,6 +78,7 @@ def query(
     limit: int,
     local: bool,
     everyone: bool,
+    keep_looking: bool,
     each: bool,
     as_typed: bool,
     words_only: bool,
@@ -93,6 +98,9 @@ def query(
 
     Without --timeout it waits only 2 seconds once it has results. It names all who did not answer.
     Items with the same text are one result. The best matching comment or answer stands below its item.
+
+    With --keep-looking the words are stored on this computer. Those who did not answer are asked once when
+    they connect, but no strangers. Good results come to pkn news, and pkn watch show lists all.
     """
     check_query_words(app, words)
     if local and everyone:
@@ -109,17 +117,35 @@ def query(
         timeout_ms=max(round(timeout * 1000), 1),
         patient=timeout * 1000 == DEFAULT_TIMEOUT_MS and _is_given("timeout"),
     )
-    result = app.read_result(QueryResult, _wait_for_final_result(app, filters.applied_to(request)))
+    request = filters.applied_to(request)
+    search = None
+    if keep_looking:
+        result, search = _keep_looking(app, request)
+    else:
+        result = app.read_result(QueryResult, _wait_for_final_result(app, request))
     has_nobody_to_ask = scope is Scope.HORIZON and filters.circle is None and not result.peers_asked
     trust_advice = _fetch_advice_on_strangers(app) if has_nobody_to_ask else ""
     report = report_lines(result, app.home, local=local, timeout=timeout, trust_advice=trust_advice)
+    report += describe_beginning(search) if search else offer_looking(result)
     _print_result(app, result, report, fits_screen=not _is_given("limit"))
+    if not result.hits and filters.circle is None:
+        from pkn_cli.output.relationships import note_missing_trust
+
+        note_missing_trust(app)
     if result.offered_teams and can_ask() and not is_piped():
         _ask_to_search_teams(app, result.offered_teams)
 
 
 def _is_given(option: str) -> bool:
     return click.get_current_context().get_parameter_source(option) is not ParameterSource.DEFAULT
+
+
+def _keep_looking(app: App, request: QueryRequest) -> tuple[QueryResult, OngoingSearch]:
+    """Begin a search that keeps looking. Its JSON is that of any query, with the key `looking` added."""
+    with StatusLine("searching", enabled=not app.json):
+        reply = app.client.json(KEEP_LOOKING, request)
+    result = app.read_result(QueryResult, {**reply["result"], "looking": reply["search"]})
+    return result, read(OngoingSearch, reply["search"])
 
 
 def _fetch_advice_on_strangers(app: App) -> str:

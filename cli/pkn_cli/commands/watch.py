@@ -1,4 +1,4 @@
-"""`pkn watch`: for, list, remove."""
+"""`pkn watch`: for, list, show, remove."""
 
 from __future__ import annotations
 
@@ -14,9 +14,12 @@ from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.line_numbers import remember_items
 from pkn_cli.output.amounts import ago, count, format_time
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.items import title_of
+from pkn_cli.output.first_screen import all_hits
+from pkn_cli.output.items import listed_id, title_of
+from pkn_cli.output.looking import describe_state, print_searches
 from pkn_cli.output.news import print_match
 from pkn_cli.output.piped import wording
 from pkn_cli.output.references import item_ref, person_ref
@@ -24,6 +27,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.query_words import check_query_words
 from pkn_protocol.control.filters import Filters
+from pkn_protocol.control.looking import OPEN_SEARCH, STOP_LOOKING
 from pkn_protocol.control.news import (
     BEGIN_WATCHING,
     END_WATCHING,
@@ -107,7 +111,9 @@ def watch_for(
     The command looks at every item that arrives on this computer from now on, yours too. It asks no other
     computer. It looks at the summary first, and again when the text arrives.
 
-    With --save the search stays, also after a restart, and the command ends at once.
+    With --save the search stays, also after a restart, and the command ends at once. It also reports good
+    results by friends' friends, up to ten a day through one friend. To ask people who are away, see
+    pkn query --keep-looking.
 
     With --page or --folder alone it ends at once too. Others' edits, new pages, comments, moves and
     trashed pages there then come to pkn news and the inbox. --author names the person whose tree has the
@@ -177,8 +183,8 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
 
 @watch.command(
     "list",
-    prints="a table of saved searches: name, words, filters, new matches and age. Then one of the watched "
-    "pages and folders.",
+    prints="a table of saved searches: name, words, filters, new matches and age. Then one of the searches "
+    "that keep looking, and one of the watched pages and folders.",
     examples=["pkn watch list"],
 )
 def list_watches(app: App) -> None:
@@ -196,7 +202,12 @@ def list_watches(app: App) -> None:
             shrinkable=(2, 0),
             droppable=(4,),
         )
-    if saved_watches and listing.watched:
+    if saved_watches and listing.looking:
+        click.echo()
+    if listing.looking:
+        print_searches(listing.looking)
+    has_searches = bool(saved_watches or listing.looking)
+    if has_searches and listing.watched:
         click.echo()
     if listing.watched:
         print_table(
@@ -214,7 +225,7 @@ def list_watches(app: App) -> None:
             flexible=1,
             droppable=(4,),
         )
-    elif not saved_watches:
+    elif not has_searches:
         app.note(
             f"no search is saved; to save one (at most {MAX_WATCHES}): {typed('watch WORDS --save NAME')}"
         )
@@ -247,6 +258,31 @@ def _format_day(time_ms: int) -> str:
 
 
 @watch.command(
+    "show",
+    prints="the results, as pkn query does. On stderr, who has answered and who is still awaited.",
+    examples=["pkn watch show boundary layer"],
+)
+@click.argument("name", nargs=-1, required=True)
+def show(app: App, name: tuple[str, ...]) -> None:
+    """Show the old and late results of a search that keeps looking.
+
+    pkn query --keep-looking begins such a search, and pkn watch list has its name. This command asks no other
+    computer, and marks the search's news as seen.
+    """
+    results = app.call_for_result(OPEN_SEARCH.of(" ".join(name)))
+    hits = results.result.hits
+    remember_items(app.home, [listed_id(hit) for hit in hits])
+    for row in all_hits(hits).rows:
+        app.say(row)
+    late_ranks = [str(rank) for rank, hit in enumerate(hits, 1) if hit.item in results.late]
+    late_note = f"; found later: {', '.join(late_ranks)}" if late_ranks else ""
+    app.note(f"{count(len(hits), 'result')}{late_note}" if hits else "nothing found")
+    if results.result.hint:
+        app.note(sanitized(results.result.hint))
+    app.note(describe_state(results.search))
+
+
+@watch.command(
     "remove",
     prints="the name and the words of the removed search, or the page or folder.",
     examples=["pkn watch remove layers", "pkn watch remove --folder policies --team aero"],
@@ -259,13 +295,25 @@ def _format_day(time_ms: int) -> str:
 def remove(
     app: App, name: str | None, item: str | None, folder: str | None, circle: str | None, author: str | None
 ) -> None:
-    """Remove a saved search and its matches, or stop watching."""
+    """Remove a saved search and its matches, or stop watching.
+
+    A search that keeps looking stops. Its words are erased, with the copies that you have not opened.
+    """
     request = _build_watched_request(item, folder, circle, author)
     if (name is None) == (request == WatchedRequest()):
         raise click.UsageError("give either the NAME of a saved search, or --page or --folder")
     if name is None:
         app.say(f"no longer watching {_describe_watched_target(app.call_for_result(END_WATCHING, request))}")
         return
+    if _is_looking(app, name):
+        stopped = app.call_for_result(STOP_LOOKING.of(name))
+        app.say(f"{sanitized(stopped.name)} is removed, with its unopened results; it asks nobody any more")
+        return
     removed = app.call_for_result(REMOVE_WATCH.of(name))
     search = " ".join(part for part in (sanitized(removed.query), _format_filters(removed)) if part)
     app.say(f"{sanitized(removed.name)} is removed; it was: {search}")
+
+
+def _is_looking(app: App, name: str) -> bool:
+    wanted = " ".join(name.split()).casefold()
+    return any(search.name.casefold() == wanted for search in app.client.call(WATCHES).looking)

@@ -122,6 +122,9 @@ class SharingReview:
             if join.state is JoinState.TRYING:
                 inviter = join.petname or ", ".join(join.addresses)
                 yield ReviewEntry("join", str(join.number), f"number {join.number}, from {inviter}")
+        for search in (await services.finding.news.list_watches(with_pages=False)).looking:
+            if not search.ended:
+                yield ReviewEntry("search", search.name, search.name)
         if await self._env.store.read(lambda db: remarks_to_relay(db, people_view.me, limit=1)):
             yield ReviewEntry("remarks", "", "remarks on what you published go on to its other readers")
         for setting in (await services.social.settings.settings()).settings:

@@ -152,7 +152,7 @@ class StatusReport(AlertList):
             max_disk_bytes=self._config.config.disk_limit(self._env.home),
             pid=os.getpid(),
             fetching=fetching_status(self._network.sync.progress()),
-            news=unseen_news,
+            news=unseen_news + len(await self._finding.news.list_search_news()),
             fingerprint=fingerprint(me),
             clock_off_s=None if clock_offset_ms is None else clock_offset_ms // 1000,
             problems=self._env.store.problems,

@@ -7,6 +7,10 @@ import asyncio
 from pknd.base.tasks import Loop
 from pknd.finding.copies.go_between import GoBetween
 from pknd.finding.copies.service import Copies
+from pknd.finding.looking.arrivals import ArrivalMatcher
+from pknd.finding.looking.late_queries import LateQueries
+from pknd.finding.looking.results import LateResults
+from pknd.finding.looking.service import OngoingSearches
 from pknd.finding.news.collector import NewsCollector
 from pknd.finding.news.question_recheck import QuestionRechecker
 from pknd.finding.news.service import NewsFeed
@@ -56,6 +60,7 @@ class FindingWing:
         self._create_news_sources()
         self._create_questions(social)
         self._create_news_feed()
+        self._create_ongoing_searches()
         self._wire_lower_wing_callbacks(storage)
         self.loops = self._background_loops()
 
@@ -151,6 +156,18 @@ class FindingWing:
             result_names=lambda: self.copies.recent_hits.claimed_names,
         )
 
+    def _create_ongoing_searches(self) -> None:
+        """Create the services of the searches that keep looking while people sleep."""
+        env = self._env
+        people = self._people
+        network = self._network
+        queries = self.queries
+        results = LateResults(env, people, queries, self.copies)
+        self._late_results = results
+        self._late_queries = LateQueries(env, people, network.channel, network.sync, queries, results)
+        self._arrival_matcher = ArrivalMatcher(env, people, network.sync, queries, self._matchers, results)
+        self.ongoing_searches = OngoingSearches(env, people, queries, self.copies, self.news, results)
+
     def _wire_lower_wing_callbacks(self, storage: StorageWing) -> None:
         """Give the lower wings the handlers and callbacks that need this wing's services."""
         # Upward: the network's dispatcher needs the services for peers' queries, fetches and live edits.
@@ -185,6 +202,10 @@ class FindingWing:
             "news": self._news_collector.run,
             "second look": self._rechecker.run,
             "watching": self.watch_list.run,
+            "ongoing searches": self.ongoing_searches.run,
+            "late queries": self._late_queries.run,
+            "late results": self._late_results.run,
+            "matching arrivals": self._arrival_matcher.run,
         }
 
     async def close(self) -> None:

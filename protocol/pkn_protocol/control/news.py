@@ -7,6 +7,7 @@ from enum import StrEnum
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.items import Comment, ShareBy
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.looking import OngoingSearch, SearchNews
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 from pkn_protocol.control.sign_offs import SIGNATURES_TYPE, ReadRequest
@@ -369,6 +370,13 @@ class News:
     """
     deleted_files: tuple[DeletedFile, ...] = ()
     """They are reported once, like the news of people."""
+    searches: tuple[SearchNews, ...] = ()
+    """One line for each search that keeps looking and has news. `total` and `upto` leave them out."""
+
+    @property
+    def searches_upto(self) -> int:
+        """The value of `SeenRequest.searches_upto` that marks `searches` as seen."""
+        return max((line.seq for line in self.searches), default=0)
 
     @property
     def has_people(self) -> bool:
@@ -388,6 +396,8 @@ class SeenRequest:
 
     Other feed entries stay unread, but no longer appear in the bundled news.
     """
+    searches_upto: int = 0
+    """The highest `seq` among the `News.searches` that were shown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -481,12 +491,14 @@ class Watched:
 class Watches:
     """The user's saved searches in the order of saving, and the `watched` pages and folders.
 
-    `most` is the maximum number of saved searches.
+    `most` is the maximum number of saved searches. `looking` has the searches that keep looking or have
+    ended, the newest first.
     """
 
     watches: tuple[Watch, ...]
     most: int = MAX_WATCHES
     watched: tuple[Watched, ...] = ()
+    looking: tuple[OngoingSearch, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -255,6 +255,16 @@ class QueryResult:
     missing_words: tuple[str, ...] = ()
     """The query's words that all hits are known to lack."""
 
+    awaitable: tuple[str, ...] = ()
+    """The names of the people who did not answer, and whom the search would ask if it kept looking."""
+
+    def looking_offer(self) -> str:
+        """Return a clause that names who could still be asked, or "" if there is nobody or a good result."""
+        has_good_hit = any(not (hit.missing_words or hit.by_meaning) for hit in self.hits)
+        if not self.awaitable or (has_good_hit and not self.unquoted):
+            return ""
+        return f"ask {_join_names(self.awaitable)} later"
+
     def reach(self) -> list[str]:
         """Return clauses that tell the user who got the query."""
         clauses = [

@@ -16,13 +16,15 @@ MAX_ATTEMPTS = 3
 """Times that one person is asked, if the answer keeps breaking off."""
 FIRST_RESULTS = 10
 """A late result counts only if it stands among so many."""
-_NODES_BEHIND_OTHERS = 2
-"""Computers to which somebody who is no friend may forward. A large team would use up the budget."""
+_FEW_NODES = 2
+"""Computers to which a colleague may forward, or a friend on a retry. More would use up the budget."""
 _REPLY_BYTES = MAX_BYTES // 4
 """Room for ten hits from a friend, and for some from each of her friends."""
 
 
-def late_budget(nodes_left: int, other_friends: int, *, is_friend: bool, may_forward: bool) -> Budget | None:
+def late_budget(
+    nodes_left: int, other_friends: int, *, is_friend: bool, may_forward: bool, is_retry: bool = False
+) -> Budget | None:
     """Return the budget of one late query, or None if it must not be sent. It costs `1 + nodes`.
 
     Each of the `other_friends` who are still awaited keeps an even share. Colleagues and people who are only
@@ -33,7 +35,7 @@ def late_budget(nodes_left: int, other_friends: int, *, is_friend: bool, may_for
     if not may_forward:
         return Budget(0, _REPLY_BYTES, 0)
     share = max(1, nodes_left // (other_friends + 1))
-    limit = MAX_NODES - 1 if is_friend else _NODES_BEHIND_OTHERS
+    limit = MAX_NODES - 1 if is_friend and not is_retry else _FEW_NODES
     return Budget(min(share - 1, limit), _REPLY_BYTES, MAX_HOPS - 1)
 
 

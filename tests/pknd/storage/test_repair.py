@@ -225,7 +225,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         "item_name",
         "version",
         "former_embedding",
-        *("news_change", "document_change", "awaited_text"),
+        *("news_change", "document_change", "awaited_text", "unmatched_document"),
         "read_mark",  # without it, a page shows no changes since the last visit
         *("rendering", "rendering_source"),
         *("roster_stamp", "claim_stamp"),

@@ -70,7 +70,6 @@ def test_two_steps_are_found_offline_and_three_through_a_friend_who_is_awake(cha
 @slow
 def test_only_a_query_shows_a_lead_until_it_is_opened(chain):
     anna, carla, bea, _ = chain
-    anna.pkn("watch", "autoclave", "--save", "machines")
     own = anna.publish("# My autoclave\n\nDescale it.\n", "--to", "public")
     settle()
     before = anna.pkn("status")

@@ -28,6 +28,7 @@ from pkn_protocol.control import (
     folders,
     invitations,
     items,
+    looking,
     mailboxes,
     meaning,
     news,
@@ -351,12 +352,17 @@ def _bind_search_news_routes(router: Router, services: Services) -> None:
     )
     bind(
         news.MARK_SEEN,
-        lambda request: services.finding.news.mark_seen(request.upto, request.circle, request.entries),
+        lambda request: services.finding.news.mark_seen(
+            request.upto, request.circle, request.entries, request.searches_upto
+        ),
     )
     bind(news.WATCH, services.finding.news.stream_matches)
     bind(news.WATCHES, services.finding.news.list_watches)
     bind(news.SAVE_WATCH, services.finding.news.save_search)
     bind(news.REMOVE_WATCH, services.finding.news.remove_search)
+    bind(looking.KEEP_LOOKING, services.finding.ongoing_searches.begin)
+    bind(looking.OPEN_SEARCH, services.finding.ongoing_searches.open)
+    bind(looking.STOP_LOOKING, services.finding.ongoing_searches.erase)
     bind(news.BEGIN_WATCHING, begin_watching)
     bind(news.END_WATCHING, services.finding.watch_list.stop_watching)
 

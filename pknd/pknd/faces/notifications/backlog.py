@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from datetime import date, datetime
 from hashlib import blake2b
 
+from pkn_protocol.control.looking import SearchNews
 from pkn_protocol.control.sign_offs import ReadRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.rosters import name_in
@@ -21,6 +22,7 @@ from pknd.faces.notifications.wording import (
     combine_notifications,
     news_notification,
     request_notification,
+    search_notification,
 )
 from pknd.finding.news.service import LineReader, NewsFeed
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -72,14 +74,21 @@ class Backlog:
     async def next_notification(self) -> PendingNotification | None:
         """Return one notification for everything that is new, or None if nothing is."""
         requests = await self._news.list_read_requests()
+        searches = await self._news.list_search_news()
         read_news_line = self._news.line_reader()
-        return await self._env.store.read(lambda db: self._build_notification(db, requests, read_news_line))
+        return await self._env.store.read(
+            lambda db: self._build_notification(db, requests, searches, read_news_line)
+        )
 
     async def mark_shown(self, pending: PendingNotification) -> None:
         await self._env.store.write(lambda db: self._notified_keys.put(db, pending.keys))
 
     def _build_notification(
-        self, db: sqlite3.Connection, requests: Sequence[ReadRequest], read_line: LineReader
+        self,
+        db: sqlite3.Connection,
+        requests: Sequence[ReadRequest],
+        searches: Sequence[SearchNews],
+        read_line: LineReader,
     ) -> PendingNotification | None:
         stored_keys: list[bytes] = self._notified_keys.get(db) or []
         notified_keys = set(stored_keys)
@@ -100,6 +109,12 @@ class Backlog:
                         request, now.date(), is_restricted=is_restricted, is_repeated=was_notified_before
                     )
                 )
+        for search_line in searches:
+            current_keys.add(search_key := _hash_key("search", search_line.seq))
+            if search_key not in notified_keys:
+                item = search_line.item
+                is_restricted = item is not None and self._must_hide_item_text(db, item.item)
+                notifications.append(search_notification(search_line, is_restricted=is_restricted))
         unread = {entry.piece.seq: entry for entry in self._news.inbox_entries(db)}
         self._entry_key_cache = {
             seq: self._entry_key_cache.get(seq) or _news_dedup_key(db, entry) for seq, entry in unread.items()

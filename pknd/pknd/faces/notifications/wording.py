@@ -10,6 +10,7 @@ import re
 from collections.abc import Sequence
 from datetime import date
 
+from pkn_protocol.control.looking import SearchNews
 from pkn_protocol.control.news import ERASURE_LATE, LATE, NewsLine
 from pkn_protocol.control.sign_offs import ReadRequest
 from pkn_protocol.naming import name_actor, name_author
@@ -46,6 +47,14 @@ def news_notification(line: NewsLine, *, is_restricted: bool) -> Notification:
     return _plain_notification(
         f"{action} {title}", line.event_words[1] if line.event else quote_of(line), address
     )
+
+
+def search_notification(line: SearchNews, *, is_restricted: bool) -> Notification:
+    """Build the notification for a search that keeps looking. It leaves out the search's words."""
+    title = line.item.title if line.item else ""
+    if is_restricted:
+        title = _HIDDEN_TITLE_PLACEHOLDER
+    return _plain_notification(f"Your search {line.outcome} {title}", "", f"/looking/{line.search.number}")
 
 
 def request_notification(

@@ -46,7 +46,7 @@ from pknd.faces.web.pages import (
 )
 from pknd.faces.web.phone import settings as phone_settings
 from pknd.faces.web.questions import asking, enclosures, listing, model_offer
-from pknd.faces.web.search import searching, typing_help
+from pknd.faces.web.search import looking, searching, typing_help
 from pknd.faces.web.sent_forms import FormDeduplicator
 from pknd.faces.web.settings import devices, machine, own_data, restoring, review, tor, welcome
 from pknd.faces.web.teams import circles, collections, folders, invitations, mailboxes, people
@@ -144,6 +144,7 @@ def all_routes() -> list[web.RouteDef]:
         sharing,
         shelf,
         watching,
+        looking,
         sidebar,
         sources,
         trash,

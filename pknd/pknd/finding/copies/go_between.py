@@ -28,7 +28,7 @@ from pknd.storage.store.contents.blocks import is_complete, sum_record_bytes
 from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, decode_stored, get_record
-from pknd.storage.store.records.quotas.supplied import copy_of, is_shared
+from pknd.storage.store.records.quotas.supplied import copy_of, is_reserved, is_shared
 from pknd.storage.store.social.leads import is_hidden_lead
 
 _MAX_RELAYED_PER_HOUR = 3600
@@ -239,12 +239,12 @@ class GoBetween:
 def _is_withheld_copy(db: sqlite3.Connection, record: Record, *, is_for_neighbour: bool) -> bool:
     """Tell whether a record belongs to a cached copy that the asker may not receive.
 
-    Only neighbours get a copy, and only until it lapses, unless the item was shared in public.
+    Only neighbours get a copy, and none that is lapsed or reserved, unless the item was shared in public.
     """
     copy = copy_of(db, record.item_id)
     if not copy or not copy.covers(record):
         return False
-    if is_for_neighbour and not copy.lapsed:
+    if is_for_neighbour and not (copy.lapsed or is_reserved(db, copy.item)):
         return False
     return not is_shared(db, record.item_id, in_public=True)
 

@@ -58,14 +58,17 @@ from pknd.social.trust.references import short_key
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.contents.blocks import put_payloads
+from pknd.storage.store.contents.blocks import is_complete, put_payloads
+from pknd.storage.store.news.ongoing_searches import is_reported_result
 from pknd.storage.store.news.unread import report_text_arrived
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import get_wire_record
 from pknd.storage.store.records.quotas.supplied import (
     Copy,
     copy_of,
+    end_reservation,
     has_content,
+    is_reserved,
     mark_opened,
     put_copy,
     set_awaited,
@@ -79,6 +82,8 @@ _RECORD_TIMEOUT_SECONDS = 1.0
 """Timeout for each hop of a relayed request for records."""
 _NEXT_TEXT_SECONDS = 5.0
 """Time to wait for the text of a copy's next version. The go-between goes on fetching it afterwards."""
+_MAX_RESERVED_TEXT_BYTES = 256 * 1024
+"""Size of the longest text that is fetched for a late result, which the user may never open."""
 _PASSING_FAILURES = ("away", "limit", "room", "slow")
 """The reasons for a missing content that may end by themselves."""
 _SKIP_UNRESPONSIVE_PEER_SECONDS = 45.0
@@ -212,10 +217,44 @@ class Copies:
                 await self._people.refresh()
 
     async def store_hit(self, hit: HitSource) -> None:
-        """Store the records of a search hit as a cached copy."""
+        """Store the records of a search hit as a cached copy. A reserved copy becomes an ordinary one."""
+        item = hit.record.item_id
+        if await self._env.store.read(partial(is_reserved, item=item)):
+            await self._env.store.write(partial(end_reservation, item=item))
+        await self._store_hit(hit)
+
+    async def _store_hit(self, hit: HitSource, reserved_for: Cid | None = None) -> None:
         is_trusted = hit.supplier in self._people.view.neighbours
-        source = CopySource(hit.supplier, hit.device, hit.time, is_trusted)
+        source = CopySource(hit.supplier, hit.device, hit.time, is_trusted, reserved_for=reserved_for)
         await self._store_records(hit.record.item_id, [*hit.author_records, hit.record], source)
+
+    async def reserve(self, version: Record, hit: HitSource | None) -> None:
+        """Keep a result of a search that keeps looking, as a copy that is in no list and goes to no peer.
+
+        `hit` is None for a result that was found on this computer.
+        """
+        if hit:
+            await self._store_hit(hit, reserved_for=version.item_id)
+        elif version.author in self._people.view.leads:
+            reserve = partial(
+                _reserve_lead_item, version=version, view=self._people.view, now=self._env.now()
+            )
+            await self._env.store.write(reserve)
+
+    async def fetch_short_text(self, item: Cid) -> None:
+        """Fetch an item's text if it is short, from the peers that are connected. The item stays unopened."""
+        store = self._env.store
+        version = await store.read(partial(current_version, item=item))
+        payload = body_of(version.record).payload if version and has_text(version.record) else None
+        if version is None or payload is None or payload.size > _MAX_RESERVED_TEXT_BYTES:
+            return
+        if await store.read(lambda db: is_complete(db, version.rowid)):
+            return
+        if await store.read(partial(copy_of, item=item)):
+            await self.request_content(version.record)
+        # If the disk has no room, the user is told at the reading.
+        with suppress(DomainError):
+            await self._fetcher.fetch(version, _NEXT_TEXT_SECONDS, dial=False)
 
     async def refresh_copy(
         self, item: Cid, steps: int = m.MAX_THROUGH_STEPS, asker: AuthorId | None = None
@@ -377,6 +416,8 @@ class Copies:
         is_awaited = copy is not None and copy.awaited
         was_readable = had_content and (copy is None or copy.opened)
         await self.refresh_copy(item)
+        if not was_readable and await store.read(partial(is_reported_result, item=item)):
+            await self.fetch_short_text(item)
         version = await self._fetch_current_contents(item) if is_awaited or was_readable else None
         if is_awaited and version:
             await store.write(partial(_end_waiting, version=version, is_news=not had_content))
@@ -429,6 +470,7 @@ class Copies:
             records = [record for record in records if record.author not in view.blocked]
             known_version = stored.record if stored else _find_version(records, plan.version)
             source = self._describe_source(connection, reply, view, is_opened=is_opened)
+            source = source._replace(reserved_for=copy.reserved_for if copy else None)
             # A link may name a later version.
             actual_item = known_version.item_id if known_version else item
             relevant_records = select_relevant_records(records, actual_item, known_version, source)
@@ -586,6 +628,13 @@ def _end_waiting(db: sqlite3.Connection, version: Record, *, is_news: bool) -> N
     set_awaited(db, version.item_id, is_awaited=False)
     if is_news:
         report_text_arrived(db, version.id)
+
+
+def _reserve_lead_item(db: sqlite3.Connection, version: Record, view: PeopleView, now: int) -> None:
+    """Make a copy of a lead's item, so that it outlasts the partner's list and the room for leads' texts."""
+    copy = copy_for_lead_item(db, version, view, now)
+    if copy and copy_of(db, copy.item) is None:
+        put_copy(db, copy._replace(reserved_for=copy.item))
 
 
 def _record_copy_opened(db: sqlite3.Connection, copy: Copy, *, lacks_text: bool) -> None:

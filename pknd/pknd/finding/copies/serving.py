@@ -25,6 +25,7 @@ from pknd.storage.store.records.lookup import (
 from pknd.storage.store.records.quotas.supplied import (
     Copy,
     copy_of,
+    is_reserved,
 )
 
 ITEM_STATUS_KINDS = ("retraction", "place")
@@ -43,8 +44,10 @@ _MAX_COMMENTS_BYTES = 64 * 1024
 def item_records(db: sqlite3.Connection, item: Cid, authors: Collection[AuthorId]) -> list[Record]:
     """List a public item's current version, and its trash and retraction records.
 
-    The item must be a cached copy that has not lapsed, or be by one of `authors`.
+    The item must be a cached copy that is neither lapsed nor reserved, or be by one of `authors`.
     """
+    if is_reserved(db, item):
+        return []
     current = current_version(db, item)
     copy = copy_of(db, item)
     main_version = current.record if current and current.head else redirect_notice_of(db, item)

@@ -57,6 +57,8 @@ class CopySource(NamedTuple):
     has_full_state: bool = False
     """A trusted peer sent the item's full state."""
     is_opened: bool = False
+    reserved_for: Cid | None = None
+    """The value of `Copy.reserved_for` for the copies that are new."""
 
 
 def is_synced(db: sqlite3.Connection, version: Record, view: PeopleView) -> bool:
@@ -106,12 +108,12 @@ def has_text(version: Record) -> bool:
 def version_displacing_text(
     db: sqlite3.Connection, item: Cid, records: Sequence[Record], view: PeopleView
 ) -> Record | None:
-    """Return the new version in a reply that would take the place of an opened copy's stored text.
+    """Return the new version in a reply that would take the place of a text that is stored for the user.
 
     A lead's earlier versions stay, and a deletion must wait for nothing.
     """
     copy = copy_of(db, item)
-    if copy is None or not copy.opened or copy.author in view.leads:
+    if copy is None or not copy.is_for_user or copy.author in view.leads:
         return None
     state = _select_item_state(records, item)
     if not state or any(record.kind in ITEM_STATUS_KINDS and record.item == item for record in records):
@@ -325,7 +327,8 @@ class _CopyUpdate:
         if self._trusted_copy and not source.is_trusted:
             origin = self._trusted_copy
         copy = Copy(self._item, author, origin.supplier, origin.device, confirmed_at, opened, lapsed, far_ids)
-        return copy._replace(awaited=old_copy.awaited) if old_copy else copy
+        reserved_for = None if opened else (old_copy or source).reserved_for
+        return copy._replace(awaited=old_copy.awaited if old_copy else False, reserved_for=reserved_for)
 
     def _records_from_neighbours(self) -> list[Record]:
         """List the records that count as supplied by a neighbour. A full state replaces the earlier ones."""

@@ -10,6 +10,7 @@ from functools import partial
 from itertools import groupby
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.looking import SearchNews
 from pkn_protocol.control.news import (
     LATE,
     MAX_WATCHES,
@@ -41,6 +42,7 @@ from pknd.finding.news.collector import NewsCollector, Watcher
 from pknd.finding.news.deleted_files import deleted_files
 from pknd.finding.news.events import correct_event
 from pknd.finding.news.mention_lines import find_mention_line, mention_line_in_page
+from pknd.finding.news.ongoing import SearchDescriber
 from pknd.finding.news.people import member_changes, new_friends, new_trusters, refused_removals, role_changes
 from pknd.finding.news.remarks import NO_REMARK, describe_remark
 from pknd.finding.news.saved_searches import build_saved_watch
@@ -57,6 +59,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
 from pknd.storage.store.errors import DiskFull
+from pknd.storage.store.news.ongoing_searches import is_unread_result, mark_result_seen, mark_searches_seen
 from pknd.storage.store.news.unread import (
     NewsEntry,
     count_unseen,
@@ -142,6 +145,17 @@ class NewsFeed:
         name = None if circle is None else name_in(self._find_audience(circle) or "") or ""
         return tuple(request for request in requests if name in (None, request.circle))
 
+    def search_describer(self) -> SearchDescriber:
+        """Return the describer of searches that keep looking, for use inside a database read."""
+        env = self._env
+        return SearchDescriber(
+            self._people.view, self._get_source_devices(), env.now(), env.store.pause.is_active
+        )
+
+    async def list_search_news(self) -> tuple[SearchNews, ...]:
+        """List the inbox's lines of the searches that keep looking."""
+        return await self._env.store.read(self.search_describer().list_news)
+
     async def list_inbox(self, *, limit: int, bundled: bool, skip: int = 0) -> list[NewsLine]:
         """List the unread entries of the inbox, the most personal first."""
         view = self._people.view
@@ -183,10 +197,15 @@ class NewsFeed:
         """Mark the news about an item as seen; return whether there were any."""
         cid = parse_cid(item)
         now = self._env.now()
-        if not await self._env.store.read(lambda db: has_news(db, cid, now=now)):
+        if not await self._env.store.read(lambda db: has_news(db, cid, now=now) or is_unread_result(db, cid)):
             return False
+
+        def mark(db: sqlite3.Connection) -> None:
+            mark_items_seen(db, [cid], now=now)
+            mark_result_seen(db, cid)
+
         try:
-            await self._env.store.write(lambda db: mark_items_seen(db, [cid], now=now))
+            await self._env.store.write(mark)
         except DiskFull as error:
             # A full disk must not keep the user from reading. The entries stay unread.
             log.failure("news.not_marked", error)
@@ -202,6 +221,7 @@ class NewsFeed:
         news = await self.news(limit=limit, bundled=bundled, circle=circle)
         yield news
         after = news.upto
+        searches_after = news.searches_upto
         people_after = _latest_people_news_time(news, 0)
         reported_requests = {(request.id, request.reminded) for request in news.to_read}
         while True:
@@ -214,14 +234,20 @@ class NewsFeed:
                 if (request.id, request.reminded) not in reported_requests
             ]
             reported_requests.update((request.id, request.reminded) for request in new_requests)
-            news = replace(news, to_read=tuple(new_requests))
-            if news.lines or news.has_people or new_requests:
+            new_searches = tuple(line for line in news.searches if line.seq > searches_after)
+            news = replace(news, to_read=tuple(new_requests), searches=new_searches)
+            if news.lines or news.has_people or new_requests or new_searches:
+                searches_after = max(searches_after, news.searches_upto)
                 after = news.upto if news.lines else after
                 people_after = _latest_people_news_time(news, people_after)
                 yield news
 
     async def mark_seen(
-        self, upto: int, circle: str | None = None, entries: Sequence[str] | None = None
+        self,
+        upto: int,
+        circle: str | None = None,
+        entries: Sequence[str] | None = None,
+        searches_upto: int = 0,
     ) -> Seen:
         """Mark the news as read, through entry number `upto`. With `circle`, mark only that circle's news."""
         now = self._env.now()
@@ -233,6 +259,7 @@ class NewsFeed:
 
         def mark_and_count(db: sqlite3.Connection) -> Seen:
             mark_seen(db, last_seq=upto, now=now, audience=audience, entries=entry_ids)
+            mark_searches_seen(db, searches_upto, now)
             return Seen(count_unseen(db, now=now), now)
 
         return await self._env.store.write(mark_and_count)
@@ -246,6 +273,7 @@ class NewsFeed:
             return Watches(
                 tuple(_describe_watch(watch, view, unread_counts[watch.name]) for watch in saved_watches(db)),
                 watched=list_watched(db, view, self._env.now()) if with_pages else (),
+                looking=self.search_describer().describe_all(db),
             )
 
         return await self._env.store.read(load_watches)
@@ -410,6 +438,7 @@ class NewsFeed:
                 refused_removal_news,
                 role_changes(db, view, after=since),
                 deleted_files=deleted_files(db, after=since),
+                searches=self.search_describer().list_news(db),
             )
 
         return await self._env.store.read(load_news)

@@ -9,11 +9,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing, closing
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, ENOUGH_MS, QueryRequest, QueryResult, Scope
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.model import Record
 from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.fanout import AskPeer, Effect, FanOut, TopChanged
 from pkn_protocol.search.query import Query, excluded_parts
@@ -25,7 +27,7 @@ from pknd.finding.search.local_search import LocalSearch
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.peer_answers import PeerHitMerger
-from pknd.finding.search.peers.peer_query import build_ask_message, seen_hash
+from pknd.finding.search.peers.peer_query import AnswerPart, PeerHit, build_ask_message, seen_hash
 from pknd.finding.search.peers.recent_hits import RecentHits, add_hit_sources
 from pknd.finding.search.peers.recipients import Recipients
 from pknd.finding.search.peers.waiting import QueryFanOut, UnresponsivePeers
@@ -34,7 +36,7 @@ from pknd.finding.search.presenting.results import DisplayedResults, Presenter
 from pknd.finding.search.query_state import QueryState
 from pknd.finding.search.unquoted_retry import query_with_retry
 from pknd.library.reading.summaries import SourceDevices
-from pknd.network.channel.connection import slowest_rtt_seconds
+from pknd.network.channel.connection import Connection, slowest_rtt_seconds
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
@@ -49,6 +51,16 @@ _SLOW_LINE_ROUND_TRIPS = 6
 
 Each of two hops takes one for the hits and one for their records. Two more are a margin.
 """
+
+
+@dataclass(slots=True)
+class QueryContext:
+    """The exchange between a query and a search that keeps looking."""
+
+    stored_hits: Sequence[Record] = ()
+    """Stored versions that the query ranks too, although no other search finds them."""
+    answered: dict[AuthorId, DeviceId] = field(default_factory=dict)
+    """The people whose answers were whole, each with a device. The query fills this in."""
 
 
 @dataclass(slots=True)
@@ -99,18 +111,55 @@ class Queries:
         self._unresponsive = unresponsive
         self._recent_hits = recent_hits
         self._paused_queries = PausedQueries(env.monotonic)
+        self._running_count = 0
+        self._idle = asyncio.Event()
+        self._idle.set()
 
     async def query(
-        self, request: QueryRequest, rerank_timing: RerankTiming = RerankTiming.NOW
+        self,
+        request: QueryRequest,
+        rerank_timing: RerankTiming = RerankTiming.NOW,
+        context: QueryContext | None = None,
     ) -> AsyncGenerator[QueryUpdate, None]:
         """Yield the local result, then an update whenever the top hits change. The last is final."""
         has_default_timeout = request.timeout_ms == DEFAULT_TIMEOUT_MS and not request.patient
         run_query = partial(
-            self._run_query, has_default_timeout=has_default_timeout, rerank_timing=rerank_timing
+            self._run_query,
+            has_default_timeout=has_default_timeout,
+            rerank_timing=rerank_timing,
+            context=context or QueryContext(),
         )
-        async with aclosing(query_with_retry(request, run_query)) as updates:
-            async for update in updates:
-                yield update
+        self._running_count += 1
+        self._idle.clear()
+        try:
+            async with aclosing(query_with_retry(request, run_query)) as updates:
+                async for update in updates:
+                    yield update
+        finally:
+            self._running_count -= 1
+            if not self._running_count:
+                self._idle.set()
+
+    async def wait_until_idle(self) -> None:
+        """Wait until no query runs. Searches in the background let the user's own go first."""
+        await self._idle.wait()
+
+    async def search_locally(self, request: QueryRequest, stored_hits: Sequence[Record] = ()) -> QueryState:
+        """Rank this computer's matches and `stored_hits`, in a state that peers' answers can join."""
+        state, _ = await self._local_search.search(request, is_local_only=False)
+        await self._merge_stored_hits(state, stored_hits)
+        return state
+
+    async def _merge_stored_hits(self, state: QueryState, versions: Sequence[Record]) -> None:
+        hits = [PeerHit(version, None) for version in versions if version.id not in state.ranks]
+        await self._peer_hit_merger.merge_hits(state, hits, self._people.view.me)
+
+    async def merge_answer(
+        self, state: QueryState, part: AnswerPart, connection: Connection
+    ) -> dict[Cid, float]:
+        """Rank the hits of a peer's answer among those of `state`. Return their scores by id."""
+        add_hit_sources(state.hit_sources, part, connection, self._people.view)
+        return await self._peer_hit_merger.merge_hits(state, part.hits, connection.peer.author)
 
     async def is_word_prefix(self, prefix: str) -> bool:
         """Tell whether any word in the local texts begins with `prefix`."""
@@ -126,7 +175,12 @@ class Queries:
         return Recipients(self._people.view, self._sync, self._network.connections.values(), scope, circle)
 
     async def _run_query(
-        self, request: QueryRequest, *, has_default_timeout: bool, rerank_timing: RerankTiming
+        self,
+        request: QueryRequest,
+        *,
+        has_default_timeout: bool,
+        rerank_timing: RerankTiming,
+        context: QueryContext,
     ) -> AsyncGenerator[QueryUpdate, None]:
         """Run a query once, without a retry: search locally, ask the peers, and rerank by meaning."""
         if rerank_timing is RerankTiming.RESUME:
@@ -135,11 +189,16 @@ class Queries:
                 yield QueryUpdate(await resume_paused_query(), final=True)
                 return
         run = await self._start_locally(request, has_default_timeout=has_default_timeout)
+        if context.stored_hits:
+            await self._merge_stored_hits(run.state, context.stored_hits)
+            run.local_results = None
         if run.recipients.peers:
             async with aclosing(self._ask_peers(run)) as results:
                 async for result in results:
                     yield QueryUpdate(result, final=False)
             run.local_results = None
+            for connection in run.fan_out.final_parts:
+                context.answered[connection.peer.author] = connection.peer.device
             await self._undo_wrong_corrections(run)
         async with aclosing(self._finish(run, rerank_timing)) as updates:
             async for update in updates:
@@ -233,8 +292,7 @@ class Queries:
         now = self._now_ms()
         if part is None:
             return planner.failed(device, now)
-        add_hit_sources(state.hit_sources, part, connection, self._people.view)
-        scores = await self._peer_hit_merger.merge_hits(state, part.hits, connection.peer.author)
+        scores = await self.merge_answer(state, part, connection)
         planner.confirm(state.unconfirmed_authors(planner.limit))
         return planner.answered(device, scores, now, more=part.has_more)
 

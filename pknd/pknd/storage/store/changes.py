@@ -47,6 +47,8 @@ class Topic(IntEnum):
     """A floor was set or removed. A floor is the point below which an author's records are not kept."""
     ARRIVALS = auto()
     """An item or comment that may be news."""
+    UNMATCHED = auto()
+    """A document waits for the searches that keep looking, or a lead's document for the saved ones."""
     NEWS = auto()
     UNINDEXED = auto()
     """A text or comment that the index has yet to read."""
@@ -89,6 +91,10 @@ class Topic(IntEnum):
     """The embedding model has computed the vectors of all documents."""
     PORT = auto()
     """The router has opened or closed the port."""
+    ONGOING_SEARCHES = auto()
+    """A search has begun to keep looking."""
+    LATE_RESULTS = auto()
+    """A search that keeps looking has stored a result."""
     SYNC = auto()
     """Synchronisation with peers has made progress, and may now be complete."""
 
@@ -118,7 +124,8 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
     Topic.MISSING_CONTENTS: ("INSERT ON missed",),
     Topic.FLOORS: ("INSERT ON floor", "DELETE ON floor"),
     Topic.ARRIVALS: ("INSERT ON arrival",),
-    Topic.NEWS: ("INSERT ON news", "INSERT ON watch_match"),
+    Topic.UNMATCHED: ("INSERT ON unmatched_document",),
+    Topic.NEWS: ("INSERT ON news", "INSERT ON watch_match", "INSERT ON ongoing_news"),
     Topic.UNINDEXED: ("INSERT ON unread_document", "UPDATE ON unread_document", "INSERT ON unread_comment"),
     Topic.UNEMBEDDED: ("INSERT ON unembedded_document", "UPDATE ON unembedded_document"),
     Topic.FILE_USES: ("INSERT ON file_use", "UPDATE ON file_use"),

@@ -70,7 +70,11 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
         notices=await _gather_notices(request, known_people, undelivered_groups),
         news=news_rows(lines, known_people),
         people_news=people_news,
-        news_heading=_news_heading(news.looked, face.now(), has_news=bool(lines or people_news)),
+        news_heading=_news_heading(
+            news.looked, face.now(), has_news=bool(lines or people_news or news.searches)
+        ),
+        searches=news.searches,
+        searches_upto=news.searches_upto,
         upto=news.upto,
         feed_entries=shown_feed_entries(lines),
         left=news.left,
@@ -156,10 +160,17 @@ async def _mark_news_seen(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
     upto = form_field(fields, "upto")
-    if not (upto.isascii() and upto.isdigit() and len(upto) < _MAX_NUMBER_CHARS):
+    searches_upto = form_field(fields, "searches_upto") or "0"
+    if not (_is_number(upto) and _is_number(searches_upto)):
         raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say which news were shown")
-    await face.finding.news.mark_seen(int(upto), entries=form_field(fields, "entries").split())
+    await face.finding.news.mark_seen(
+        int(upto), entries=form_field(fields, "entries").split(), searches_upto=int(searches_upto)
+    )
     return redirect_to("/inbox" if "inbox" in fields else "/")
+
+
+def _is_number(text: str) -> bool:
+    return text.isascii() and text.isdigit() and len(text) < _MAX_NUMBER_CHARS
 
 
 def _hash_home_page_state(news: News, questions_hash: str, undelivered: object) -> str:
@@ -173,6 +184,7 @@ def _hash_home_page_state(news: News, questions_hash: str, undelivered: object) 
             news.refused,
             news.roles,
             news.deleted_files,
+            news.searches,
             questions_hash,
             undelivered,
         )

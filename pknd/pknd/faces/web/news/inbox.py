@@ -46,13 +46,20 @@ async def mark_item_news_read(request: web.Request, item: str) -> bool:
     """Mark the news about an item as read, and tell whether there were any."""
     news = request.app[FACE].finding.news
     if has_news := is_seen_by_user(request) and await news.mark_item_seen(item):
-        request[UNREAD_COUNT] = await _count_unread(request)
+        await recount_unread(request)
     return has_news
+
+
+async def recount_unread(request: web.Request) -> None:
+    """Correct the menu's count, after a view has marked news as read."""
+    request[UNREAD_COUNT] = await _count_unread(request)
 
 
 async def _count_unread(request: web.Request) -> int:
     news = request.app[FACE].finding.news
-    return await news.count_unread() + len(await news.list_read_requests())
+    return (
+        await news.count_unread() + len(await news.list_read_requests()) + len(await news.list_search_news())
+    )
 
 
 def is_seen_by_user(request: web.Request) -> bool:
@@ -95,6 +102,8 @@ async def _show_inbox(request: web.Request) -> web.StreamResponse:
         more_earlier=_more_earlier_address(earlier, earlier_lines_limit),
         offers_notifications=_offers_notifications(request),
         to_read=news.to_read,
+        searches=news.searches,
+        searches_upto=news.searches_upto,
         digest=_inbox_digest(news),
     )
 
@@ -139,4 +148,6 @@ async def _stream_unread_count(request: web.Request) -> web.StreamResponse:
 
 def _inbox_digest(news: News) -> str:
     # The text of a page may arrive after its entry, or lose words.
-    return digest((news.upto, news.total, news.to_read, [line.mention_line for line in news.lines]))
+    return digest(
+        (news.upto, news.total, news.to_read, news.searches, [line.mention_line for line in news.lines])
+    )

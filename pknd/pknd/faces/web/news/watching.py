@@ -56,7 +56,9 @@ async def _show_watch_list(request: web.Request) -> web.StreamResponse:
     saved_searches = await face.finding.news.list_watches(with_pages=False)
     rows = list(zip(watched_targets, addresses, strict=True))
     search_rows = [(watch, saved_search_address(watch)) for watch in saved_searches.watches]
-    return face.render(request, "watched.html", watched=rows, watches=search_rows)
+    return face.render(
+        request, "watched.html", watched=rows, watches=search_rows, searches=saved_searches.looking
+    )
 
 
 async def _change_watch(request: web.Request) -> web.StreamResponse:

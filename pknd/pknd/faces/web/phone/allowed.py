@@ -15,7 +15,7 @@ _GET_PATHS = (
     "/entries",
     *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/notifications/events", "/open/{path:.+}"),
     *("/questions", "/questions/events", "/folder/questions", "/notices", "/circle/notices"),
-    *("/search", "/tags", "/who", "/unconfirmed"),
+    *("/search", "/tags", "/who", "/unconfirmed", "/looking/{number}"),
     *("/circle", "/mine", "/people/{person}", "/folder", "/folder/progress", "/recent", "/trash"),
     *("/circle/people", "/tree", "/tree/events", "/sidebar", "/viewed", "/templates"),
     *("/items/{item}/pictures/{number}", "/items/{item}/threads", "/complete/folders"),
@@ -37,6 +37,7 @@ _POST_PATHS = (
     *("/drafts/" + part for part in ("save", "discard", "difference")),
     *("/questions", "/questions/{item}/{act:close|reopen|skip|unskip}", "/items/{item}/onward"),
     *("/preview", "/folder/restore", "/news/seen", "/entries", "/searches", "/searches/{name}/remove"),
+    *("/looking", "/looking/{number}/remove"),
     *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),
     *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin", "template")),
 )

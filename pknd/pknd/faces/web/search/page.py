@@ -83,6 +83,15 @@ class SearchPage:
         return links
 
     @property
+    def may_keep_looking(self) -> bool:
+        return self.result is not None and not self.pending_names and not self.params.local_only
+
+    @property
+    def looking_offer(self) -> str:
+        offer = self.result.looking_offer() if self.result and self.may_keep_looking else ""
+        return offer and f"pkn can keep looking, and {offer}."
+
+    @property
     def heading(self) -> str:
         params = self.params
         if self.result:

@@ -40,6 +40,8 @@ class ResultRow:
     is_in_team: bool
     names_readers: bool
     solution: Solution | None
+    is_late: bool = False
+    """Whether a search that keeps looking has found the item after it began."""
 
     @property
     def hit(self) -> Hit | None:
@@ -74,7 +76,7 @@ class ResultRow:
 
     @property
     def labels(self) -> list[str]:
-        labels = []
+        labels = ["found later"] if self.is_late else []
         if self.writer.note and not (self.is_in_team or self.writer.is_trusted):
             is_colleague = self.item.colleague and self.writer.id == self.editor.id
             labels.append("colleague" if is_colleague else self.writer.label)

@@ -66,6 +66,8 @@ class AnswerPart:
     """Whether the query's budget was too small for the peer to forward it to all its own peers."""
     slack_ms: int = 0
     """The time that the second part may take longer, because the peer has asked over a slow line."""
+    forwarded_to: int = 0
+    """The number of computers to which the peer says that it has forwarded the query."""
 
 
 def build_ask_message(
@@ -157,7 +159,10 @@ async def ask_peer(
         hits = await _resolve_hits(env, connection, trim_to_budget(reply.hits, message), timeout_s)
         has_more = reply.more and not is_forwarded
         slack_ms = reply.slack_ms if has_more and message.elastic else 0
-        return AnswerPart(hits, env.now(), is_forwarded, has_more, reply.partial, reply.cut, slack_ms)
+        forwarded_to = reply.asked if is_forwarded else 0
+        return AnswerPart(
+            hits, env.now(), is_forwarded, has_more, reply.partial, reply.cut, slack_ms, forwarded_to
+        )
 
     async def read_second_part() -> AnswerPart | None:
         return await verify_part(await anext(replies, None), is_forwarded=True)

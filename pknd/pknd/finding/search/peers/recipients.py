@@ -97,6 +97,7 @@ class Recipients:
             offline=self._names(person for person in view.trusted - connected if self._may_read(person)),
             unasked=self._names(connected - asked_people - view.circle_only_people),
             unasked_behind=self._peer_names(peer for peer, part in answers.items() if part.is_cut_by_budget),
+            awaitable=self._names(self._people_to_await() - {peer.peer.author for peer in answers}),
             colleagues=len(colleagues),
             colleagues_asked=len(colleagues & asked_people),
             colleagues_missed=len(colleagues - asked_people - self._people_with_nothing_new()),
@@ -124,6 +125,12 @@ class Recipients:
             elif team and view.me not in readers_of(team):
                 groups.append(circle_label(view, team))
         return (*groups, *sorted(person_label(view, person) for person in people))
+
+    def _people_to_await(self) -> frozenset[AuthorId]:
+        """Return the friends and colleagues who may add something. The others seldom connect."""
+        view = self._view
+        people = people_to_ask(view, self._audience) & (view.trusted | view.queried_colleagues)
+        return people - self._people_with_nothing_new()
 
     def _searched_audiences(self) -> list[str]:
         if self._readers is not None:
@@ -187,6 +194,12 @@ class Recipients:
 
     def _names(self, people: Iterable[AuthorId]) -> tuple[str, ...]:
         return tuple(sorted(self._view.peer_label(person) for person in people))
+
+
+def people_to_ask(view: PeopleView, audience: str | None) -> frozenset[AuthorId]:
+    """Return who may get a search within an audience, connected or not. Strangers are left out."""
+    people = (view.trust_network | view.queried_colleagues) - view.blocked - {view.me}
+    return people if audience is None or audience == PUBLIC else people & view.readers(audience)
 
 
 def _sum_scores_by_author(state: QueryState) -> dict[AuthorId, float]:

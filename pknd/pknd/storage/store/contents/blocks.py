@@ -36,7 +36,7 @@ from pknd.storage.store.contents.own_pieces import (
     encode_pieces,
     read_content,
 )
-from pknd.storage.store.records.visibility import copy_row_sql, known_shares_sql
+from pknd.storage.store.records.visibility import IS_RESERVED_COPY, copy_row_sql, known_shares_sql
 from pknd.storage.store.rows import insert_rows, select_from_values
 
 MAX_IN_ROW_BYTES = 64 * 1024
@@ -343,14 +343,14 @@ strangers must not learn which items the user has opened, or whom the user's par
 """
 _IS_UNSHARED_PUBLIC_SQL = f"record.scope = x'' AND NOT EXISTS ({known_shares_sql(in_public=True)})"
 _SCOPE_SQL = (
-    f"coalesce((SELECT iif(lapsed, x'00', x'{COPY_SCOPE.hex()}') FROM {copy_row_sql()}"  # noqa: S608
-    f" AND {_IS_UNSHARED_PUBLIC_SQL}),"
+    f"coalesce((SELECT iif(lapsed OR {IS_RESERVED_COPY}, x'00', x'{COPY_SCOPE.hex()}')"  # noqa: S608
+    f" FROM {copy_row_sql()} AND {_IS_UNSHARED_PUBLIC_SQL}),"
     f" iif(+record.author IN lead AND {_IS_UNSHARED_PUBLIC_SQL}, x'{COPY_SCOPE.hex()}', record.scope))"
 )
 """SQL expression for a record's scope, which says which peers may get the record.
 
 A cached copy of a stranger's item gets `COPY_SCOPE`, as does a hidden lead's item. If a copy has lapsed (was
-not confirmed in time), it gets a scope that no peer may read.
+not confirmed in time) or is reserved, it gets a scope that no peer may read.
 """
 
 

@@ -37,7 +37,8 @@ SETUP_TABLES = (
     *("feed", "feed_entry", "feed_twin", "feed_transcript"),
     *("enclosure", "served_feed", "web_page", "former_member", "listed_record"),
     *("mailbox", "supplied", "dropped_part"),
-    *("lead_list", "lead", "lead_cut"),
+    *("lead_list", "lead", "lead_cut", "lead_match"),
+    *("ongoing_search", "ongoing_person", "ongoing_result", "ongoing_news"),
     *("circle_change", "circle_key", "live_draft", "live_entry", "private_draft", "draft_file", "early_file"),
 )
 """Tables that are copied without verification.

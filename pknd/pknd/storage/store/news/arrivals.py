@@ -35,6 +35,15 @@ def last_arrival_seq(db: sqlite3.Connection) -> int:
     return 0 if row is None else int(row[0])
 
 
+def take_arrival_seq(db: sqlite3.Connection) -> int:
+    """Use up the next arrival number, for news of a record that is not queued."""
+    # The queue ignores the unopened records of leads, so the number cannot come from an insertion.
+    seq = last_arrival_seq(db) + 1
+    if not db.execute("UPDATE sqlite_sequence SET seq = ? WHERE name = 'arrival'", (seq,)).rowcount:
+        db.execute("INSERT INTO sqlite_sequence VALUES ('arrival', ?)", (seq,))
+    return seq
+
+
 @value_class
 class QueuedArrival:
     """A queued item or comment that is not yet checked for news, with columns of its record."""

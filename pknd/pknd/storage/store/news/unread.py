@@ -26,7 +26,12 @@ from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.news import PERSONAL, NewsPiece, Reason
 from pkn_protocol.values import value_class
-from pknd.storage.store.news.arrivals import IS_MERGED_BY_JOIN, delete_arrivals, last_arrival_seq
+from pknd.storage.store.news.arrivals import (
+    IS_MERGED_BY_JOIN,
+    delete_arrivals,
+    last_arrival_seq,
+    take_arrival_seq,
+)
 from pknd.storage.store.records.admission.relayed import IS_RELAYED_BY_NEAR
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_clauses
 from pknd.storage.store.records.visibility import (
@@ -34,6 +39,7 @@ from pknd.storage.store.records.visibility import (
     copy_row_sql,
     in_circle_sql,
     no_attachment_sql,
+    no_hidden_lead_sql,
     not_blocked_sql,
     tells_user_sql,
 )
@@ -215,14 +221,11 @@ def report_text_arrived(db: sqlite3.Connection, version: Cid) -> None:
     for row, author, item in db.execute(
         "SELECT rowid, author, item FROM record WHERE id = ?", (version,)
     ).fetchall():
-        # News are numbered by the queue of arrivals, which ignores the unopened records of leads.
-        for (seq,) in db.execute("INSERT INTO arrival (record) VALUES (?) RETURNING seq", (row,)).fetchall():
-            db.execute("DELETE FROM arrival WHERE seq = ?", (seq,))
-            db.execute("DELETE FROM news WHERE record = ?", (row,))
-            db.execute(
-                "INSERT INTO news (seq, record, reason, event, actor, about) VALUES (?, ?, ?, ?, ?, ?)",
-                (seq, row, Reason.VERSION, ARRIVED, author, item),
-            )
+        db.execute("DELETE FROM news WHERE record = ?", (row,))
+        db.execute(
+            "INSERT INTO news (seq, record, reason, event, actor, about) VALUES (?, ?, ?, ?, ?, ?)",
+            (take_arrival_seq(db), row, Reason.VERSION, ARRIVED, author, item),
+        )
 
 
 def _drop_outdated_entries(db: sqlite3.Connection, new_seqs: Sequence[int]) -> None:
@@ -334,7 +337,7 @@ def _item_clause(item: Cid | None) -> tuple[str, tuple[Cid, ...]]:
 
 def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) -> list[NewsEntry]:
     """List the history of seen news, the latest first. An entry stays when its record is edited."""
-    clause, values = _visible_item_clause(now)
+    clause, values = _visible_item_clause(now, leads=True)
     rows = db.execute(
         "SELECT seq, record.rowid, coalesce(actor, author), time, item,"  # noqa: S608
         f" CASE WHEN {_IS_REMARK} THEN kind ELSE '' END, reason,"
@@ -403,7 +406,8 @@ def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
 
 def _visibility_clause(now: int) -> tuple[str, list[object]]:
     """Build the SQL condition, with its parameters, for news about visible items and remarks on them."""
-    item_clause, values = filter_clauses(ItemFilter(now=now))
+    item_clause, values = filter_clauses(ItemFilter(now=now, leads=True))
+    item_clause += f" AND ({no_hidden_lead_sql()} OR record.rowid IN (SELECT record FROM watch_match))"  # noqa: S608
     item_is_visible, visible_item_values = _visible_item_clause(now)
     # A mention is reported only once, so its entry must outlast its version.
     other_news = (
@@ -414,8 +418,8 @@ def _visibility_clause(now: int) -> tuple[str, list[object]]:
     return f"(+record.time <= ? AND {is_visible})", [now + MAX_AHEAD_MS, *values, *visible_item_values]
 
 
-def _visible_item_clause(now: int) -> tuple[str, list[object]]:
-    item_clause, values = filter_clauses(ItemFilter(now=now, in_transit=True), "one")
+def _visible_item_clause(now: int, *, leads: bool = False) -> tuple[str, list[object]]:
+    item_clause, values = filter_clauses(ItemFilter(now=now, in_transit=True, leads=leads), "one")
     clause = (
         "(record.expires IS NULL OR record.expires > ?) AND record.time <= ?"  # noqa: S608
         f" AND {not_blocked_sql()}"

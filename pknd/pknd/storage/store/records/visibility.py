@@ -68,6 +68,16 @@ OPENED_OR_SHARED = f"{_OPENED_ITEMS} UNION {_SHARED_ITEMS}"
 """Query for the items that the user has opened as copies, or that a known person has shared."""
 
 
+IS_RESERVED_COPY = (
+    "(reserved_for NOT NULL AND supplied.author NOT IN lead"
+    f" AND NOT EXISTS ({known_shares_sql('supplied.item', in_public=True)}))"
+)
+"""Condition on a row of `supplied`: only a search that keeps looking has brought it, so no peer gets it.
+
+Peers get a lead's item and a shared one anyway, and would notice if they did not.
+"""
+
+
 def copy_row_sql(alias: str = "record") -> str:
     """Return the table and condition for the row of `supplied` that describes a record's cached copy."""
     return (

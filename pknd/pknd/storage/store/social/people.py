@@ -197,9 +197,14 @@ def device_record_id(db: sqlite3.Connection, device: DeviceId) -> Cid | None:
 
 
 def listed_authors(db: sqlite3.Connection) -> set[AuthorId]:
-    """Return the `known_authors`, except second-degree contacts (leads) who appear only in search results."""
+    """Return the `known_authors`, except those who appear only in search results.
+
+    These are second-degree contacts (leads), and the authors of nothing but reserved copies.
+    """
     hidden_lead_rows = db.execute(
-        "SELECT author FROM lead EXCEPT SELECT author FROM person"
+        "SELECT author FROM supplied WHERE reserved_for NOT NULL EXCEPT SELECT author FROM near"
+        " EXCEPT SELECT author FROM peer EXCEPT SELECT author FROM supplied WHERE reserved_for IS NULL"
+        " UNION SELECT author FROM lead EXCEPT SELECT author FROM person"
         " EXCEPT SELECT author FROM supplied WHERE opened EXCEPT SELECT author FROM record"
         " WHERE head AND item IN (SELECT item FROM record WHERE kind = 'share' AND shown AND author IN near)"
     )

@@ -117,6 +117,10 @@ def strangers_to_evict(
 def _is_involved(db: sqlite3.Connection, author: AuthorId, known: Collection[AuthorId]) -> bool:
     if db.execute("SELECT 1 FROM record WHERE author = ? AND NOT wire LIMIT 1", (author,)).fetchone():
         return True
+    if db.execute(
+        "SELECT 1 FROM ongoing_result CROSS JOIN supplied USING (item) WHERE author = ?", (author,)
+    ).fetchone():
+        return True
     rows = db.execute(
         "WITH theirs AS (SELECT item FROM record WHERE author = ?)"
         " SELECT author FROM record WHERE item IN theirs"

@@ -16,7 +16,12 @@ from pknd.storage.store.records.items.links import LINKS_TO_ITEM, linked_ids
 from pknd.storage.store.records.items.versions import refresh_item
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row, stored_versions
 from pknd.storage.store.records.quotas.floors import is_below_floor
-from pknd.storage.store.records.visibility import REMOTE_COPIES, copy_row_sql, known_shares_sql
+from pknd.storage.store.records.visibility import (
+    IS_RESERVED_COPY,
+    REMOTE_COPIES,
+    copy_row_sql,
+    known_shares_sql,
+)
 from pknd.storage.store.settings import OWNER_SQL
 
 COPY_LIFETIME_MS = 30 * 86_400_000
@@ -46,6 +51,16 @@ class Copy(NamedTuple):
     """
     awaited: bool = False
     """Whether the user asked for the text while no version of it was stored."""
+    reserved_for: Cid | None = None
+    """The result of a search that keeps looking, for whose sake alone the unopened copy is stored.
+
+    It is the copy's own item, or one that links to it.
+    """
+
+    @property
+    def is_for_user(self) -> bool:
+        """Whether the copy must stay readable while its supplier is away."""
+        return self.opened or self.reserved_for is not None
 
     def covers(self, record: Record) -> bool:
         """Tell whether a record is by the copy's author, or was supplied with the copy."""
@@ -69,7 +84,7 @@ def all_copies(db: sqlite3.Connection) -> list[Copy]:
 
 
 def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
-    db.execute("REPLACE INTO supplied VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", copy)
+    db.execute("REPLACE INTO supplied VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", copy)
     if copy.opened:
         _queue_for_embedding(db, copy.item)
     else:
@@ -80,7 +95,19 @@ def put_copy(db: sqlite3.Connection, copy: Copy) -> None:
 
 def mark_opened(db: sqlite3.Connection, item: Cid) -> None:
     db.execute("UPDATE supplied SET opened = 1 WHERE item = ?", (item,))
+    end_reservation(db, item)
     _queue_for_embedding(db, item)
+
+
+def end_reservation(db: sqlite3.Connection, item: Cid) -> None:
+    """Make ordinary copies of a reserved copy, and of those that it has brought."""
+    db.execute("UPDATE supplied SET reserved_for = NULL WHERE ?1 IN (item, reserved_for)", (item,))
+
+
+def is_reserved(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether no peer may get a copy, because only a search that keeps looking has brought it."""
+    query = f"SELECT 1 FROM supplied WHERE item = ? AND {IS_RESERVED_COPY}"  # noqa: S608
+    return db.execute(query, (item,)).fetchone() is not None
 
 
 def set_awaited(db: sqlite3.Connection, item: Cid, *, is_awaited: bool) -> None:
@@ -155,6 +182,21 @@ def remove_copy(
         refresh_item(db, item)
 
 
+def remove_unreserved_copies(
+    db: sqlite3.Connection, known: Collection[AuthorId], leads: Collection[AuthorId]
+) -> None:
+    """Delete the copies that were reserved for a result which no search has any more."""
+    for (item,) in db.execute(
+        "SELECT item FROM supplied WHERE reserved_for NOT NULL"
+        " AND reserved_for NOT IN (SELECT item FROM ongoing_result)"
+    ).fetchall():
+        if is_shared(db, item):
+            end_reservation(db, item)
+        else:
+            remove_copy(db, item, known, leads)
+            db.execute("DELETE FROM supplied WHERE item = ?", (item,))
+
+
 def expire_copies(
     db: sqlite3.Connection,
     known: Collection[AuthorId],
@@ -166,9 +208,10 @@ def expire_copies(
     """Delete the cached copies that no peer has confirmed for `COPY_LIFETIME_MS`.
 
     An expired copy is only marked as lapsed if the user has written about it or linked to it. The same holds
-    for the items that such a copy links to. A copy that a known person has shared does not expire.
+    for the items that such a copy links to, and for the results of searches that keep looking. A copy that a
+    known person has shared does not expire.
 
-    Unopened copies are stored only for other people. Their contents are deleted as far as they exceed
+    Other unopened copies are stored only for other people. Their contents are deleted as far as they exceed
     `max_bytes` in all.
     """
     copies = all_copies(db)
@@ -181,6 +224,7 @@ def expire_copies(
         if expired_copies
         and (copy.author in known or _is_referenced_by_user(db, copy.item) or is_shared(db, copy.item))
     }
+    items_to_keep.update(item for (item,) in db.execute("SELECT item FROM ongoing_result"))
     items_to_keep |= {
         linked_id
         for item in items_to_keep
@@ -208,6 +252,7 @@ def expire_copies(
     for row, size in db.execute(
         "SELECT record, size FROM supplied CROSS JOIN record USING (item)"
         " CROSS JOIN payload ON record = record.rowid WHERE NOT opened"
+        " AND item NOT IN (SELECT item FROM ongoing_result)"
         " AND (record.author = supplied.author OR instr(records, id))"
         " AND EXISTS (SELECT 1 FROM block_use WHERE block_use.record = record.rowid) ORDER BY received DESC"
     ).fetchall():

@@ -1,0 +1,74 @@
+"""Views of searches that keep looking: beginning one, its results, and removing it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.query import QueryRequest, Scope
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import FACE, form_field, query_number, redirect_to
+from pknd.faces.web.news.inbox import is_seen_by_user, recount_unread
+from pknd.faces.web.questions.asking import audience_choices
+from pknd.faces.web.search.addresses import SearchParams, parse_params
+from pknd.faces.web.search.rows import result_rows, usual_audience
+from pknd.library.reading.periods import format_moment
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.post("/looking", _keep_looking),
+        web.get("/looking/{number}", _show_search),
+        web.post("/looking/{number}/remove", _remove_search),
+    ]
+
+
+async def _keep_looking(request: web.Request) -> web.StreamResponse:
+    """Run the search again, since people may have come and gone, and wait for those who do not answer."""
+    face = request.app[FACE]
+    fields = await face.read_form(request)
+    params = parse_params(form_field(fields, "search"), face.now())
+    scope = Scope.LOCAL if params.local_only else Scope.HORIZON
+    query_request = QueryRequest(params.words, limit=params.limit, scope=scope, as_typed=params.as_typed)
+    results = await face.finding.ongoing_searches.begin(params.filters.applied_to(query_request))
+    return redirect_to(f"/looking/{results.search.number}")
+
+
+async def _show_search(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    is_seen = is_seen_by_user(request)
+    results = await face.finding.ongoing_searches.open(
+        query_number(request.match_info, "number"), marks_seen=is_seen
+    )
+    if is_seen:
+        await recount_unread(request)
+    search = results.search
+    hits = results.result.hits
+    known_people = await face.known_people()
+    unmarked_audience = usual_audience(face, hits, search.filters.circle, is_live=False)
+    rows = await result_rows(face, hits, known_people, unmarked_audience)
+    return face.render(
+        request,
+        "looking/search.html",
+        search=search,
+        problem=results.result.hint,
+        rows=[replace(row, is_late=row.item.item in results.late) for row in rows],
+        near=known_people,
+        unmarked_audience=unmarked_audience,
+        askable=audience_choices(results.result.askable, known_people),
+        params=SearchParams(search.query, search.filters, format_moment(search.filters.since)),
+    )
+
+
+async def _remove_search(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.read_form(request)
+    try:
+        await face.finding.ongoing_searches.erase(query_number(request.match_info, "number"))
+    except DomainError as error:
+        # Another tab was first.
+        if error.code != ErrorCode.NO_SUCH_WATCH:
+            raise
+    return redirect_to("/watched")
