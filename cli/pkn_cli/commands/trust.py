@@ -146,11 +146,11 @@ def _prefer_newcomer(app: App, friend: Person, reference: str, *, may_switch: bo
     ]
     if not newcomers:
         return friend
+    if may_switch and len(newcomers) == 1:
+        return newcomers[0]
     app.note(
         f"You trust {_name(friend)} already ({describe_last_seen(friend)}). Another key claims that name."
     )
-    if may_switch and len(newcomers) == 1:
-        return newcomers[0]
     for newcomer in newcomers[:_MAX_LISTED_PEOPLE]:
         app.note(f"to compare their six words: {typed('trust {}', key_ref(newcomer.id))}")
     return friend

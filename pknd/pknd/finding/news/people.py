@@ -37,7 +37,7 @@ def new_trusters(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tup
         (view.me, TRUSTED, after, MAX_NEW_TRUSTERS),
     )
     return tuple(
-        Truster(did_key(AuthorId(author)), view.names.get(AuthorId(author), ""), int(first_time))
+        Truster(did_key(AuthorId(author)), _claimed_name(view, AuthorId(author)), int(first_time))
         for author, first_time in rows
     )
 
@@ -188,3 +188,8 @@ def _describe_member_change(view: PeopleView, change: MembershipChange) -> Membe
         added_by=name_in_team(view, team, added_by) if added_by and removers else None,
         ends_links=not removers and view.me in team.admins and _has_suspended_links(team, change.time),
     )
+
+
+def _claimed_name(view: PeopleView, person: AuthorId) -> str:
+    name = view.names.get(person, "")
+    return name and view.distinct_name(person, name)

@@ -8,6 +8,7 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Trust
+from pkn_protocol.naming import tame_claimed_name
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, KnownPeople, form_field, redirect_to
 
@@ -25,11 +26,13 @@ async def compare_fingerprints(request: web.Request) -> web.StreamResponse:
     )
     namesake_id = person.may_replace or next(iter(person.namesakes), None)
     namesake = await people.person(namesake_id) if namesake_id else None
+    # The whole view asks whether this name is true, so the name needs no mark.
+    bare_name = person.petname or person.member_name or tame_claimed_name(person.name or "")
     return face.render(
         request,
         "meet.html",
         person=person,
-        called=KnownPeople.display_name(person),
+        called=bare_name or KnownPeople.display_name(person),
         proposed_name=person.petname or await people.propose_petname(person.id) or "",
         namesake=namesake,
         namesake_called=KnownPeople.display_name(namesake) if namesake else "",
