@@ -156,8 +156,8 @@ def test_trust_says_what_it_gives_and_what_it_ends(ann: InsideNode, ben: InsideN
     ann.pkn("block", ben.id)
     shown = ann.run("trust", ben.id, "ben", "--yes")
     assert "blocked, and no longer are" in shown.stderr
-    assert "earlier items included" in shown.stderr
-    assert "earlier" not in ann.run("trust", ben.id, "ben", "--yes").stderr
+    assert "can read all that you publish to trusted people" in shown.stderr
+    assert "can read" not in ann.run("trust", ben.id, "ben", "--yes").stderr
 
 
 @pytest.mark.slow
