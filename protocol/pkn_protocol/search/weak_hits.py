@@ -7,13 +7,16 @@ from dataclasses import replace
 
 from pkn_protocol.control.query import Hit, Suggestion
 
-WEAK_SHARE = 0.3
-"""A hit that lacks a word is weak below this share of the best score."""
+_MIN_SHARE_OF_BEST, _MAX_SHARE_OF_BEST = 0.3, 0.45
+"""The range of the score below which a hit is weak, as shares of the best score."""
+_SHARE_OF_SECOND = 0.6
+"""The second score sets the limit within that range, since a title can lift the best far above good hits."""
 
 
 def with_weak_marks(hits: Sequence[Hit]) -> tuple[Hit, ...]:
     """Mark the hits that are known to lack a word and score far below the best. The first is never weak."""
-    threshold = WEAK_SHARE * max((hit.score for hit in hits), default=0.0)
+    best, second, *_ = [*sorted((hit.score for hit in hits), reverse=True), 0.0, 0.0]
+    threshold = min(max(_SHARE_OF_SECOND * second, _MIN_SHARE_OF_BEST * best), _MAX_SHARE_OF_BEST * best)
     marked_hits = []
     for position, hit in enumerate(hits):
         is_weak = position > 0 and bool(hit.missing_words) and hit.score < threshold
