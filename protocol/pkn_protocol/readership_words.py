@@ -31,10 +31,12 @@ def has_counted_group(readership: Readership) -> bool:
 
 
 class ReaderWords(NamedTuple):
-    """The sentences in the style of one face, which words a name and a past time in its own way."""
+    """The sentences in the style of one face, which has its own words for names, times and items."""
 
     name: Callable[[PersonName], str]
     ago: Callable[[int], str]
+    deleted_item: str = "deleted item"
+    deleted_items: str = "deleted items"
 
     def describe(self, readership: Readership, *, is_edited: bool, in_full: bool = False) -> str:
         """Say who has a version, as in "Anna and Carla have it. Not confirmed for Ben, online now."."""
@@ -63,7 +65,7 @@ class ReaderWords(NamedTuple):
         """Say who may still have deleted items, in a clause without a full stop."""
         readers = [holder.reader for holder in holders.holders]
         item_counts = {holder.items for holder in holders.holders}
-        items = count(max(item_counts), "deleted item")
+        items = count(max(item_counts), self.deleted_item, self.deleted_items)
         if len(item_counts) > 1:
             items = f"up to {items}"
         subject = f"{len(readers)} readers"

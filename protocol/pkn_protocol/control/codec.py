@@ -117,7 +117,7 @@ def _field_layout(shape: type) -> dict[str, tuple[Any, bool, frozenset[type]]]:
 
 def _scalars_in(hint: Any) -> frozenset[type]:
     alternatives = get_args(hint) if get_origin(hint) in (Union, types.UnionType) else (hint,)
-    return _SCALARS.intersection(alternatives)
+    return frozenset(alternative for alternative in alternatives if alternative in _SCALARS)
 
 
 def _decode_shape(shape: Any, value: object, path: str, strict: bool) -> Any:

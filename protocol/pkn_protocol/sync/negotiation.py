@@ -44,10 +44,10 @@ class Shared:
     horizon: Horizon
     circles: Circles
     claims: Claims = field(default_factory=Claims)
-    own_serial: int = 0
-    """The serial of the user's newest record whose change of rows was reported."""
     _near: tuple[Horizon, Wanted] | None = None
     """The cached result of `wanted_from` for peers within the horizon, and the horizon it is for."""
+    own_serial: int = 0
+    """The serial of the user's newest record whose change of rows was reported."""
 
     def wanted_from(self, author: AuthorId) -> Wanted:
         """Return the authors whose records are wanted from a peer, each with their floor.

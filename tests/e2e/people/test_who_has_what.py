@@ -61,7 +61,7 @@ def test_trust_that_is_not_returned_shows_on_both_sides(dev: InsideNode, ben: In
     waiting = "Ben has not trusted you yet"
     assert waiting in dev.run("publish", "-m", "For you.", "--to", "Ben").stderr
     settle()
-    for command in (["peers"], ["status"], ["doctor"]):
+    for command in (["peers"], ["query", "nettles"], ["status"], ["doctor"]):
         assert waiting in said(dev, *command), command
     assert "not-trusted-back (no fault)" in said(dev, "doctor")
     assert waiting in shown(dev, "/search?q=nettles")
@@ -116,7 +116,9 @@ def test_a_note_and_its_retraction_name_holders(dev: InsideNode, ben: InsideNode
         settle()
         [holder] = dev.pkn("status")["holders"]["holders"]
         assert (holder["reader"]["author_name"], holder["items"]) == ("Ben", 1)
-        assert "May still have 1 item that you deleted" in shown(dev, "/people")
+        assert "May still have 1 page or file that you deleted" in shown(dev, "/people")
+
+        assert "may still have 1 deleted page or file" in shown(dev, "/machine")
 
         ben.start().connect(dev)
         settle()

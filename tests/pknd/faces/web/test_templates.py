@@ -16,6 +16,7 @@ from pkn_protocol import control
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.invitations.message import InvitationMessage
 from pkn_protocol.news_words import Headline
+from pkn_protocol.readership_words import ReaderWords
 from pkn_protocol.text.conflicts import ConflictBlock
 from pknd.faces.notifications.service import Notifications
 from pknd.formats.html.outline import Heading
@@ -37,6 +38,7 @@ BUILTIN_MEMBERS = {*dir(str), *dir(dict), *dir(list), *dir(LoopContext)}
 SHOWN_CLASSES = (
     *(Branch, Change, Folder, FolderEntry, FolderListing, ListsInUse, TeamTree, TrashPlan, TrashedFolder),
     *(ConflictBlock, DraftFile, Header, Heading, Headline, InvitationMessage, Notifications),
+    ReaderWords,
 )
 """The classes that templates get from outside their own folder and the control API."""
 

@@ -11,7 +11,9 @@ from pknd.faces.web.common.words import format_relative_time
 
 
 def reader_words(now: int) -> ReaderWords:
-    return ReaderWords(str, lambda time: format_relative_time(time, now))
+    return ReaderWords(
+        str, lambda time: format_relative_time(time, now), "deleted page or file", "deleted pages and files"
+    )
 
 
 def describe_missing_trust(people: Iterable[Person]) -> str:
@@ -26,6 +28,6 @@ def describe_missing_trust(people: Iterable[Person]) -> str:
 def describe_step(computers: Sequence[Peer], now: int) -> str:
     """Say whether one of a person's computers is in step with this one, or since when none is."""
     if any(computer.in_step for computer in computers):
-        return "In step"
+        return "Up to date"
     times = [computer.last_in_step for computer in computers if computer.last_in_step is not None]
-    return f"Last in step {format_relative_time(max(times), now)}" if times else ""
+    return f"Last up to date {format_relative_time(max(times), now)}" if times else ""
