@@ -7,11 +7,14 @@ from collections.abc import Sequence
 from pathlib import Path
 
 
-def pdf(*pages: str, title: str = "") -> bytes:
-    """A PDF with a page for each text, of which each line is one."""
+def pdf(*pages: str, title: str = "", annotation: str = "") -> bytes:
+    """A PDF with a page for each text, of which each line is one. `annotation` has the entries of one."""
     kids = " ".join(f"{5 + 2 * number} 0 R" for number in range(len(pages)))
+    reference = f"{5 + 2 * len(pages)} 0 R"
+    form = f"/AcroForm << /Fields [{reference}] >> " if "/Widget" in annotation else ""
+    annotations = f"/Annots [{reference}] " if annotation else ""
     objects = [
-        "<< /Type /Catalog /Pages 2 0 R >>",
+        f"<< /Type /Catalog /Pages 2 0 R {form}>>",
         f"<< /Type /Pages /Count {len(pages)} /Kids [{kids}] >>",
         "<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica /Encoding /WinAnsiEncoding >>",
         f"<< /Title ({title}) >>",
@@ -21,9 +24,11 @@ def pdf(*pages: str, title: str = "") -> bytes:
         drawn = f"BT /F1 12 Tf 14 TL 72 720 Td {lines} ET"
         objects += [
             "<< /Type /Page /Parent 2 0 R /MediaBox [0 0 595 842] /Resources << /Font << /F1 3 0 R >> >>"
-            f" /Contents {6 + 2 * number} 0 R >>",
+            f" /Contents {6 + 2 * number} 0 R {annotations}>>",
             f"<< /Length {len(drawn.encode('cp1252'))} >>\nstream\n{drawn}\nendstream",
         ]
+    if annotation:
+        objects.append(f"<< /Type /Annot /Rect [72 600 372 624] {annotation} >>")
     data = b"%PDF-1.4\n"
     places = []
     for number, written in enumerate(objects, 1):

@@ -67,7 +67,9 @@ class Pandoc:
 
     def to_markdown(self, text: str, syntax: str, *, seconds: float) -> str | None:
         """Convert a text to Markdown. Return None if pandoc refuses it or exceeds a limit. Blocking."""
-        output = self._convert(text, f"--from={syntax}", f"--to={_MARKDOWN}", seconds=seconds)
+        # Without that extension, pandoc drops the LaTeX in an Org note.
+        target = f"{_MARKDOWN}+raw_attribute" if syntax == "org" else _MARKDOWN
+        output = self._convert(text, f"--from={syntax}", f"--to={target}", seconds=seconds)
         if output is None or len(output) > _MAX_MARKDOWN_BYTES:
             return None
         return output.decode("utf-8", "replace").replace("\r\n", "\n")

@@ -30,7 +30,7 @@ from pknd.formats.capture.notes.drawings import shown_files
 from pknd.formats.capture.sites.generators import Generator, SiteLayout, detect_layout
 from pknd.formats.capture.sites.site import Site
 from pknd.formats.capture.sites.translation import translate_page
-from pknd.formats.html.org import OrgNote
+from pknd.formats.html.org import OrgNote, show_raw_parts
 from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
 from pknd.formats.media.pages.labels import collect_labels
 from pknd.formats.media.pages.losses import words_lost_by_pandoc
@@ -138,6 +138,10 @@ _PARSERS: Mapping[str, tuple[Parser, str]] = {
     **{name: (partial(_import_file, name), text) for name, text in _SAMPLES_BY_FILE.items()},
     **{generator.name: (partial(_translate, generator), samples.SITE_PAGE) for generator in Generator},
     **{syntax: (partial(_prepare_markup, syntax), text) for syntax, text in _MARKUP.items()},
+    "show_raw_parts": (
+        partial(_call, show_raw_parts),
+        "> ```{=latex}\n\\begin{align}\\label{a}\n`<b>`{=html}",
+    ),
     "OrgNote": (partial(_call, OrgNote), samples.ORG),
     **{
         f"{function.__module__.rpartition('.')[2]}.{function.__name__}": (

@@ -18,6 +18,15 @@ _PROPERTIES = re.compile(
     r"^[ \t]*+:PROPERTIES:[ \t]*+\n((?>[ \t]*+:(?!END:|PROPERTIES:)[^\n]*+\n)*+)[ \t]*+:END:[ \t]*+$",
     re.IGNORECASE | re.MULTILINE,
 )
+_DROPPED_KEYWORD = re.compile(r"^([ \t]*+)#\+(?:caption|subtitle|author|description):([^\n]*+)", re.I | re.M)
+# Versions of pandoc pass an environment on as a block or within a line.
+_EQUATION = re.compile(
+    r"(?:``` ?\{=latex\}[\s>]*+|`)\\begin\{((?:equation|align|gather|multline|displaymath)\*?)\}"
+    r"([^`]*?)\\end\{\1\}(?:[\s>]*+```|`\{=latex\})"
+)
+_EQUATION_MARK = re.compile(r"\\label\{[^{}]*+\}|\\nonumber\b")
+_RAW_HTML = re.compile(r"`(</?[a-z][^`\n]*+)`\{=html\}")
+_RAW_FORMAT = re.compile(r"(?<=`) ?\{=\w++\}")
 _PROPERTY = re.compile(r"^[ \t]*+:([^\s:]++):[ \t]++(\S[^\n]*+)", re.MULTILINE)
 _TECHNICAL_PROPERTY = re.compile(r"(?:CUSTOM_)?ID\Z|(?:ATTACH_)?DIR\Z|header-args|EXPORT_", re.IGNORECASE)
 
@@ -32,6 +41,7 @@ class OrgNote:
         self._targets: list[str] = []
         text = text.removeprefix("\ufeff").replace("\r\n", "\n")
         text = _SOURCE_BLOCK.sub(r"\1 :exports both", _PROPERTIES.sub(_list_properties, text))
+        text = _DROPPED_KEYWORD.sub(r"\n\1\2\n", text)
         self.source = _OPTIONS + _LINK_TARGET.sub(self._stand_in, text)
 
     def _stand_in(self, link: re.Match[str]) -> str:
@@ -52,6 +62,19 @@ class OrgNote:
         if target.startswith(("*", "#")):
             return f"{attribute}#{html.escape(normalise_anchor(target[1:]))}"
         return attribute + html.escape(target if target.startswith("pkn:") else f"[[{target.strip()}]]")
+
+
+def show_raw_parts(markdown: str) -> str:
+    """Turn the LaTeX that pandoc has passed through into formulas, and other raw parts into code."""
+    return _RAW_FORMAT.sub("", _RAW_HTML.sub(r"\1", _EQUATION.sub(_as_formula, markdown)))
+
+
+def _as_formula(equation: re.Match[str]) -> str:
+    lines = (line.strip(" >") for line in _EQUATION_MARK.sub("", equation[2]).split("\n"))
+    formula = " ".join(lines).strip()
+    if not equation[1].startswith(("equation", "displaymath")):
+        formula = rf"\begin{{aligned}} {formula} \end{{aligned}}"
+    return f"$${formula}$$"
 
 
 def _list_properties(drawer: re.Match[str]) -> str:

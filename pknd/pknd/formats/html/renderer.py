@@ -19,7 +19,7 @@ from pknd.formats.capture.syntax.html import without_hidden
 from pknd.formats.capture.syntax.org import ORG
 from pknd.formats.html.conflict_frames import prepend_notice, render_verbatim, render_with_frames
 from pknd.formats.html.diagrams import DiagramRenderer
-from pknd.formats.html.org import OrgNote
+from pknd.formats.html.org import OrgNote, show_raw_parts
 from pknd.formats.pandoc import Pandoc
 
 TIMEOUT_SECONDS = 3.0
@@ -116,7 +116,7 @@ class Renderer:
         except NotConverted as error:
             source = await asyncio.to_thread(render_verbatim, text)
             return FallbackHtml(prepend_notice(source, f"This is the note's source. {error}"))
-        rendered = await self.render_markdown(markdown, title)
+        rendered = await self.render_markdown(await asyncio.to_thread(show_raw_parts, markdown), title)
         markup = await asyncio.to_thread(note.restore_links, rendered)
         if isinstance(rendered, FallbackHtml):
             return FallbackHtml(markup)

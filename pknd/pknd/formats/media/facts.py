@@ -64,7 +64,7 @@ class Facts:
         The metadata can be wrong: a file that was made from an older file may still have the older file's
         title.
         """
-        first_line = " ".join(self.text[:200].partition("\n")[0].split())
+        first_line = " ".join(self.text[:200].partition("\n")[0].lstrip("#").split())
         line_letters, name_letters = (
             [*filter(str.isalnum, text.casefold())] for text in (first_line, file_name.rpartition(".")[0])
         )

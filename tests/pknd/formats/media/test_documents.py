@@ -13,15 +13,18 @@ import pytest
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
 from pknd.formats.capture.files.media_types import detect_media_type
 from pknd.formats.capture.traces.changes import reader_of
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.missing_text import ExtractionProblem
 from tests.support.documents import (
     DATED,
     MAKERS,
+    cell,
     docx,
     eml,
     epub,
+    notebook,
     odf,
     paragraph,
     pptx,
@@ -159,3 +162,51 @@ def test_the_content_tells_the_type_when_the_suffix_is_wrong() -> None:
 def test_an_mp3_without_tags_is_a_recording_at_any_sample_rate() -> None:
     for frame in (b"\xff\xfb\x90\x64", b"\xff\xf3\x38\xc4", b"\xff\xe3\x18\xc4"):
         assert detect_media_type(frame + bytes(500), "Talk.MP3", is_complete=True) == "audio/mpeg"
+
+
+@pytest.mark.parametrize(
+    ("annotation", "hidden"),
+    [
+        ("/Subtype /Widget /FT /Tx /T (finding) /V (Corroded)", None),
+        ("/Subtype /FreeText /Contents (Corroded)", None),
+        ("/Subtype /Widget /FT /Tx /T (finding) /F 2 /V (Corroded)", HiddenContent.TEXT),
+        ("/Subtype /Widget /FT /Tx /T (finding) /Ff 8192 /V (Corroded)", HiddenContent.TEXT),
+        ("/Subtype /Text /Contents (Corroded)", HiddenContent.ANNOTATIONS),
+        ("/Subtype /FileAttachment", HiddenContent.ATTACHED_FILES),
+    ],
+)
+def test_a_text_over_a_pdfs_page_is_read_or_reported(
+    reader: MediaReader, annotation: str, hidden: HiddenContent | None
+) -> None:
+    facts = read(reader, ".pdf", pdf("Finding:", annotation=annotation))
+    assert (facts.text, facts.hidden) == (("Finding:", (hidden,)) if hidden else ("Finding:\n\nCorroded", ()))
+
+
+@pytest.mark.parametrize(
+    ("second_cell", "text", "hidden"),
+    [
+        (
+            cell("code", "a", {"text/html": "<tr><td>b</td><td>c</td>", "text/plain": "<S>"}),
+            "a\n\nb | c",
+            None,
+        ),
+        (cell("code", "a", {"text/plain": "b"}, tags=["remove-cell"]), "", HiddenContent.CELLS),
+        (cell("code", "a", {"text/plain": "b"}, tags=["remove_output"]), "a", HiddenContent.CELLS),
+        (cell("code", "#| echo: false\na", {"text/plain": "b"}), "b", HiddenContent.CELLS),
+        (cell("markdown", "a", nbsphinx="hidden"), "", HiddenContent.CELLS),
+        (cell("markdown", "%%a%% <!-- not yet -->"), "%%a%%", HiddenContent.COMMENTS),
+        (cell("code", "a", {"application/vnd.plotly.v1+json": {"x": 1}}), "a", HiddenContent.EMBEDDED_DATA),
+    ],
+)
+def test_a_notebook_shows_what_its_author_shows(
+    reader: MediaReader, second_cell: dict[str, object], text: str, hidden: HiddenContent | None
+) -> None:
+    facts = read(reader, ".ipynb", notebook(cell("markdown", "Top"), second_cell).encode())
+    assert (facts.text, facts.hidden) == (f"Top\n\n{text}".strip(), (hidden,) if hidden else ())
+
+
+def test_embedded_workbooks_and_unread_attachments_are_reported(reader: MediaReader) -> None:
+    with_chart = docx("Sales", {"word/embeddings/Sheet1.xlsx": xlsx("Margins")})
+    assert read(reader, ".docx", with_chart).hidden == (HiddenContent.EMBEDDED_DATA,)
+    mail = b"Bcc: bea@example.org\nContent-Type: application/zip\n\nPK"
+    assert read(reader, ".eml", mail).hidden == (HiddenContent.ATTACHED_FILES, HiddenContent.BLIND_COPIES)

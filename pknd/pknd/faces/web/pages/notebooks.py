@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 
 from pkn_protocol.control.items import ItemDetail
 from pknd.base.memo import Slot
@@ -12,6 +13,8 @@ from pknd.faces.web.pages.linked_texts import clean_html
 from pknd.formats.html.outline import table_of_contents
 from pknd.formats.media.facts import NOTEBOOK_PICTURE_PREFIX
 
+_HEADING_IN_FIRST_CELL = re.compile(r"\A(<div[^<>]*+>\n\n)(# [^\n]*+\n\n)")
+
 
 async def format_notebook(face: Face, item: ItemDetail, source: str) -> FormattedText:
     """Render a notebook that the sandboxed reader has reduced to `source`. Raises NotConverted."""
@@ -19,6 +22,8 @@ async def format_notebook(face: Face, item: ItemDetail, source: str) -> Formatte
     markdown_slot: Slot[str] = memo.slot(("notebook", item.id))
     if (markdown := markdown_slot.value) is None:
         markdown = await face.renderer.convert_to_markdown(source, "ipynb")
+        # The renderer leaves out a heading that repeats the title only if the text begins with it.
+        markdown = _HEADING_IN_FIRST_CELL.sub(r"\2\1", markdown)
         markdown_slot.store(markdown, len(markdown))
     markup_slot: Slot[str] = memo.slot(("notebook markup", item.id))
     markup = await face.renderer.render_markdown(markdown, item.title, slot=markup_slot)

@@ -15,7 +15,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.file_formats import PDF, STRUCTURED_SUFFIXES
+from pkn_protocol.file_formats import LATEX_SUFFIXES, NOTEBOOK, PDF, STRUCTURED_SUFFIXES, suffix_of
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.codec import RecordError
 from pkn_protocol.records.ids import parse_cid
@@ -157,6 +157,16 @@ def _reread_transcript(db: sqlite3.Connection, version: StoredRecord) -> None:
         _queue_for_indexing(db, version, outdated=True)
 
 
+def _reread_research_file(db: sqlite3.Connection, version: StoredRecord) -> None:
+    """Read forms' values, notebooks' tables and LaTeX's accents, and forget notebooks' removed cells."""
+    kind = document_of(version.record)
+    body = version.record.body
+    if kind and kind.media_type in (PDF, NOTEBOOK):
+        _queue_for_indexing(db, version)
+    elif isinstance(body, Item) and suffix_of(body.name or "") in LATEX_SUFFIXES:
+        _queue_for_indexing(db, version, outdated=True)
+
+
 def _queue_for_restemming(db: sqlite3.Connection, version: StoredRecord) -> None:
     if isinstance(body := version.record.body, Item) and primary(body.lang or "") in LOCAL_STEMMERS:
         _queue_for_indexing(db, version, outdated=True)
@@ -276,6 +286,10 @@ RECOMPUTATIONS = {
         _for_each_record(_reread_office_file),
     ),
     "transcripts": Recomputation("SELECT doc FROM whole_document", _for_each_record(_reread_transcript)),
+    "research_files": Recomputation(
+        "SELECT doc FROM document_text UNION SELECT doc FROM whole_document",
+        _for_each_record(_reread_research_file),
+    ),
     "stamped_scans": Recomputation(
         "SELECT doc FROM document_text WHERE problem IS NULL", _for_each_record(_reread_pdf)
     ),
