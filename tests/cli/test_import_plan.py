@@ -8,7 +8,15 @@ from pathlib import Path
 
 from pkn_cli.output.import_plan import plan_lines
 from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.work import HIDDEN, FailedFile, FileNote, IgnoredFile, ImportSummary, PlannedFile
+from pkn_protocol.control.work import (
+    HIDDEN,
+    FailedFile,
+    FileNote,
+    IgnoredFile,
+    ImportSummary,
+    PlannedFile,
+    UnshownFile,
+)
 from tests.cli.conftest import Run, Terminal
 from tests.cli.daemon import FakeDaemon
 
@@ -136,3 +144,18 @@ def test_a_colleagues_items_are_continued_only_after_a_yes(
     status, shown = on_terminal("import", str(tmp_path), typed="y\ny\n")
     assert status == 0 and "1 item from Ann" in shown and "--kind page" in shown, shown
     assert daemon.body()["continues"] is True
+
+
+def test_a_first_import_asks_for_readers_and_unshown_data_and_says_each_thing_once(
+    on_terminal: Terminal, daemon: FakeDaemon, tmp_path: Path
+) -> None:
+    notes = (FileNote("/n/leek.md", "1 link leads to no imported file"),)
+    unshown = (UnshownFile("/n/board.html", "embedded data"),)
+    summary = ImportSummary(2, 0, (), {"trusted": 2}, notes=notes, unshown=unshown, unchosen=("/n",))
+    daemon.stream("POST", "/v1/import", {"event": "summary", "summary": to_json(summary)})
+    status, shown = on_terminal("import", str(tmp_path), typed="\n\ny\n")
+    assert status == 0 and shown.index("Only me") < shown.index("I trust"), shown
+    assert shown.count("no imported file") == shown.count("board.html (embedded data)") == 1
+    assert (daemon.body()["choice"], daemon.body()["unshown"]) == ("private", [])
+    on_terminal("import", str(tmp_path), typed="2\ny\ny\n")
+    assert (daemon.body()["choice"], daemon.body()["unshown"]) == ("trusted", ["/n/board.html"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
 from typing import Any
 
@@ -12,6 +13,7 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import ReportedFailure
+from pkn_cli.folder_readers import change_folder_readers
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import title_of
@@ -29,7 +31,7 @@ move_options = options.combined(
     click.option("--after", metavar="ITEM|FOLDER/", help="Put it after this item or folder in the tree."),
     click.option("--first", is_flag=True, help="Put it first in its folder, after the front page."),
     options.team("The team that has FOLDER/; without it, your own tree."),
-    options.audience("New readers of your own item, or another team if you are an admin."),
+    options.audience("New readers of your own item or folder, or another team if you are an admin."),
     click.option("--keep", is_flag=True, help="With --to: share a copy; the item keeps its readers."),
     click.option(
         "--others", is_flag=True, help="With --to, as an admin: erase others' work in the old team."
@@ -53,6 +55,8 @@ move_options = options.combined(
         "pkn move hr/ --title 'People and pay' --team aero",
         "pkn move h2kq7xmv3a --to aero",
         "pkn move h2kq7xmv3a --to private",
+        "pkn move finance/ --to private",
+        "pkn move ~/notes/ --to trusted",
         "pkn move hr/ --team aero --to managers",
     ],
 )
@@ -70,6 +74,10 @@ def move(app: App, item: str, path: str | None, folder: str | None, **option_val
     --to gives your own item other readers, with its attachments. It gets a new reference, and the old one
     leads there. You first read what happens to old versions and comments; neither gets more readers.
     An admin of two teams can move any page or folder from one into the other.
+
+    Your own FOLDER/, in the tree or on disk, gets other readers by one plan, and its later files get them
+    too. More readers get only what a fresh import would share: drafts, exports, files that pkn cannot show
+    and items that you narrowed by hand stay, and are named.
     """
     if path is not None and folder is not None:
         raise click.UsageError("give only one of PATH and --folder")
@@ -102,6 +110,13 @@ def move_item(
     if audience is not None:
         if move_request.title or positions:
             raise click.UsageError("--to goes only with --kind and --folder: move it in two steps")
+        if item.endswith(("/", os.sep)) and move_request.circle is None:
+            if flags := [
+                name for name, value in (sharing_flags | {"kind": kind, "folder": folder}).items() if value
+            ]:
+                raise click.UsageError(f"--{flags[0]} is for an item, or for a folder with --team")
+            change_folder_readers(app, item, audience, yes=yes)
+            return
         request = ReadersRequest(
             audience, Kind(kind) if kind else None, folder, confirmed=yes, **sharing_flags
         )

@@ -22,6 +22,7 @@ from pknd.transfer.exporting.own_feeds import OwnFeeds
 from pknd.transfer.feeds.enclosures import EnclosureDownloader
 from pknd.transfer.feeds.refresher import FeedRefresher
 from pknd.transfer.feeds.service import FeedService
+from pknd.transfer.folders.readers.service import FolderReaders
 from pknd.transfer.folders.service import FollowedFolderService
 from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.uploaded import UploadFolders
@@ -72,6 +73,7 @@ class TransferWing:
         importer = Importer(env, library.publisher, self._config)
         self._importer = importer
         self.folders: FollowedFolderService = FollowedFolderService(env, importer, self._config)
+        self.folder_readers = FolderReaders(env, importer, library.audience_changer, self.folders)
         bundles = BundleImport(
             env, self._people, ingest=network.sync.ingest_bundle, has_room=network.retention.has_room
         )

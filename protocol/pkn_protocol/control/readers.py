@@ -1,4 +1,4 @@
-"""Shapes for changing the audience of an item, or of a circle's folder."""
+"""Shapes for changing the audience of an item, or of a folder."""
 
 from __future__ import annotations
 
@@ -66,6 +66,45 @@ class ReadersChanged:
     """The number of items among `pages` that update an earlier copy."""
 
 
+@dataclass(frozen=True, slots=True)
+class FolderReadersRequest:
+    """A request to give the user's own items in a folder another audience. Items of teams stay as they are.
+
+    `folder` is a folder of the user's tree. If the tree has no such folder, the absolute `path` names an
+    imported folder on disk. `confirmed` is required if the change adds readers, or deletes old versions or
+    comments.
+    """
+
+    audience: str
+    folder: str | None = None
+    path: str | None = None
+    dry_run: bool = False
+    confirmed: bool = False
+    shown: str | None = None
+    """The token `FolderReadersChanged.shown` from a dry run. Nothing changes if the plan differs by now."""
+
+
+@dataclass(frozen=True, slots=True)
+class FolderReadersChanged:
+    """The result of changing a folder's audience, or the plan of a dry run.
+
+    `plan` says in sentences what happens. `titles` names the items that get the new readers.
+    """
+
+    plan: tuple[str, ...]
+    titles: tuple[str, ...] = ()
+    staying: tuple[UnmovedItem, ...] = ()
+    """The items that keep their readers by the plan, such as drafts, each with the reason."""
+    failed: tuple[UnmovedItem, ...] = ()
+    """The items that were to get the new readers, and did not."""
+    folders: tuple[str, ...] = ()
+    """The folders on disk whose later files get the new readers."""
+    shown: str = ""
+
+
+FOLDER_READERS = Work(
+    "POST /v1/readers/folder", FolderReadersRequest, FolderReadersChanged, "Change a folder's readers"
+)
 CHANGE_READERS = Route(
     "POST /v1/items/{item}/readers", ReadersRequest, ReadersChanged, "Change the readers", slow=True
 )

@@ -413,6 +413,7 @@ def _bind_people_routes(router: Router, services: Services) -> None:
     bind(people.PEOPLE, services.social.people.people)
     bind(people.PERSON, services.social.people.person)
     bind(people.READABLE, services.social.people.summarise_readable)
+    bind(readers.FOLDER_READERS, services.transfer.folder_readers.change)
     bind(readers.MAKE_PRIVATE, services.library.trusted_notes.make_private)
     bind(
         people.TRUST,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
@@ -73,6 +73,8 @@ _FETCH_SECONDS = 30.0
 _MAX_SCANNED_BYTES = 8 * 1024 * 1024
 """Size of the largest file that is scanned for keys and passwords."""
 
+_ReplacementHook = Callable[[sqlite3.Connection, Cid, Cid], None]
+
 
 class AudienceChanger:
     """Service that gives an item, or a circle's whole folder, a new audience."""
@@ -93,6 +95,27 @@ class AudienceChanger:
             if request.circle is not None:
                 return await self._change_folder(ref, request)
             return await retry_on_conflict(partial(self._change_item, ref, request, set()))
+
+    async def change_with_folder(
+        self, item: Cid, audience: str, staying: Container[Cid], on_replaced: _ReplacementHook
+    ) -> None:
+        """Change an item's audience as one step of a plan that the user has confirmed.
+
+        The attachments in `staying` keep their readers. The caller erases the traces after the last step.
+        `on_replaced` gets the old and the new id of the item and of each attachment, in their transaction.
+        """
+
+        async def change() -> None:
+            plan, _ = await self._prepare_plan(cid_text(item), ReadersRequest(audience, confirmed=True))
+            if plan.audience == plan.item.audience:
+                return  # It has come along with a note.
+            if plan.item.fate is OriginalFate.STAYS:
+                raise DomainError(ErrorCode.CONFLICT, "others have written in it")
+            attachments = [attachment for attachment in plan.attachments if attachment.id not in staying]
+            await self._apply(replace(plan, attachments=attachments), on_replaced)
+
+        async with self._change_lock:
+            await retry_on_conflict(change)
 
     async def _change_item(self, ref: str, request: ReadersRequest, scopes: set[object]) -> ReadersChanged:
         store = self._env.store
@@ -248,7 +271,9 @@ class AudienceChanger:
                 ErrorCode.UNCONFIRMED, f"{history_text} would be deleted", NextStep(Step.CONFIRM)
             )
 
-    async def _apply(self, plan: AudienceChangePlan) -> tuple[Record, list[str]]:
+    async def _apply(
+        self, plan: AudienceChangePlan, on_replaced: _ReplacementHook | None = None
+    ) -> tuple[Record, list[str]]:
         """Carry out a plan in one transaction. Return the new item's record and any warnings."""
         await self._fetch_old_versions(plan)
         store = self._env.store
@@ -284,8 +309,14 @@ class AudienceChanger:
         drafts, planned_deletions = await store.read(close_originals)
         records += await publisher.sign(drafts)
         records += await eraser.build_records(planned_deletions)
-        await publisher.commit(records, *plan.preconditions)
-        if planned_deletions:
+
+        def in_transaction(db: sqlite3.Connection) -> None:
+            for old, copy in copies.items():
+                if on_replaced is not None:
+                    on_replaced(db, old, copy.item_id)
+
+        await publisher.commit(records, *plan.preconditions, in_transaction=in_transaction)
+        if planned_deletions and on_replaced is None:
             await store.erase_traces()
         return copies[plan.item.id], notes
 

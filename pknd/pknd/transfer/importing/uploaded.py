@@ -19,6 +19,7 @@ from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.circle_items import find_ended_files, match_files
 from pknd.library.sources.converted_files import may_convert
 from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.sources.uploads import forget_uploaded
@@ -57,31 +58,38 @@ class UploadFolders:
             with suppress(DiskFull):
                 await self._env.store.write(forget)
 
-    async def choose_destination(self, folder: Path, audience: str, target: str) -> str:
-        """Choose the destination for an uploaded folder that the user dropped on the tree folder `target`.
+    async def choose_destination(self, folder: Path, circle: str | None, target: str) -> tuple[str, str]:
+        """Choose the destination and audience of an uploaded folder that was dropped on `target`.
 
         The upload becomes a subfolder of `target`. If the upload is a copy of `target`, it goes into `target`
-        itself.
+        itself. Outside of teams it is private, unless most of its texts are shared from an earlier upload.
         """
         subfolder = typed_path(f"{target}/{UNFIT.sub('-', folder.name)}")
         if subfolder.split("/")[-1] == target.split("/")[-1]:
-            return target
+            subfolder = target
         texts = await asyncio.to_thread(_list_page_files, folder)
-        audience_id = find_audience(self._publisher.people, audience)
 
-        def count_matches(db: sqlite3.Connection, destination: str) -> int:
+        def count_matches(db: sqlite3.Connection, audience: str, destination: str) -> int:
+            audience_id = find_audience(self._publisher.people, audience)
             files = {
                 index: (typed_path(f"{destination}/{path}") or TOP, name)
                 for index, (path, name) in enumerate(texts)
             }
             return len(find_ended_files(db, audience_id, files).union(match_files(db, audience_id, files)))
 
-        target_matches, subfolder_matches = await self._env.store.read(
-            lambda db: (count_matches(db, target), count_matches(db, subfolder))
-        )
+        def find_earlier_upload(db: sqlite3.Connection) -> tuple[str, int, int]:
+            for audience in (circle,) if circle else (TRUSTED, PUBLIC, PRIVATE):
+                in_target = count_matches(db, audience, target)
+                in_subfolder = count_matches(db, audience, subfolder)
+                if max(in_target, in_subfolder) > len(texts) / 2:
+                    break
+            return audience, in_target, in_subfolder
+
+        audience, target_matches, subfolder_matches = await self._env.store.read(find_earlier_upload)
         if not subfolder_matches and await asyncio.to_thread(detect_export_format, folder) is not None:
-            return target
-        return target if target_matches > max(subfolder_matches, 1, len(texts) / 2) else subfolder
+            return target, audience
+        is_copy = target_matches > max(subfolder_matches, 1, len(texts) / 2)
+        return target if is_copy else subfolder, audience
 
 
 def _list_page_files(folder: Path) -> list[tuple[str, str]]:

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from io import BytesIO
 from pathlib import Path
 
-import aiohttp
 import pytest
 from lxml import html
 
@@ -23,11 +20,11 @@ from tests.support.folders import imported, write
 from tests.support.inside import Inside
 from tests.support.page import KEY, Browser, anna, browser, browser_of, part_of
 from tests.support.settling import settle
+from tests.support.uploads import Files, confirm, drop
 from tests.support.wiki import change, wiki
 
 __all__ = ["anna", "browser"]
 
-Files = Mapping[str, str | bytes]
 LOGO = '<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>'
 LEAVE = "# Leave\n\nAsk early.\n\n![logo](img/logo.svg)\n\n[Pay](https://old.example/hr/pay)\n\nTen days.\n"
 BOOK: Files = {
@@ -40,30 +37,6 @@ BOOK: Files = {
     "book/id_rsa": KEY,
     "book/scan.bin": b"\0\1\2" * 400_000,
 }
-
-
-async def drop(browser: Browser, query: str, files: Files, token: str = "") -> tuple[str, str]:
-    """Send files, and return the address and the words of the view that follows."""
-    form = aiohttp.FormData(quote_fields=False, default_to_multipart=True)
-    form.add_field("token", token or part_of((await browser.get("/"))[1], "places").get("data-token"))
-    for name, content in files.items():
-        data = BytesIO(content.encode() if isinstance(content, str) else content)
-        form.add_field("files", data, filename=name)
-    async with browser.session.post(f"{browser.address}/import?{query}", data=form) as answer:
-        if not answer.ok:
-            return "", words(await answer.text())
-    await settle()
-    return answer.url.path, words((await browser.get(answer.url.path))[1])
-
-
-async def confirm(browser: Browser, address: str, **fields: str) -> str:
-    await browser.send(address, do="import", **fields)
-    await settle()
-    return words((await browser.get(address))[1])
-
-
-def words(view: str) -> str:
-    return " ".join(part_of(view, "main").text_content().split())
 
 
 async def places(person: Inside, audience: str = "aero") -> dict[str, str]:
@@ -135,10 +108,11 @@ async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_cop
     ):
         address, plan = await drop(anns, "circle=aero", BOOK)
         assert (
-            "Everyone in aero can read" in plan and "Only you can read 1 of them" in plan and "id_rsa" in plan
+            "Everyone in aero can read" in plan and "Only you can read 2 of them" in plan and "id_rsa" in plan
         )
+        assert "more than pkn can show of 1 file" in plan
         assert "pkn-upload" not in plan and not await places(ben)
-        account = await confirm(anns, address, former="old.example")
+        account = await confirm(anns, address, former="old.example", unshown="yes")
         assert "Working: " in account and "Without a target" not in account and "pkn-upload" not in account
         assert "Not readable" not in account
         first = await places(ben)

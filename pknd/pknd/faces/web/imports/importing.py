@@ -18,8 +18,10 @@ from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView, load_item_tree, resolve_typed_folder
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
+from pknd.faces.web.imports import folder_readers
 from pknd.faces.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive_upload
 from pknd.library.publishing.typed_folders import checked_optional_folder
+from pknd.social.trust.audiences import AUDIENCES
 from pknd.social.trust.own_circles import PRIVATE
 
 _WAIT_FOR_IMPORT_SECONDS = 1.0
@@ -32,6 +34,7 @@ def routes() -> list[web.RouteDef]:
         web.post("/import", _receive_upload),
         web.get("/import/{key}", _show_upload),
         web.post("/import/{key}", _handle_upload_button),
+        *folder_readers.routes(),
     ]
 
 
@@ -84,6 +87,7 @@ async def _receive_upload(request: web.Request) -> web.StreamResponse:
         pages=tree.circle is not None,
         folder=tree.folder.path[1:] or None,
         folder_names=True,
+        unshown=(),
     )
     key = await uploads.add(upload := Upload(folder, import_request, tree.circle))
     upload.lacks_hidden_files = bool(top_level_folders) and _is_webkit(request.headers.get("User-Agent", ""))
@@ -92,10 +96,10 @@ async def _receive_upload(request: web.Request) -> web.StreamResponse:
         return redirect_to(f"/import/{key}")
     # The first folder of an empty tree is the wiki itself.
     if paths == top_level_folders and tree.levels[0].children:
-        target_folder = await face.transfer.work.uploads.choose_destination(
-            top_level_folders[0], tree.circle or PRIVATE, tree.folder.path
+        target_folder, audience = await face.transfer.work.uploads.choose_destination(
+            top_level_folders[0], tree.circle, tree.folder.path
         )
-        import_request = replace(import_request, folder=target_folder[1:] or None)
+        import_request = replace(import_request, audience=audience, folder=target_folder[1:] or None)
     uploads.start_import(key, import_request, request)
     return redirect_to(f"/import/{key}")
 
@@ -179,15 +183,22 @@ async def _handle_upload_button(request: web.Request) -> web.StreamResponse:
             folder=(target_folder or "").strip("/") or None,
             former_addresses=former_addresses,
         )
+        if upload.circle is None and (audience := form_field(fields, "to")) in AUDIENCES:
+            import_request = replace(import_request, audience=audience)
         # Other names may clash in another folder, so it needs its own plan.
         if (
             action == "import"
             and upload.summary is not None
             and import_request.folder == planned_request.folder
+            and import_request.audience == planned_request.audience
         ):
             continues = form_field(fields, "continue") == "yes"
             widen = bool(form_field(fields, "widen"))
             import_request = replace(import_request, dry_run=False, continues=continues, widen=widen)
+            if form_field(fields, "unshown"):
+                import_request = replace(
+                    import_request, unshown=tuple(file.path for file in upload.summary.unshown)
+                )
         upload.item = None
         upload.was_replanned = action == "import" and import_request.dry_run
         uploads.start_import(key, import_request, request)

@@ -25,6 +25,7 @@ from pkn_protocol.control.feeds import (
 )
 from pkn_protocol.control.folders import FollowedFolder, FollowRequest, ShareKeptRequest
 from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.status import SettingSource
 from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.control.work import ImportRequest, Progress
 from pkn_protocol.values import value_class
@@ -32,12 +33,14 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.common.usual_readers import choose_default_readers
 from pknd.faces.web.editors.draft_forms import parse_tags
 from pknd.faces.web.face import FACE, Face, form_field, query_number, redirect_to
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 
 _T = TypeVar("_T")
 _Fields = Mapping[str, Any]
 _View = Callable[..., Awaitable[web.Response]]
 _FormAction = Callable[[Face, _Fields], Awaitable[dict[str, object]]]
 _AUDIENCE_LABELS = {"private": "Only me", "trusted": "People I trust", "public": "Everyone"}
+_UNTICKED_CODES = (NoticeCode.MERGE_CONFLICT, NoticeCode.UNSHOWN)
 _ENTRIES_PER_PAGE = 30
 _MAX_NUMBER_DIGITS = 9
 
@@ -181,7 +184,7 @@ async def _add_feed(face: Face, fields: _Fields) -> dict[str, object]:
 async def _refresh_feeds(face: Face, fields: _Fields) -> dict[str, object]:
     feed = form_field(fields, "feed")
     return {
-        "refreshed": await _await_summary(
+        "refreshed": await await_summary(
             face.transfer.feeds.refresh(RefreshFeedsRequest((feed,) if feed else ()))
         )
     }
@@ -207,7 +210,7 @@ async def _download_media(request: web.Request) -> web.Response:
     download_request = DownloadRequest(
         entry, int(number) if number.isdecimal() else 1, "transcript" in fields
     )
-    download_summary = await _await_summary(face.transfer.feeds.download(download_request))
+    download_summary = await await_summary(face.transfer.feeds.download(download_request))
     # A recording or transcript leads on to its episode.
     address = f"/items/{download_summary.item}"
     return (
@@ -221,8 +224,13 @@ async def _show_folders(request: web.Request, **context: Any) -> web.Response:
     face = request.app[FACE]
     context |= await _audience_context(request)
     # A folder's plan is shown first, so its form may preselect the only team even where a text's would not.
-    if len(circles := set(await _writable_circle_names(face)) - face.teams_of_two().keys()) == 1:
+    teams = await _writable_circle_names(face)
+    default = await face.social.settings.setting("default_audience")
+    if len(circles := set(teams) - face.teams_of_two().keys()) == 1:
         context["preselected"] = circles.pop()
+    elif default.source is SettingSource.DEFAULT and context["preselected"] not in teams:
+        context["preselected"] = PRIVATE
+    context |= {"teams": teams, "has_own_default": default.source is not SettingSource.DEFAULT}
     folders = (await face.transfer.folders.list_folders()).folders
     waiting = {folder.path: _list_waiting_files(folder) for folder in folders}
     return face.render(request, "folders.html", folders=folders, waiting=waiting, **context)
@@ -238,9 +246,11 @@ class _WaitingFile:
 
 
 def _list_waiting_files(folder: FollowedFolder) -> list[_WaitingFile]:
-    """List the files that wait for a yes. A merge conflict is mostly resolved, so it is not ticked."""
+    """List the files that wait for a yes. A merge conflict or unshown data needs the user's own tick."""
     kept_back = [
-        _WaitingFile(file.path, file.note, is_ticked=not NoticeCode.MERGE_CONFLICT.matches(file.note))
+        _WaitingFile(
+            file.path, file.note, is_ticked=not any(code.matches(file.note) for code in _UNTICKED_CODES)
+        )
         for file in folder.kept_back
     ]
     return kept_back + [
@@ -266,9 +276,10 @@ async def _plan_folder(face: Face, fields: _Fields) -> dict[str, object]:
         pages=await _is_for_circle(face, fields) if followed_folder is None else followed_folder.pages,
         folder=form_field(fields, "into") or None,
         as_followed=True,
+        unshown=(),
     )
     return {
-        "plan": await _await_summary(face.transfer.work.import_paths(import_request)),
+        "plan": await await_summary(face.transfer.work.import_paths(import_request)),
         "planned": import_request,
     }
 
@@ -276,16 +287,29 @@ async def _plan_folder(face: Face, fields: _Fields) -> dict[str, object]:
 async def _follow_folder(face: Face, fields: _Fields) -> dict[str, object]:
     path = await asyncio.to_thread(_read_folder_path, fields)
     is_new_wiki = await _find_followed_folder(face, path) is None and await _is_for_circle(face, fields)
+    audience = form_field(fields, "to") or None
     follow_request = FollowRequest(
         path,
-        form_field(fields, "to") or None,
+        audience,
         pages={"page": True, "note": False}.get(form_field(fields, "kind"), is_new_wiki or None),
         widen=bool(form_field(fields, "widen")),
         folder=form_field(fields, "into") or None,
         folder_names={"yes": True, "no": False}.get(form_field(fields, "names")),
         continues=form_field(fields, "continue") == "yes",
+        choice=None if audience == PUBLIC else audience,
+        unshown=_read_agreed_files(fields),
     )
-    return {"followed": await _await_summary(face.transfer.folders.follow(follow_request))}
+    return {"followed": await await_summary(face.transfer.folders.follow(follow_request))}
+
+
+def _read_agreed_files(fields: _Fields) -> tuple[str, ...] | None:
+    """Return the files whose unshown data the user has agreed to share, or None if the form had no plan."""
+    if not form_field(fields, "planned"):
+        return None
+    try:
+        return tuple(map(str, json.loads(form_field(fields, "unshown") or "[]")))
+    except (TypeError, ValueError):
+        raise DomainError(ErrorCode.BAD_REQUEST, "the form is damaged", "look at the plan again") from None
 
 
 async def _share_withheld_files(face: Face, fields: _Fields) -> dict[str, object]:
@@ -300,7 +324,7 @@ async def _share_withheld_files(face: Face, fields: _Fields) -> dict[str, object
     if not files:
         raise DomainError(ErrorCode.BAD_REQUEST, "no file is chosen", "tick the files that you want to share")
     share_request = ShareKeptRequest(form_field(fields, "path"), files)
-    return {"followed": await _await_summary(face.transfer.folders.share_kept(share_request))}
+    return {"followed": await await_summary(face.transfer.folders.share_kept(share_request))}
 
 
 async def _unfollow_folder(face: Face, fields: _Fields) -> dict[str, object]:
@@ -347,7 +371,7 @@ async def _audience_context(request: web.Request) -> dict[str, object]:
     }
 
 
-async def _await_summary(steps: AsyncGenerator[Progress | _T, None]) -> _T:
+async def await_summary(steps: AsyncGenerator[Progress | _T, None]) -> _T:
     """Run an operation to its end, skip its progress events, and return its summary."""
     async with aclosing(steps):
         [summary] = [step async for step in steps if not isinstance(step, Progress)]

@@ -55,7 +55,7 @@ class Upload:
     lacks_hidden_files: bool = False
     """Whether the browser omits hidden files (names that begin with a dot) from an uploaded folder."""
     was_replanned: bool = False
-    """Whether the user got a new plan in place of the import, because they changed the target folder."""
+    """Whether the user got a new plan in place of the import, because they changed folder or readers."""
     has_new_folder_name: bool = False
     """The user has typed the name of a new folder."""
     task: asyncio.Task[None] | None = None

@@ -71,7 +71,9 @@ def _stated_limit(file: ScannedFile) -> ItemLimit | None:
     stated = file.rules.stated_in_file
     if stated is None or stated == PUBLIC:
         return None
-    return ItemLimit(stated, f"when it was imported, {file.rules.reason or f'its text said {stated}'}")
+    return ItemLimit(
+        stated, f"it was kept back at its import: {file.rules.reason or f'its text says {stated}'}"
+    )
 
 
 def _upload_limit(file: ScannedFile, is_shown: bool) -> ItemLimit:

@@ -93,6 +93,7 @@ class UnshownCheck:
             is_held = NoticeCode.UNSHOWN.matches(reason)
             has_new_readers = widens_audience(scanned.old_audience or PRIVATE, audience, self._job.people)
             is_known = audience == PRIVATE or UNSHOWN_KNOWN.of(hash_path(scanned.file.path)).exists(db)
+            is_known = is_known or (self._scan.is_upload and not scanned.is_changed)
             if is_held or has_new_readers or not is_known:
                 path = format_path(scanned.file.path)
                 holds = ", ".join(scanned.unshown)

@@ -194,7 +194,7 @@ async def _mark_named_once(
         for path in known_paths:
             UNSHOWN_KNOWN.of(hash_path(path)).put(db, b"")
 
-    if known_paths:
+    if known_paths and not read.scan.is_upload:
         await job.env.store.write(mark_known)
 
 

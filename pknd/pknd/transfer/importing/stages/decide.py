@@ -12,10 +12,11 @@ from pkn_protocol.control.work import (
     FileNote,
     UnshownFile,
 )
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.reading import format_path
 from pknd.library.sources.erased_words import ERASED_NOTICE
-from pknd.library.sources.planning import FilePlan, plan_as_page, plan_file
+from pknd.library.sources.planning import AudienceRules, FilePlan, plan_as_page, plan_file
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.source_files import (
     SourceFile,
@@ -153,11 +154,16 @@ class _Planner:
 
     def plan(self, doubted: Sequence[SourceFile], unshown_check: UnshownCheck) -> ImportPlan:
         db, job, scan = self._db, self._job, self._scan
+        held_rules = self._release_unshown_for_matching()
         for number, scanned in scan.files.items():
             self._decisions[number] = self._decide_file(scanned)
         # A file finds its item by the folder that it would get as a new one.
         folder_plan = self._plan_folders()
         continued, unconfirmed = self._continue_existing_items(folder_plan)
+        for number, rules in held_rules.items():
+            if number not in continued and self._decisions[number].action is Action.PUBLISH:
+                scan.files[number].rules = rules
+                self._decisions[number] = self._decide_file(scan.files[number])
         to_relink = [
             number
             for number, plan in _select_plans(self._decisions, Action.KEEP).items()
@@ -188,6 +194,20 @@ class _Planner:
                 if number in self._decisions and self._decisions[number].plan is not None
             },
         )
+
+    def _release_unshown_for_matching(self) -> dict[int, AudienceRules]:
+        """Let new files with unshown data look for their items by name. Return the rules that held them.
+
+        A file that its readers already have needs no second yes.
+        """
+        held_rules = {}
+        for number, scanned in self._scan.files.items():
+            if scanned.rules.unshown_reason and scanned.source is None:
+                free_rules = replace(scanned.rules, unshown_reason="")
+                if self._scan.is_upload or name_in(free_rules.decide(None)[0]) is not None:
+                    held_rules[number] = scanned.rules
+                    scanned.rules = free_rules
+        return held_rules
 
     def _decide_file(self, scanned: ScannedFile) -> FileDecision:
         """Decide what happens to a file. The first rule that applies wins."""

@@ -1,0 +1,81 @@
+"""Changing who can read one of the user's own folders, after showing one plan for all its items."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import replace
+
+from pkn_cli.client import read
+from pkn_cli.confirmation import confirm
+from pkn_cli.context import App
+from pkn_cli.failures import ReportedFailure
+from pkn_cli.output.amounts import count
+from pkn_cli.output.command_hints import typed
+from pkn_cli.output.deliveries import add_undelivered_changes, note_deletions
+from pkn_cli.output.items import title_of
+from pkn_cli.output.references import item_ref
+from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.terminal import can_ask
+from pkn_cli.work import run_with_progress
+from pkn_protocol.amounts import summarise_names
+from pkn_protocol.control.collections import UnmovedItem
+from pkn_protocol.control.readers import FOLDER_READERS, FolderReadersChanged, FolderReadersRequest
+
+_MAX_NAMED_ITEMS = 10
+_MAX_STAYING_LINES = 30
+
+
+def change_folder_readers(app: App, folder: str, audience: str, *, yes: bool) -> None:
+    """Give a folder of the user's tree, or an imported folder on disk, other readers."""
+    path = os.path.abspath(folder) if os.path.isdir(folder) and folder != "/" else None  # noqa: PTH100, PTH112
+    request = FolderReadersRequest(audience, folder, path, confirmed=yes)
+    should_ask = not yes and can_ask()
+    if should_ask:
+        reply = run_with_progress(app, FOLDER_READERS, replace(request, dry_run=True), "reading")
+        plan = read(FolderReadersChanged, reply)
+        _print_plan(app, plan)
+        if plan.titles or plan.folders:
+            confirm("Go on?", otherwise="nothing was changed")
+        request = replace(request, confirmed=True, shown=plan.shown)
+    reply = run_with_progress(app, FOLDER_READERS, request, "changing readers")
+    result = read(FolderReadersChanged, reply)
+    if app.json:
+        app.print_json(add_undelivered_changes(app, reply))
+    else:
+        staying_clause = f", {len(result.staying)} kept theirs" if result.staying else ""
+        app.say(
+            f"{count(len(result.titles), 'item')} got the new readers ({sanitized(audience)}){staying_clause}"
+        )
+        if not should_ask:
+            for disk_folder in result.folders:
+                app.note(sanitized(f"later files of {disk_folder} get them too"))
+            _print_staying(app, result.staying)
+        _print_unmoved(app, result.failed)
+    note_deletions(app)
+    if result.failed:
+        raise ReportedFailure(f"{count(len(result.failed), 'item')} could not be changed")
+
+
+def _print_plan(app: App, plan: FolderReadersChanged) -> None:
+    for line in plan.plan:
+        app.note(sanitized(f"{line[:1].upper()}{line[1:]}."))
+    if plan.titles:
+        app.note(
+            f"The items: {summarise_names([title_of(title) for title in plan.titles], _MAX_NAMED_ITEMS)}"
+        )
+    _print_staying(app, plan.staying)
+
+
+def _print_staying(app: App, items: Sequence[UnmovedItem]) -> None:
+    if items:
+        app.note("These keep their readers:")
+        _print_unmoved(app, items)
+        app.note(f"to change one by itself: {typed('move ITEM --to AUDIENCE')}")
+
+
+def _print_unmoved(app: App, items: Sequence[UnmovedItem]) -> None:
+    for item in items[:_MAX_STAYING_LINES]:
+        app.note(f"{item_ref(item.id)} {title_of(item.title)} stays: {sanitized(item.reason)}")
+    if len(items) > _MAX_STAYING_LINES:
+        app.note(f"and {len(items) - _MAX_STAYING_LINES} more; --json names all")

@@ -1,0 +1,1 @@
+"""Giving a whole folder of the user's own items other readers."""

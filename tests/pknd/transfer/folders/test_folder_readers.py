@@ -1,0 +1,144 @@
+"""The readers of a whole folder: chosen at its first import, and changed later."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.readers import FolderReadersChanged, FolderReadersRequest, ReadersRequest
+from pknd.base.errors import DomainError
+from tests.support.folders import imported, items, write
+from tests.support.following import following
+from tests.support.inside import Inside
+
+pytestmark = pytest.mark.slow
+
+PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
+DRAFT = "---\ndraft: true\n---\n"
+VAULT: dict[str, str | bytes] = {
+    "kitchen.md": "# Kitchen\n\nSee [[pay]].\n",
+    "finance/pay.md": "# Pay\n\n![](../files/chart.png) and the [backup](../files/old.7z)\n",
+    "finance/cards.md": "# Cards\n",
+    "finance/raise.md": DRAFT + "# Raise\n\n![](slip.png)\n",
+    "finance/slip.png": PICTURE + b"slip",
+    "finance/rates.json": '{"rate": 3}',
+    "files/chart.png": PICTURE,
+    "files/old.7z": b"7z\xbc\xaf\x27\x1c" + bytes(64),
+}
+
+
+async def move(home: Inside, audience: str, folder: str | None, **fields: Any) -> FolderReadersChanged:
+    request = FolderReadersRequest(audience, folder, **{"confirmed": True} | fields)
+    *_, result = [step async for step in home.daemon.transfer.folder_readers.change(request)]
+    assert isinstance(result, FolderReadersChanged) and not result.failed
+    return result
+
+
+async def titles_for(home: Inside, audience: str) -> set[str]:
+    found = await items(home)
+    return {title for title in found if any(item.audience == audience for item in found[title])}
+
+
+def staying(result: FolderReadersChanged) -> set[str]:
+    return {item.title for item in result.staying}
+
+
+async def test_a_choice_is_asked_for_once_and_counts_for_later_files(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", {"leek.md": "---\naudience: public\n---\n# Leek\n"})
+    async with ann.running():
+        assert (await imported(ann, notes, dry_run=True))["unchosen"] == [str(notes)]
+        assert (await imported(ann, notes, dry_run=True, audience="trusted"))["unchosen"] == []
+        await imported(ann, notes, choice="private")
+        write(notes, {"beds/kale.md": "# Kale\n"})
+        assert (await imported(ann, notes, dry_run=True))["unchosen"] == []
+        await imported(ann, notes)
+        assert await titles_for(ann, "private") == {"Leek", "Kale"}
+
+        other = write(tmp_path / "other", {"pea.md": "# Pea\n"})
+        await ann.daemon.social.settings.set("default_audience", "trusted")
+        assert (await imported(ann, other, dry_run=True))["unchosen"] == []
+
+
+async def test_more_readers_get_only_what_a_fresh_import_would_share(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", VAULT | {"finance/plan.md": DRAFT + "# Plan\n"})
+    async with ann.running():
+        await imported(ann, notes, choice="private")
+        write(notes, {"finance/plan.md": "# Plan\n"})
+        await imported(ann, notes)
+        with pytest.raises(DomainError, match="would go to trusted people"):
+            await move(ann, "trusted", "finance/", confirmed=False)
+        plan = await move(ann, "trusted", "finance/", dry_run=True)
+        assert staying(plan) == {"Raise", "slip.png", "rates.json", "Plan"}
+        assert await titles_for(ann, "trusted") == set()
+
+        await move(ann, "trusted", "finance/", shown=plan.shown)
+        assert await titles_for(ann, "trusted") == {"Pay", "Cards", "chart.png"}
+        write(notes, {"finance/tax.md": "# Tax\n", "diary.md": "# Diary\n"})
+        assert (await imported(ann, notes))["by_audience"] == {"trusted": 1, "private": 1}
+        assert "Tax" in await titles_for(ann, "trusted")
+
+
+async def test_a_folder_comes_back_without_what_was_narrowed_by_hand(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", VAULT)
+    async with ann.running() as daemon:
+        await imported(ann, notes, audience="trusted", unshown=())
+        found = await items(ann)
+        await daemon.library.audience_changer.change(found["Cards"][0].item, ReadersRequest("private"))
+        await daemon.library.items.edit(found["Kitchen"][0].item, EditRequest(text="# Kitchen\n\nEdited.\n"))
+        await daemon.library.items.publish(
+            PublishRequest(text="# Memo", audience="private", folder="finance")
+        )
+
+        await move(ann, "private", "finance/")
+        assert await titles_for(ann, "trusted") == {"Kitchen"}
+        write(notes, {"finance/tax.md": "# Tax\n"})
+        await imported(ann, notes, audience="trusted", unshown=())
+        assert await titles_for(ann, "trusted") == {"Kitchen"}
+
+        await move(ann, "private", None, path=str(notes))
+        assert await titles_for(ann, "trusted") == set()
+        result = await move(ann, "trusted", "/")
+        assert await titles_for(ann, "trusted") == {"Kitchen"}
+        assert {"Pay", "Tax", "History of Kitchen"} <= staying(result)
+
+        result = await move(ann, "trusted", "finance/")
+        assert await titles_for(ann, "trusted") == {"Kitchen", "Pay", "Tax", "chart.png"}
+        assert {"Cards", "Memo", "Raise"} <= staying(result)
+
+
+async def test_later_files_of_a_followed_folder_get_the_new_readers(tmp_path: Path) -> None:
+    async with following(tmp_path, {"leek.md": "# Leek\n", "finance/pay.md": "# Pay\n"}) as garden:
+        await move(garden.one, "private", "finance/")
+        write(
+            garden.folder,
+            {"finance/tax.md": "# Tax\n", "finance/pay.md": "# Pay\nMore\n", "kale.md": "# Kale\n"},
+        )
+        await garden.rests()
+        assert await garden.shared() == {"Leek", "Kale"}
+
+        await move(garden.one, "private", None, path=str(garden.folder))
+        assert (await garden.state()).audience == "private"
+        await move(garden.one, "public", "finance/")
+        write(garden.folder, {"finance/vat.md": "# Vat\n", "pea.md": "# Pea\n"})
+        await garden.rests()
+        assert await garden.shared() == await titles_for(garden.one, "public") == {"Pay", "Tax", "Vat"}
+
+
+async def test_a_plan_that_has_changed_is_not_carried_out(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", {"beds/leek.md": "# Leek\n"})
+    async with ann.running():
+        await imported(ann, notes, audience="private")
+        plan = await move(ann, "public", "beds/", dry_run=True)
+        await imported(ann, write(notes, {"beds/diary.md": "# Diary\n"}), audience="private")
+        with pytest.raises(DomainError, match="has changed since the plan"):
+            await move(ann, "public", "beds/", shown=plan.shown)
+        with pytest.raises(DomainError, match="no folder"):
+            await move(ann, "public", "pots/")
+        assert await titles_for(ann, "public") == set()
