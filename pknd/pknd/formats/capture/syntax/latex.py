@@ -18,8 +18,7 @@ if TYPE_CHECKING:
 
 _LATEX_SIGN = lazy_pattern(
     r"\\(?:documentclass|usepackage|begin|chapter|(?:sub)?section|cite[pt]?|emph|label)[*\[{]"
-    r"""|\{\\["'`^~][A-Za-z]\}|\\["'`^~]\{[A-Za-z]\}|^@[A-Za-z]{1,20}\{[^\s,{}]{1,200},""",
-    re.MULTILINE,
+    r"""|\{\\["'`^~][A-Za-z]\}|\\["'`^~]\{[A-Za-z]\}|@[A-Za-z]{1,20}\{[^\s,{}]{1,200},"""
 )
 _BASE_LETTER = r"(?:[A-Za-z]|\\[ij](?![A-Za-z]) ?)"
 _LETTER_MACRO = (
@@ -29,8 +28,8 @@ _LETTER_MACRO = (
 )
 # Two backslashes end a line, and the second begins no macro.
 _SPELLED_LETTER = lazy_pattern(
-    rf"\\\\|\{{(?P<braced>{_LETTER_MACRO})\}}|(?P<bare>{_LETTER_MACRO})|(?P<hyphen>\\-|\\/)"
-    r"|(?<![\w}\\]\{)(?<![\w}\]])\{(?P<capitals>[A-Z]{1,9})\}(?=[a-z])"
+    rf"(?=[\\{{])(?:\\\\|\{{(?P<braced>{_LETTER_MACRO})\}}|(?P<bare>{_LETTER_MACRO})|(?P<hyphen>\\-|\\/)"
+    r"|(?<![\w}\\]\{)(?<![\w}\]])\{(?P<capitals>[A-Z]{1,9})\}(?=[a-z]))"
 )
 _MAX_HEADER_CHARS = 64 * 1024
 _COMMENT = lazy_pattern(r"(\\.)|%[^\n]*+")

@@ -30,6 +30,8 @@ _ELEMENT = lazy_pattern(
     re.IGNORECASE | re.MULTILINE,
 )
 _EXPORTS_NOTHING = lazy_pattern(r":exports\s++none\b")
+_SIGNS = ("comment", ":logbook:", ":exports", "_tags:", *(f":{tag}:" for tag in _EXCLUDE_TAGS))
+_LONE_HASH = lazy_pattern(r"#(?!\S)")
 _EDITOR_SETTING = lazy_pattern(r"\s*+-\*-")
 
 
@@ -50,6 +52,8 @@ def text_syntax(media_type: str | None, name: str | None) -> str | None:
 
 def withheld_spans(text: str) -> list[Span]:
     """Find the withheld subtrees, comments and logbooks of an Org text. Adjacent ones are joined."""
+    if not _may_withhold(text):
+        return []
     headings = [_read_heading(match) for match in _HEADING.finditer(text)]
     is_withheld = [False, *_flag_withheld(headings, text)]
     starts = [0, *(heading.start for heading in headings)]
@@ -62,6 +66,12 @@ def withheld_spans(text: str) -> list[Span]:
             else:
                 spans.append(span)
     return spans
+
+
+def _may_withhold(text: str) -> bool:
+    """Tell quickly whether a text has any sign of a withheld part. Most notes have none."""
+    folded = text.casefold()
+    return any(word in folded for word in _SIGNS) or _LONE_HASH.search(text) is not None
 
 
 def _read_heading(match: re.Match[str]) -> _Heading:
