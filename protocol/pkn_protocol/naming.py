@@ -141,11 +141,12 @@ def name_go_between(item: ItemSummary | ItemDetail) -> PersonName | None:
 def name_writer(item: ItemSummary | ItemDetail) -> PersonName:
     """Describe the person whose words an item began with. Its owner may only have passed them on."""
     owner = name_author(item.begun_by or item)
-    if item.speaker and item.kept_by:
+    speaker = item.speaker_label or item.speaker
+    if speaker and item.kept_by:
         carrier = PersonName(item.carrier) if item.carrier else None
-        return PersonName(item.speaker, through=carrier, passed_on=True, kept_by=owner)
-    if item.speaker:
-        return PersonName(item.speaker, through=owner, passed_on=True)
+        return PersonName(speaker, through=carrier, passed_on=True, kept_by=owner)
+    if speaker:
+        return PersonName(speaker, through=owner, passed_on=True)
     return owner if item.begun_by else name_signer(item)
 
 

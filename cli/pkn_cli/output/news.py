@@ -23,7 +23,7 @@ from pkn_protocol import news_words
 from pkn_protocol.control.news import NewsLine, NewsReason
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
-from pkn_protocol.naming import name_actor, name_by_id
+from pkn_protocol.naming import name_actor, name_by_id, name_writer
 
 _MIN_TITLE_WIDTH = 16
 _TITLE_WIDTH_BESIDE_COMMENT = 40
@@ -85,7 +85,7 @@ def _subject_name(subject: news_words.Subject) -> str:
 def _describe_action(line: NewsLine) -> str:
     headline = news_words.headline_of(line)
     if line.reason is NewsReason.QUESTION and line.item.speaker and line.count == 1:
-        return f"{sanitized(line.item.speaker)} {sanitized(headline.action)}, through {name_of(line.item)}:"
+        return sanitized(f"{name_writer(line.item).label()} {headline.action}, through {name_of(line.item)}:")
     words = []
     if headline.source:
         source = clip(headline.source, _FEED_TITLE_WIDTH) if line.feed else headline.source

@@ -503,6 +503,8 @@ class ItemDetail:
     """For a question: its state and solution."""
     speaker: str | None = field(default=None, kw_only=True)
     """The original writer of a forwarded question or note, as in `ItemSummary.speaker`."""
+    speaker_label: str | None = field(default=None, kw_only=True)
+    """The `speaker` in quotation marks, if the bare name could be taken for a known person's."""
     origin: NoteOrigin | None = field(default=None, kw_only=True)
     """The source of a note that came with an answer, or of the copy that the asker kept of such a note."""
     kept_by: str | None = field(default=None, kw_only=True)

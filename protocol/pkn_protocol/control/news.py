@@ -218,7 +218,7 @@ class NewsLine:
             return "deleted a signed text, now in", EVENT_WORDS[KEPT][1]
         if self.event == NOTE_KEPT and self.item.speaker:
             action, advice = EVENT_WORDS[NOTE_KEPT]
-            return f"says that {self.item.speaker} {action}", advice
+            return f"says that {self.item.speaker_label or self.item.speaker} {action}", advice
         return EVENT_WORDS.get(self.event, ("changed", ""))
 
     @property

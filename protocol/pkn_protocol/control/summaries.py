@@ -97,9 +97,10 @@ class ItemSummary:
     speaker: str | None = field(default=None, kw_only=True)
     """The original writer of a forwarded question or note, according to `author`.
 
-    The note may also be a copy that an asker kept for the question's readers. The name is in quotation marks
-    if it could be taken for a known person's.
+    The note may also be a copy that an asker kept for the question's readers.
     """
+    speaker_label: str | None = field(default=None, kw_only=True)
+    """The `speaker` in quotation marks, if the bare name could be taken for a known person's."""
     kept_by: str | None = field(default=None, kw_only=True)
     """For a kept note, the name of the asker who kept it, or "you"."""
     carrier: str | None = field(default=None, kw_only=True)

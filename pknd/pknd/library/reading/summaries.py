@@ -16,7 +16,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.excerpts import plain_excerpt
 from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.library.links.companion_files import episode_of
-from pknd.library.remarks.answer_notes import keeper_and_carrier, shown_speaker_of
+from pknd.library.remarks.answer_notes import keeper_and_carrier, label_speaker, speaker_of
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.network.channel.network import Network
 from pknd.social.trust.audiences import audience_label
@@ -68,6 +68,7 @@ def summary_of(
     copy = None if record.audience or record.author in view.neighbours else copy_of(db, record.item_id)
     mutual_contacts = () if record.audience else view.leads.get(record.author, ())
     supplier = copy.supplier if copy else next(iter(mutual_contacts), None)
+    speaker = speaker_of(db, record)
     kept_by, carrier = keeper_and_carrier(db, view, record)
     has_moved = bool(item.was or state.earlier_items)
     is_source = record.author == view.me and bool(sent_enclosures(db, record.item_id, has_moved=has_moved))
@@ -94,7 +95,8 @@ def summary_of(
         dated=record.dated,
         feed=feed_title(db, episode_of(db, stored) or record) if record.author == view.me else None,
         has_page=has_page(record),
-        speaker=shown_speaker_of(db, view, record),
+        speaker=speaker,
+        speaker_label=label_speaker(view, record, speaker),
         kept_by=kept_by,
         carrier=carrier,
         sent=is_source or is_enclosure(record),

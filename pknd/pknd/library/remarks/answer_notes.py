@@ -261,10 +261,16 @@ def speaker_of(db: sqlite3.Connection, version: Record) -> str | None:
 def shown_speaker_of(db: sqlite3.Connection, view: PeopleView, version: Record) -> str | None:
     """Return `speaker_of` for a screen, where the name must not pass for a known person's."""
     speaker = speaker_of(db, version)
+    return label_speaker(view, version, speaker) or speaker
+
+
+def label_speaker(view: PeopleView, version: Record, speaker: str | None) -> str | None:
+    """Return an item's `speaker` in quotation marks, or None if the bare name misleads nobody."""
     if speaker is None:
         return None
     # A kept note's signer had the name from a go-between.
-    return view.passed_on_name(speaker, None if is_kept_note(version) else version.author)
+    label = view.passed_on_name(speaker, None if is_kept_note(version) else version.author)
+    return None if label == speaker else label
 
 
 def name_answer_writer(view: PeopleView, answer: ThreadEntry) -> str:

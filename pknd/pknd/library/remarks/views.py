@@ -20,7 +20,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.quotes import is_resolved, text_without_quote
 from pknd.library.contents.hidden_comments import restore_hidden_comments
 from pknd.library.links.mention_names import mentions_in
-from pknd.library.remarks.answer_notes import keeper_and_carrier, origin_of, shown_speaker_of
+from pknd.library.remarks.answer_notes import keeper_and_carrier, label_speaker, origin_of, speaker_of
 from pknd.library.remarks.conversation import add_conversation_details, describe_conversation
 from pknd.library.remarks.erased_quotes import QuoteFilter
 from pknd.library.remarks.quotes import to_api_quote
@@ -153,11 +153,13 @@ def with_remark_details(
     version = shown_versions[0].record
     is_question = version.kind == "question"
     sent_copies = list_sent_copies(db, view, state.item) if state.owner == view.me else ()
+    speaker = speaker_of(db, version)
     kept_by, carrier = keeper_and_carrier(db, view, version)
     return replace(
         detail,
         conversation=describe_conversation(db, view, read_side(db, state.item)) if is_question else None,
-        speaker=shown_speaker_of(db, view, version),
+        speaker=speaker,
+        speaker_label=label_speaker(view, version, speaker),
         origin=origin_of(db, view, version),
         kept_by=kept_by,
         carrier=carrier,

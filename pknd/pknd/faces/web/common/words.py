@@ -91,7 +91,7 @@ def credit_speaker(name: str | None, author: Speaker) -> Speaker:
 
 def credit_item(item: ItemSummary, owner: Speaker) -> Speaker:
     """Describe the original writer of an item whose `owner` may only have forwarded or kept it."""
-    writer = credit_speaker(item.speaker, owner)
+    writer = credit_speaker(item.speaker_label or item.speaker, owner)
     if item.speaker is None or item.kept_by is None:
         return writer
     return replace(writer, person=replace(name_writer(item), kept_by=owner.person))
