@@ -52,6 +52,7 @@ def test_peers_begins_with_names_and_says_how_and_when(daemon: FakeDaemon, scree
     friend = replace(friend, items=311, trusted_you=True, in_step=True)
     absent = replace(friend, petname="Emil", state=PeerState.OFFLINE, last_seen=TWO_DAYS_AGO)
     absent = replace(absent, items=0, trusted_you=False, in_step=False, last_in_step=TWO_DAYS_AGO)
+    absent = replace(absent, author="did:key:z6MkEmilEmilEmil")
     daemon.on("GET", "/v1/peers", Peers((friend, absent), (), Announcement.SEEN))
     lines = screen("peers")
     assert [cells(line) for line in lines[:3]] == [
