@@ -153,14 +153,14 @@ class FolderReaders:
                 staying[item.id] = _unmoved(item, reason)
 
         def check_attachments(db: sqlite3.Connection) -> dict[Cid, UnmovedItem]:
-            held = {}
+            attachments = {}
             for path, (item_id, is_attached) in outside.items():
                 if is_attached:
                     item = describe_item(db, state_of(db, item_id))
                     reason = explain_decision(path, decisions, audience)
                     if reason is not None or was_narrowed_by_hand(db, item):
-                        held[item_id] = _unmoved(item, reason or "")
-            return held
+                        attachments[item_id] = _unmoved(item, reason or "")
+            return attachments
 
         staying.update(await store.read(check_attachments))
 

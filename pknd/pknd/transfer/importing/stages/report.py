@@ -194,10 +194,10 @@ def _with_one_unshown_warning(
     if not unasked:
         return tuple(notes)
     first, *others = unasked
-    warning = covered_paths[first.path]
+    warning = f"the file still holds {first.holds}; pkn cannot show all of it, but each reader gets all"
     if others:
         names = [Path(job.converted.display_path(file.path)).name for file in others]
-        warning += f"; pkn also cannot show all of {summarise_names(names, _MAX_NAMED_UNSHOWN)}"
+        warning += f"; the same goes for {summarise_names(names, _MAX_NAMED_UNSHOWN)}"
     return (FileNote(first.path, warning), *notes)
 
 
