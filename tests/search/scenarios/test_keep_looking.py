@@ -13,6 +13,7 @@ from playwright.sync_api import expect
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.looking import MAX_LOOKING
+from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.search.ongoing import LATE_NODES, MAX_ATTEMPTS
@@ -32,7 +33,7 @@ from tests.support.chain import (
     run,
 )
 from tests.support.chromium import Visit, chromium  # noqa: F401
-from tests.support.harness import running, wait_for
+from tests.support.harness import Node, running, wait_for
 from tests.support.inside_node import InsideNode, settle
 from tests.support.machines import join
 from tests.support.page import read_view
@@ -288,7 +289,7 @@ def test_nobody_is_asked_while_sharing_is_paused(asleep, queries):
     wake(carla, anna)
     assert queries == [] and "after you resume" in anna.run("watch", "show", "zeolite").stderr
     assert "Searches that keep looking" in read_view(anna, "/review").text_content()
-    anna.pkn("status", "--review", "--yes")
+    assert anna.run("status", "--review", "--yes").returncode == 0
     settle(10)
     assert news(anna) == ["Zeolite"]
 
@@ -330,6 +331,44 @@ def test_twenty_searches_reach_a_waking_friend_one_after_another(asleep, queries
     times = [time for *_, time in queries]
     assert len(times) == MAX_LOOKING
     assert min(later - earlier for earlier, later in pairwise(times)) >= 0.5
+
+
+def test_no_late_query_begins_while_a_search_of_the_user_runs(asleep, queries):
+    anna, carla, _ = asleep
+    keep_looking(anna, "zeolite")
+    updates = anna.inside.daemon.finding.queries.query(QueryRequest("kiln"))
+    run(updates.asend(None))
+    wake(carla, anna)
+    assert queries == []
+    run(updates.aclose())
+    settle(10)
+    assert news(anna) == ["Zeolite"]
+
+
+def test_a_restored_search_waits_for_the_review(asleep, queries, tmp_path):
+    anna, carla, _ = asleep
+    keep_looking(anna, "zeolite")
+    backup = str(tmp_path / "anna.backup")
+    assert anna.run("backup", backup, "--no-passphrase").returncode == 0
+    anna.stop()
+    assert Node("Anna", tmp_path).run("restore", backup, "--yes").returncode == 0
+    anna.start()
+    wake(carla, anna)
+    assert queries == [] and state(anna)["paused"]
+    assert anna.run("status", "--review", "--yes").returncode == 0
+    settle(10)
+    assert news(anna) == ["Zeolite"]
+
+
+def test_an_ended_search_can_begin_again(asleep):
+    anna, carla, _ = asleep
+    keep_looking(anna, "zeolite")
+    pass_days(anna, 7)
+    assert "Look for seven more days" in read_view(anna, "/looking/1").text_content()
+    assert not keep_looking(anna, "zeolite")["ended"]
+    carla.inside.offset = anna.inside.offset
+    wake(carla, anna)
+    assert news(anna) == ["Zeolite"]
 
 
 def test_a_search_ends_visibly_and_is_erased_a_month_after_that_was_seen(asleep, queries):

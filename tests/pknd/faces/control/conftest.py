@@ -176,7 +176,7 @@ class ScriptedServices:
         finally:
             self._script.ended.set()
 
-    async def mark_seen(self, upto: int, circle: str | None = None, entries: object = None) -> Seen:
+    async def mark_seen(self, upto: int, circle: str | None, entries: object, searches_upto: int) -> Seen:
         self._script.asked.append(upto)
         return Seen(0, 1)
 
