@@ -13,6 +13,7 @@ from pkn_protocol.search.passage_lines import ShownLine
 INDENT = "    "
 """The margin of all lines below a result's title, so that no text of others can pass for a result."""
 _CODE_MARGIN = "│ "
+_PLAIN_MARK = "**"
 
 
 def passage_on_one_line(text: str, marks: Sequence[Mark]) -> str:
@@ -23,7 +24,7 @@ def passage_on_one_line(text: str, marks: Sequence[Mark]) -> str:
 def passage_rows(lines: Sequence[ShownLine], max_rows: int | None = None) -> list[str]:
     """Lay out a passage for a terminal. Prose is wrapped, and a line of code is cut at the edge.
 
-    With `max_rows`, the longest run of prose or code loses its last rows.
+    With `max_rows`, the longest run of prose or code loses rows.
     """
     width = prose_width() - len(INDENT)
     runs: list[tuple[bool, list[str]]] = []
@@ -33,10 +34,21 @@ def passage_rows(lines: Sequence[ShownLine], max_rows: int | None = None) -> lis
         runs[-1][1].extend([_code_row(line, width)] if line.is_code else _prose_rows(line, width))
     while max_rows is not None and sum(len(rows) for _, rows in runs) > max_rows:
         _, rows = max(reversed(runs), key=lambda run: len(run[1]))
-        rows.pop()
-        if rows and not rows[-1].endswith("…"):
-            rows[-1] = _clip_marked(f"{rows[-1]} …", width)
+        _drop_row(rows, width)
     return [_apply_bold(row) for _, rows in runs for row in rows]
+
+
+def _drop_row(rows: list[str], width: int) -> None:
+    """Drop the last of some rows, or the first if only the last has a matching word."""
+    is_marked = [BOLD_ON in row or _PLAIN_MARK in row for row in rows]
+    if len(rows) > 1 and is_marked[-1] and not any(is_marked[:-1]):
+        del rows[0]
+        if not rows[0].startswith(_CODE_MARGIN):
+            rows[0] = _clip_marked(f"… {rows[0]}", width)
+        return
+    rows.pop()
+    if rows and not rows[-1].endswith("…"):
+        rows[-1] = _clip_marked(f"{rows[-1]} …", width)
 
 
 def _prose_rows(line: ShownLine, width: int) -> list[str]:
@@ -75,7 +87,7 @@ def _marked(passage: str, marks: Sequence[Mark]) -> str:
     Sanitizing replaces characters one for one, so the offsets in `marks` stay valid.
     """
     text = sanitized(passage, prose=True)
-    bold_on, bold_off = (BOLD_ON, BOLD_OFF) if can_use_colour() else ("**", "**")
+    bold_on, bold_off = (BOLD_ON, BOLD_OFF) if can_use_colour() else (_PLAIN_MARK, _PLAIN_MARK)
     pieces = []
     position = 0
     for mark in sorted(marks, key=lambda mark: mark.start):

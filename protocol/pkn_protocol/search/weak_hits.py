@@ -33,7 +33,7 @@ def words_missing_in_all(hits: Sequence[Hit]) -> tuple[str, ...]:
 def describe_missing_words(words: Sequence[str], suggestions: Sequence[Suggestion]) -> str:
     """Word the result of `words_missing_in_all`, or return "". A word's suggestion says so already."""
     misspelt_words = {suggestion.word for suggestion in suggestions}
-    names = [word for word in words if word not in misspelt_words]
+    names = [word for word in words if word.casefold() not in misspelt_words]
     if len(names) > 1:
         return f"No result mentions {', '.join(names[:-1])} or {names[-1]}"
     return f"No result mentions {names[0]}" if names else ""

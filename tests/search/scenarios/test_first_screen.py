@@ -8,6 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from pkn_cli.output.passages import passage_rows
+from pkn_protocol.control.query import Mark
+from pkn_protocol.search.passage_lines import ShownLine
 from pkn_system import system
 from tests.support.chain import link, without_leads
 from tests.support.harness import running
@@ -79,6 +82,7 @@ def test_a_word_is_called_missing_only_if_no_part_of_any_result_has_it(anna) -> 
     settle()
     words = "the kubernetes ingress timeouts of postgres proxies"
     assert anna.pkn("query", words)["missing_words"] == ["kubernetes", "ingress"]
+    assert anna.pkn("query", "timeout Straße 2.5")["missing_words"] == ["Straße"]
     assert anna.run("query", words).stderr.startswith("No result mentions kubernetes or ingress\n")
     assert "No result mentions kubernetes or ingress." in read_view(anna, f"/search?q={words}").text_content()
 
@@ -117,6 +121,12 @@ def test_a_released_peer_gets_the_command_on_one_line(anna, tmp_path: Path) -> N
         old.connect(anna)
         [hit] = old.query("close forgotten tunnel", "--everyone")
         assert hit["passage"].endswith("with this command: ssh -O exit bastion")
+
+
+def test_a_shortened_passage_keeps_its_matching_word() -> None:
+    sentence = "It goes on and on " * 12 + "to the resin."
+    rows = passage_rows([ShownLine(sentence, (Mark(len(sentence) - 6, len(sentence) - 1),))], 1)
+    assert len(rows) == 1 and rows[0].startswith("… ") and "**resin**" in rows[0]
 
 
 def test_no_line_of_a_passage_can_pass_for_a_result(anna, monkeypatch) -> None:

@@ -17,6 +17,7 @@ from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.invitations.message import InvitationMessage
 from pkn_protocol.news_words import Headline
 from pkn_protocol.readership_words import ReaderWords
+from pkn_protocol.search.passage_lines import ShownLine
 from pkn_protocol.text.conflicts import ConflictBlock
 from pknd.faces.notifications.service import Notifications
 from pknd.formats.html.outline import Heading
@@ -39,6 +40,7 @@ SHOWN_CLASSES = (
     *(Branch, Change, Folder, FolderEntry, FolderListing, ListsInUse, TeamTree, TrashPlan, TrashedFolder),
     *(ConflictBlock, DraftFile, Header, Heading, Headline, InvitationMessage, Notifications),
     ReaderWords,
+    ShownLine,
 )
 """The classes that templates get from outside their own folder and the control API."""
 

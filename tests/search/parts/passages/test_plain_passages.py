@@ -147,6 +147,25 @@ def test_a_passage_skips_to_the_command_of_its_section_but_not_beyond_a_heading(
     assert len(lines_of(text.format("## Other things\n\n"), "tunnel")) == 1
 
 
+def test_a_step_of_a_list_has_its_command_and_shows_where_it_was_cut() -> None:
+    steps = (
+        "1. Log in.\n2. Close the tunnel with this command:\n\n   ```sh\n   ssh -O exit\n   ```\n3. Wait.\n"
+    )
+    assert lines_of(steps, "tunnel")[-2:] == ["2. Close the tunnel with this command:", "| ssh -O exit"]
+    assert lines_of(steps, "exit") == ["2. Close the tunnel with this command:", "| ssh -O exit"]
+    warning = "Never do the next step " + "unless you have a backup " * 5 + "of it all."
+    _, first, second = lines_of(f"For the tunnel:\n\n- Stop it. {warning} Fine.\n- Delete it.", "tunnel")
+    assert first.startswith("• Stop it. Never do the next step") and first.endswith("…")
+    assert second == "• Delete it."
+
+
+def test_a_passage_of_wide_characters_keeps_its_match_within_a_peers_limit() -> None:
+    code = f"{'界' * 110}:\n\n```\n{'界' * 118}\n{'界' * 118}\ntunnel\n```"
+    for text in (code, "tunnel " + "😀" * 400):
+        found = passage(text, "tunnel")
+        assert found is not None and found.marks and len(found.text.encode()) <= PASSAGE_BYTES
+
+
 def test_a_match_deep_in_a_block_of_code_is_code() -> None:
     code = "".join(f"step_{number} = run({number})\n\n" for number in range(200))
     text = f"Run it:\n\n```python\n{code}close(tunnel)\ndone()\n```\n\nThe end.\n"

@@ -32,6 +32,7 @@ _IDENTIFIER_CHAR_PATTERN = re.compile(r"[\d.@/:_]")
 The hyphen is not among them, because it also joins ordinary words that some people write with a space.
 """
 _COMMAND_OPTION_PATTERN = re.compile(r"(?<!\S)--?\w+")
+_WHOLE_OPTION_PATTERN = re.compile(r"-\w[\w-]*+")
 _MAX_IDENTIFIERS_PER_QUERY = 3
 _MAX_TERMS = 16
 """Maximum number of terms in a query for which codes, such as "v1.2", are matched exactly.
@@ -84,7 +85,7 @@ def option_patterns(query: Query) -> Mapping[Term, ExactPattern]:
         return {}
     patterns: dict[Term, ExactPattern] = {}
     for part in excluded_parts(query.text):
-        option = _COMMAND_OPTION_PATTERN.match(f"-{part}")
+        option = _WHOLE_OPTION_PATTERN.match(f"-{part}")
         if option is None or f'-"{part}"' in query.text:
             continue
         words = tuple(plain_words(option[0]))

@@ -18,6 +18,8 @@ _MIN_PROSE_CHARS = 100
 _MAX_CHARS_TO_CODE = 800
 """Distance in the source within which a block of code counts as what a sentence leads to."""
 _MAX_LINE_CHARS = 120
+_MIN_PART_CHARS = 40
+"""Room in a line from which the start of a further sentence is worth showing."""
 _CHARS_BEFORE_MATCH = 60
 """Characters shown before a match that lies deep in a very long sentence or line."""
 _LISTED_KINDS = (Kind.CODE, Kind.ITEM, Kind.ROW)
@@ -51,14 +53,17 @@ def lay_out(pieces: Sequence[Piece], plain: PlainPieces, anchor: Anchor) -> Layo
     chooser = _Chooser(pieces, plain, anchor)
     is_listed = pieces[anchor.piece].kind in _LISTED_KINDS
     parts = chooser.from_listing() if is_listed else chooser.from_prose()
-    layout = _join(parts)
-    # Peers refuse a longer one.
-    while len(parts) > 1 and (
-        len(layout.text.encode(errors="replace")) > PASSAGE_BYTES or len(layout.lines) > MAX_PASSAGE_LINES
-    ):
-        parts.pop()
-        layout = _join(parts)
+    while not _is_accepted_by_peers(layout := _join(parts)):
+        if len(parts) == 1:
+            return _join([chooser.part(anchor.piece, PASSAGE_CHARS)])
+        parts.pop(0 if parts[-1].piece is pieces[anchor.piece] else -1)
     return layout
+
+
+def _is_accepted_by_peers(layout: Layout) -> bool:
+    return (
+        len(layout.text.encode(errors="replace")) <= PASSAGE_BYTES and len(layout.lines) <= MAX_PASSAGE_LINES
+    )
 
 
 class _Chooser:
@@ -72,7 +77,7 @@ class _Chooser:
     def from_prose(self) -> list[_Part]:
         """Take the sentences from the anchor on, and the start of a listing that they lead to."""
         first = self._anchor.piece
-        opening = self._part(first, _MAX_PROSE_CHARS)
+        opening = self.part(first, _MAX_PROSE_CHARS)
         sentences = self._sentences_from(first + 1)
         after = first + 1 + len(sentences)
         next_kind = self._pieces[after].kind if after < len(self._pieces) else None
@@ -90,7 +95,7 @@ class _Chooser:
         fitting = self._fitting(sentences, room)
         parts = [opening, *self._whole_parts(fitting)]
         if _length(parts) < _MIN_PROSE_CHARS:
-            parts.append(self._part(sentences[len(fitting)], PASSAGE_CHARS - _length(parts)))
+            parts.append(self.part(sentences[len(fitting)], PASSAGE_CHARS - _length(parts)))
         return parts
 
     def _leading_to_code(self, opening: _Part, sentences: Sequence[int]) -> list[_Part]:
@@ -110,7 +115,9 @@ class _Chooser:
             lines_before += self._opens_line(start)
             start -= 1
         if lines_before < MAX_LISTED_LINES and self._fit(range(start, number), PASSAGE_CHARS):
-            introduction = self._fitting(self._sentences_before(start)[-1:], PASSAGE_CHARS)
+            follows_item = start > 0 and self._pieces[start - 1].kind is Kind.ITEM
+            last_sentence = [start - 1] if follows_item else self._sentences_before(start)[-1:]
+            introduction = self._fitting(last_sentence, PASSAGE_CHARS)
             return [*self._whole_parts(introduction), *self._listing_from(start)]
         # The line before is often the command whose output matches.
         is_code = self._pieces[number].kind is Kind.CODE
@@ -136,19 +143,23 @@ class _Chooser:
         line_count = 0
         room = 0
         for number in range(first, len(self._pieces)):
+            kind = self._pieces[number].kind
             if number > first and not self._continues_listing(number):
-                break
+                is_code_of_item = kind is Kind.CODE and self._pieces[first].kind is Kind.ITEM
+                return [*parts, *self._listing_from(number)] if is_code_of_item else parts
             if number == first or self._opens_line(number):
                 line_count += 1
                 room = _MAX_LINE_CHARS
             if line_count > MAX_LISTED_LINES:
                 # The start of a command must not pass for all of it.
-                return [*parts[:-1], _continued(parts[-1])] if parts else []
-            if number == self._anchor.piece and self._pieces[number].kind is not Kind.CODE:
+                return _continued(parts)
+            if number == self._anchor.piece and kind is not Kind.CODE:
                 room = _MAX_PROSE_CHARS
             text = self._plain[number]
-            if text and (room >= _MAX_LINE_CHARS or len(text) <= room):
-                parts.append(self._part(number, room))
+            if text and (room >= _MIN_PART_CHARS or len(text) <= room):
+                parts.append(self.part(number, room))
+            elif text:
+                parts = _continued(parts)
             room -= len(text) + 1
         return parts
 
@@ -177,7 +188,7 @@ class _Chooser:
     def _whole_parts(self, numbers: Sequence[int]) -> list[_Part]:
         return [_Part(self._pieces[number], self._plain[number]) for number in numbers if self._plain[number]]
 
-    def _part(self, number: int, max_chars: int) -> _Part:
+    def part(self, number: int, max_chars: int) -> _Part:
         """Take at most `max_chars` of a piece: its start, unless that would leave out the anchor."""
         text = self._plain[number]
         anchor = self._anchor
@@ -189,8 +200,11 @@ class _Chooser:
         return _Part(self._pieces[number], _shorten(text, max_chars))
 
 
-def _continued(part: _Part) -> _Part:
-    return part if part.text.endswith("…") else part._replace(text=f"{part.text} …")
+def _continued(parts: list[_Part]) -> list[_Part]:
+    """Mark that text is left out after the last part."""
+    if not parts or parts[-1].text.endswith("…"):
+        return parts
+    return [*parts[:-1], parts[-1]._replace(text=f"{parts[-1].text} …")]
 
 
 def _length(parts: Sequence[_Part]) -> int:

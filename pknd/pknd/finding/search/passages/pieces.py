@@ -165,8 +165,9 @@ class _BlockReader:
         kinds = [block.kind for block in later_blocks if block.start >= end]
         if Kind.HEADING in kinds or Kind.BREAK in kinds:
             return True
-        listed_count = len(kinds) - kinds.count(Kind.PARAGRAPH)
-        return listed_count > MAX_LISTED_LINES or (listed_count > 0 and kinds[-1] is Kind.PARAGRAPH)
+        if kinds and kinds[-1] is Kind.PARAGRAPH:
+            return len(set(kinds)) > 1
+        return len(kinds) > MAX_LISTED_LINES and len(set(kinds)) == 1
 
     def _read_word_lines(self, position: int, limit: int) -> int:
         """Read the prose at `position`, if there is any, and return the offset of the next line."""

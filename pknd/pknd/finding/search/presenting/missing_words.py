@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from collections.abc import Collection, Sequence
 from contextlib import suppress
@@ -14,7 +15,8 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.comments import comment_terms
 from pkn_protocol.search.folders import folder_stems
 from pkn_protocol.search.names import names_of
-from pkn_protocol.search.query import Query
+from pkn_protocol.search.query import Query, stop_languages
+from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.normal import normal_form
 from pkn_protocol.text.sketch import MAX_STEMS, BadSketch, decode_sketch
@@ -23,6 +25,7 @@ from pknd.finding.search.query_state import QueryState
 from pknd.storage.store.index.term_vectors import vector_of
 from pknd.storage.store.records.lookup import StoredRecord
 
+_WORD = re.compile(r"[^\W_]+")
 _MAX_TERMS = 32
 """Of a pasted paragraph every hit lacks some words, and naming them helps nobody."""
 
@@ -34,9 +37,9 @@ def find_missing_words(
     folder: str,
     comments: Sequence[FoundComment],
 ) -> tuple[str, ...]:
-    """List the query's words, except stop words, that neither an item nor its folder or comments have.
+    """List the query's words that neither an item nor its folder or comments have, as they were typed.
 
-    The list is empty if the item may have words that this computer does not know.
+    Stop words and numbers are left out. The list is empty if the item may have words that are not known here.
     """
     has_further_comments = len(state.comments.get(stored.record.item_id, ())) > MAX_FOUND_COMMENTS
     if len(state.query.terms) > _MAX_TERMS or has_further_comments:
@@ -65,7 +68,16 @@ def find_missing_words(
     doubtful = {word.word for word in state.parsed_query.split_compounds if stored.rowid in word.docs}
     if is_summary:
         doubtful.update(_words_that_a_summary_may_hide(state, stored, item, words))
-    return tuple(word for word in words if word not in doubtful)
+    known_words = [word for word in words if word not in doubtful and any(map(str.isalpha, word))]
+    return _as_typed(known_words, state.query.text)
+
+
+def _as_typed(words: Sequence[str], query_text: str) -> tuple[str, ...]:
+    """Give normalised words their typed spelling."""
+    if query_text.isascii() and query_text.islower():
+        return tuple(words)
+    typed_by_word = {normal_form(typed): typed for typed in _WORD.findall(query_text)}
+    return tuple(typed_by_word.get(word, word) for word in words)
 
 
 def _words_without(query: Query, stems: Collection[int]) -> list[str]:
@@ -103,4 +115,6 @@ def _words_that_a_summary_may_hide(
     visible_text = normal_form(f"{item.title} {item.excerpt} {passage.text if passage else ''}")
     prefixes = {word.word for word in asked_words(state.query.text) if word.is_beginning}
     corrected_words = {word for word, _ in state.peer_claims.get(cid, ())}
-    return {word for word in words if word in visible_text} | prefixes | corrected_words
+    # A sketch leaves out names such as IT, and has a Chinese character only together with its neighbour.
+    unlisted_words = {word for word in words if stop_languages(word) or is_single_unspaced(word)}
+    return {word for word in words if word in visible_text} | unlisted_words | prefixes | corrected_words
