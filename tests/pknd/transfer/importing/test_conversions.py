@@ -56,7 +56,7 @@ async def test_a_word_file_becomes_a_page_that_its_changes_continue(tmp_path: Pa
         summary = await imported(ann, folder, audience=CIRCLE, pages=True)
         await settle()
         [warning] = [one for one in summary["notes"] if "hidden text" in str(one)]
-        assert warning["path"] == str(folder / "rules.docx") and not summary["failed"]
+        assert "rules.docx" in str(warning) and "a.html" in str(warning) and not summary["failed"]
         assert not [title for title in await items(ben) if "wages" in title]
         rules, a = await titled(ben, "Rules"), await titled(ben, "A")
         assert rules.text and "2. Sweep" in rules.text and "| Monday |  | Ida |" in rules.text

@@ -184,12 +184,14 @@ def _with_one_unshown_warning(
     job: ImportJob, scan: ImportScan, plan: ImportPlan, notes: Sequence[FileNote]
 ) -> tuple[FileNote, ...]:
     """Replace the warnings about single files' unshown data by one about all that go out without a yes."""
-    covered_paths = {
-        format_path(scanned.file.path): hidden_content_warning(scanned.unshown)
+    # By name, since the original of a converted page has another path.
+    single_warnings = {
+        (scanned.file.path.name, hidden_content_warning(scanned.unshown))
         for scanned in scan.files.values()
         if scanned.unshown and scanned.rules.embedding_audiences is None
     }
-    notes = [note for note in notes if covered_paths.get(note.path) != note.note]
+    if single_warnings:
+        notes = [note for note in notes if (Path(note.path).name, note.note) not in single_warnings]
     unasked = [file for file in plan.unshown.values() if file.shared and not file.agreed]
     if not unasked:
         return tuple(notes)
@@ -198,7 +200,9 @@ def _with_one_unshown_warning(
     if others:
         names = [Path(job.converted.display_path(file.path)).name for file in others]
         warning += f"; the same goes for {summarise_names(names, _MAX_NAMED_UNSHOWN)}"
-    return (FileNote(first.path, warning), *notes)
+    note = FileNote(first.path, warning)
+    # A followed folder keeps the last note on each file, and a terminal shows the first few.
+    return (*notes, note) if scan.keeps_audience else (note, *notes)
 
 
 def _find_unchosen_folders(job: ImportJob, scan: ImportScan, plan: ImportPlan) -> tuple[str, ...]:
