@@ -196,6 +196,9 @@ CREATE TRIGGER recognised_document_came AFTER INSERT ON document WHEN EXISTS
 BEGIN INSERT OR IGNORE INTO unread_document (doc) VALUES (new.doc); END;
 CREATE TRIGGER summary_to_embed AFTER INSERT ON document WHEN EXISTS (SELECT 1 FROM embedding_model)
 BEGIN INSERT OR IGNORE INTO unembedded_document VALUES (new.doc, 0); END;
+CREATE TRIGGER summary_to_match AFTER INSERT ON document
+    WHEN EXISTS (SELECT 1 FROM ongoing_search) OR EXISTS (SELECT 1 FROM watch)
+BEGIN INSERT INTO unmatched_document (doc) SELECT doc FROM document_to_match WHERE doc = new.doc; END;
 CREATE TRIGGER term_vector_went AFTER DELETE ON document
     BEGIN DELETE FROM term_vector WHERE doc = old.doc; END;
 
@@ -211,6 +214,11 @@ CREATE TABLE document_text (
     problem TEXT,
     text BLOB NOT NULL
 );
+CREATE VIEW document_to_match AS
+    SELECT rowid AS doc FROM record WHERE +author <> (SELECT value FROM setting WHERE key = 'owner') AND (
+        EXISTS (SELECT 1 FROM ongoing_search WHERE NOT has_ended)
+        OR (+author IN lead AND EXISTS (SELECT 1 FROM watch))
+    );
 
 CREATE TABLE document_total (
     public INTEGER,
@@ -382,6 +390,13 @@ CREATE TABLE folder_setting (
     rank TEXT
 );
 CREATE INDEX folder_setting_parent ON folder_setting(tree, parent, name);
+
+CREATE TABLE folder_word (
+    record INTEGER NOT NULL REFERENCES item_state(record) ON DELETE CASCADE,
+    stem INTEGER NOT NULL,
+    PRIMARY KEY (record, stem)
+) WITHOUT ROWID;
+CREATE INDEX folder_word_stem ON folder_word(stem);
 
 CREATE TABLE followed_file (
     folder INTEGER NOT NULL REFERENCES followed_folder(number) ON DELETE CASCADE,
@@ -596,6 +611,12 @@ CREATE TABLE lead_list (
     authors BLOB NOT NULL
 );
 
+CREATE TABLE lead_match (
+    item BLOB PRIMARY KEY,
+    partner BLOB NOT NULL,
+    time INTEGER NOT NULL
+) WITHOUT ROWID;
+
 CREATE TABLE link (
     target BLOB NOT NULL,
     record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
@@ -706,6 +727,41 @@ CREATE TABLE news_change (
 );
 CREATE TRIGGER news_change_added AFTER INSERT ON news_change
 BEGIN DELETE FROM news_change WHERE seq <= new.seq - 1000; END;
+
+CREATE TABLE ongoing_news (
+    seq INTEGER PRIMARY KEY AUTOINCREMENT,
+    search INTEGER NOT NULL REFERENCES ongoing_search(number) ON DELETE CASCADE,
+    item BLOB
+);
+
+CREATE TABLE ongoing_person (
+    search INTEGER NOT NULL REFERENCES ongoing_search(number) ON DELETE CASCADE,
+    person BLOB NOT NULL,
+    attempts INTEGER NOT NULL DEFAULT 0,
+    answered_by BLOB,
+    PRIMARY KEY (search, person)
+) WITHOUT ROWID;
+
+CREATE TABLE ongoing_result (
+    search INTEGER NOT NULL REFERENCES ongoing_search(number) ON DELETE CASCADE,
+    item BLOB NOT NULL,
+    state TEXT NOT NULL,
+    position INTEGER NOT NULL,
+    PRIMARY KEY (search, item)
+) WITHOUT ROWID;
+
+CREATE TABLE ongoing_search (
+    number INTEGER PRIMARY KEY AUTOINCREMENT,
+    name TEXT NOT NULL UNIQUE COLLATE NOCASE,
+    words TEXT NOT NULL,
+    filters TEXT NOT NULL,
+    device BLOB NOT NULL,
+    began INTEGER NOT NULL,
+    checked INTEGER NOT NULL,
+    nodes_left INTEGER NOT NULL,
+    has_ended INTEGER NOT NULL DEFAULT 0,
+    end_seen INTEGER
+);
 
 CREATE TABLE own_deletion (
     record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE
@@ -1132,7 +1188,8 @@ CREATE TABLE supplied (
     opened INTEGER NOT NULL,
     lapsed INTEGER NOT NULL DEFAULT 0,
     records BLOB NOT NULL DEFAULT x'',
-    awaited INTEGER NOT NULL DEFAULT 0
+    awaited INTEGER NOT NULL DEFAULT 0,
+    reserved_for BLOB
 ) WITHOUT ROWID;
 
 CREATE TABLE sync_mark (
@@ -1185,6 +1242,11 @@ CREATE INDEX unembedded_stage ON unembedded_document(stage, doc DESC);
 CREATE TRIGGER lead_to_embed BEFORE INSERT ON unembedded_document
     WHEN EXISTS (SELECT 1 FROM unopened_lead WHERE record = new.doc)
 BEGIN SELECT RAISE(IGNORE); END;
+
+CREATE TABLE unmatched_document (
+    seq INTEGER PRIMARY KEY AUTOINCREMENT,
+    doc INTEGER NOT NULL
+);
 CREATE VIEW unopened_lead AS
     SELECT record.rowid AS record FROM record WHERE +author IN lead AND audience IS NULL AND NOT EXISTS (
         SELECT 1 FROM supplied WHERE supplied.item = record.item AND opened
@@ -1262,6 +1324,9 @@ END;
 CREATE TRIGGER text_to_embed AFTER INSERT ON whole_document
     WHEN EXISTS (SELECT 1 FROM embedding WHERE doc = new.doc)
 BEGIN INSERT OR IGNORE INTO unembedded_document VALUES (new.doc, 1); END;
+CREATE TRIGGER text_to_match AFTER INSERT ON whole_document
+    WHEN EXISTS (SELECT 1 FROM ongoing_search) OR EXISTS (SELECT 1 FROM watch)
+BEGIN INSERT INTO unmatched_document (doc) SELECT doc FROM document_to_match WHERE doc = new.doc; END;
 
 CREATE TABLE word (
     word TEXT PRIMARY KEY,
