@@ -222,6 +222,10 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         "own_setting",  # the other devices give it again
         "author_total",
         "undelivered",
+        "own_deletion",
+        *("sync_mark", "last_deleted_record"),  # they count rowids, so the next meetings make new marks
+        "deleted_file",  # the next scan misses the files again
+        "folder_word",
         "item_name",
         "version",
         "former_embedding",

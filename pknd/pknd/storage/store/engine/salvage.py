@@ -104,6 +104,7 @@ def salvage(
                 _ingest_records(target, batch, epochs, block_copier, result, now)
     with target:
         _copy_delivery_stages(source, target)
+        _copy_own_deletions(source, target)
     return result
 
 
@@ -117,6 +118,15 @@ def _copy_delivery_stages(source: sqlite3.Connection, target: sqlite3.Connection
                 "SELECT stage, id FROM undelivered JOIN record ON record.rowid = undelivered.record"
                 " WHERE stage IN (1, 2, 3)"
             ),
+        )
+
+
+def _copy_own_deletions(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
+    """Keep track of the user's deletions. Ingesting does not recognise a public one, as its item is gone."""
+    with suppress(*_DAMAGE_ERRORS):
+        target.executemany(
+            "INSERT OR IGNORE INTO own_deletion SELECT rowid FROM record WHERE id = ?",
+            source.execute("SELECT id FROM own_deletion JOIN record ON record.rowid = own_deletion.record"),
         )
 
 
