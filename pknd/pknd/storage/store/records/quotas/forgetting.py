@@ -11,6 +11,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
 from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.deleting.removal import remove_records
+from pknd.storage.store.records.sync.marks import forget_marks
 from pknd.storage.store.records.visibility import no_hidden_lead_sql
 
 TOMBSTONE_BYTES = 100
@@ -30,6 +31,8 @@ def forget_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
     """Delete a blocked person's records, and count them."""
     rows = db.execute("SELECT rowid FROM record WHERE author = ? AND wire AND period <> 0", (author,))
     deleted_count = remove_records(db, [row for (row,) in rows.fetchall()]).records + trim_blocked(db, author)
+    # Their keys are gone, so a mark would say that they had never trusted the user.
+    forget_marks(db, author)
     release_database_pages(db)
     return deleted_count
 

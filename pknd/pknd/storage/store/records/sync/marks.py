@@ -55,6 +55,10 @@ def save_mark(db: sqlite3.Connection, device: DeviceId, mark: Mark, *, time: int
     )
 
 
+def forget_marks(db: sqlite3.Connection, person: AuthorId) -> None:
+    db.execute("DELETE FROM sync_mark WHERE device IN (SELECT device FROM peer WHERE author = ?)", (person,))
+
+
 def match_times(db: sqlite3.Connection) -> dict[DeviceId, int]:
     """Map each device to the last time at which it was in step with this computer."""
     return dict(db.execute("SELECT device, time FROM sync_mark"))
