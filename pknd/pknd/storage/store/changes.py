@@ -125,7 +125,12 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
     Topic.FLOORS: ("INSERT ON floor", "DELETE ON floor"),
     Topic.ARRIVALS: ("INSERT ON arrival",),
     Topic.UNMATCHED: ("INSERT ON unmatched_document",),
-    Topic.NEWS: ("INSERT ON news", "INSERT ON watch_match", "INSERT ON ongoing_news"),
+    Topic.NEWS: (
+        "INSERT ON news",
+        "INSERT ON watch_match",
+        "INSERT ON ongoing_news",
+        "INSERT ON deleted_file",
+    ),
     Topic.UNINDEXED: ("INSERT ON unread_document", "UPDATE ON unread_document", "INSERT ON unread_comment"),
     Topic.UNEMBEDDED: ("INSERT ON unembedded_document", "UPDATE ON unembedded_document"),
     Topic.FILE_USES: ("INSERT ON file_use", "UPDATE ON file_use"),

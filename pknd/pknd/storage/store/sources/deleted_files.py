@@ -37,6 +37,10 @@ def set_items_without_files(db: sqlite3.Connection, folder: Path, items: Abstrac
     )
 
 
+def forget_deleted_file(db: sqlite3.Connection, item: Cid) -> None:
+    db.execute("DELETE FROM deleted_file WHERE item = ?", (item,))
+
+
 def shared_without_files(db: sqlite3.Connection, *, after: int = 0) -> list[SharedWithoutFile]:
     """List the items of followed folders that are neither private nor deleted, notes before attachments."""
     rows = db.execute(

@@ -16,6 +16,7 @@ from pknd.storage.store.records.items.links import LINKS_TO_ITEM
 from pknd.storage.store.records.items.states import STATE_OF_ITEM
 from pknd.storage.store.rows import insert_rows
 from pknd.storage.store.settings import DOUBTED_SOURCE, RETRACTED_SOURCE, Setting
+from pknd.storage.store.sources.deleted_files import forget_deleted_file
 from pknd.storage.store.sources.former_items import forget_former_item, remember_former_items
 from pknd.storage.store.sources.imports import forget_imported
 from pknd.storage.store.sources.standalone import forget_standalone
@@ -195,6 +196,7 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
         for mark in (*marks, marks[0].of(item)):
             mark.put(db, b"")
     db.execute("DELETE FROM source WHERE item = ?", (item,))
+    forget_deleted_file(db, item)
     forget_former_item(db, item)
     forget_standalone(db, item)
     forget_imported(db, item, {source.path for source in sources})
