@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
+import shutil
 from collections.abc import Iterator
+from contextlib import aclosing
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.support.harness import AnyNode, running, wait_for
-from tests.support.inside_node import InsideNode, settle
+from pknd.storage.repair import repair
+from tests.support.harness import WAIT_SECONDS, AnyNode, running, wait_for
+from tests.support.homes import back_up, go_back
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.machines import join
 from tests.support.page import read_view
 from tests.support.released import ReleasedNode
 
@@ -53,6 +59,19 @@ def confirmed(node: AnyNode, item: str) -> dict[str, bool]:
     return {reader["author_name"]: reader["confirmed"] for reader in readers}
 
 
+def holders(node: AnyNode) -> list[str]:
+    found = node.pkn("status")["holders"]
+    return [holder["reader"]["author_name"] for holder in found["holders"]] if found else []
+
+
+def second_computer(first: InsideNode, folder: Path) -> InsideNode:
+    second = InsideNode(first.name, folder / "second")
+    second.inside.folder = second.home
+    second.home.parent.mkdir()
+    Background.current().run(join(second.inside, first.inside))
+    return second
+
+
 def test_trust_that_is_not_returned_shows_on_both_sides(dev: InsideNode, ben: InsideNode) -> None:
     ben.publish("# Nettles\n\nThey sting.", "--to", "trusted")
     dev.connect(ben)
@@ -91,6 +110,92 @@ def test_an_untrust_stays_unannounced(dev: InsideNode, ben: InsideNode) -> None:
     settle()
     peer = only_peer(dev)
     assert (peer["trusted_you"], peer["items"], peer["in_step"]) == (True, 0, True)
+    item = dev.publish("# Nettles", "--to", "trusted")
+    settle()
+    assert confirmed(dev, item) == {"Ben": True}
+
+
+def test_a_later_computer_does_not_announce_an_untrust(
+    dev: InsideNode, ben: InsideNode, tmp_path: Path
+) -> None:
+    befriend(dev, ben)
+    settle()
+    ben.pkn("untrust", "Dev")
+    with running(laptop := second_computer(dev, tmp_path)):
+        laptop.connect(dev)
+        settle()
+        laptop.connect(ben)
+        settle()
+        assert "not trusted" not in said(laptop, "peers") + said(laptop, "doctor")
+        with running(anna := InsideNode("Anna", tmp_path)):
+            laptop.connect(anna)
+            laptop.trust(anna)
+            settle()
+            assert "Anna has not trusted you yet" in said(laptop, "peers")
+
+
+def test_a_block_that_is_lifted_denies_no_trust(dev: InsideNode, ben: InsideNode) -> None:
+    befriend(dev, ben)
+    settle()
+    ben_id = ben.id
+    ben.stop()
+    dev.pkn("block", "Ben", "--yes")
+    dev.pkn("trust", ben_id, "Ben", "--yes")
+    assert dev.pkn("people", "Ben")["trusted_you"] is None
+
+
+def test_a_second_computer_judges_by_its_own_meetings(
+    dev: InsideNode, ben: InsideNode, tmp_path: Path
+) -> None:
+    befriend(dev, ben)
+    early = dev.publish("# Nettles", "--to", "trusted")
+    with running(laptop := second_computer(dev, tmp_path)):
+        laptop.connect(dev)
+        settle()
+        laptop.connect(ben)
+        settle()
+        assert confirmed(laptop, early) == {"Ben": True}
+        assert laptop.pkn("people", "Ben")["trusted_you"] is True
+        ben.stop()
+        late = dev.publish("# Docks", "--to", "trusted")
+        dev.pkn("retract", early, "--yes")
+        settle()
+        assert confirmed(laptop, late) == {"Ben": False}
+        assert holders(laptop) == holders(dev) == ["Ben"]
+
+
+def test_a_restore_confirms_nothing_by_the_marks_of_the_lost_time(dev: InsideNode, ben: InsideNode) -> None:
+    befriend(dev, ben)
+    early = dev.publish("# Nettles", "--to", "trusted")
+    settle()
+    Background.current().run(back_up(dev.inside))
+    lost = dev.publish("# Docks", "--to", "trusted")
+    settle()
+    ben.stop()
+    dev.stop()
+    go_back(dev.inside)
+    late = dev.start().publish("# Sorrel", "--to", "trusted")
+    assert (confirmed(dev, early), confirmed(dev, late)) == ({"Ben": True}, {"Ben": False})
+    ben.start().connect(dev)
+    settle()
+    assert confirmed(dev, lost) == confirmed(dev, late) == {"Ben": True}
+
+
+def test_a_repair_confirms_nothing_and_keeps_deletions(dev: InsideNode, ben: InsideNode) -> None:
+    befriend(dev, ben)
+    deleted = dev.publish("# Nettles", "--to", "public")
+    settle()
+    ben.stop()
+    late = dev.publish("# Docks", "--to", "trusted")
+    dev.pkn("retract", deleted, "--yes")
+    dev.stop()
+    shutil.rmtree(dev.home / "backups", ignore_errors=True)
+    with (dev.home / "pkn.db").open("r+b") as database:
+        database.write(bytes(100))
+    assert repair(dev.home, now=dev.inside.now()).repaired
+    dev.start()
+    assert confirmed(dev, late) == {"Ben": False}
+    assert holders(dev) == ["Ben"]
 
 
 def test_a_note_and_its_retraction_name_holders(dev: InsideNode, ben: InsideNode, tmp_path: Path) -> None:
@@ -210,6 +315,25 @@ def test_a_deleted_file_is_named_while_it_is_shared(dev: InsideNode, tmp_path: P
     assert sentence not in said(dev, "news") and sentence in said(dev, "status")
     dev.pkn("retract", file["id"], "--yes")
     assert "still shared" not in said(dev, "status")
+    assert dev.asked_of_disk("SELECT item FROM deleted_file EXCEPT SELECT item FROM source") == []
+
+
+def test_followed_news_wake_for_a_deleted_file(dev: InsideNode, tmp_path: Path) -> None:
+    folder = tmp_path / "notes"
+    folder.mkdir()
+    (folder / "stays.md").write_text("# Stays\n\nDocks soothe.")
+    (folder / "shared.md").write_text("# Shared\n\nNettles sting.")
+    dev.pkn("follow", str(folder), "--to", "trusted", "--rest", "0")
+    settle()
+
+    async def delete_and_follow() -> list[str]:
+        updates = dev.inside.daemon.finding.news.follow(limit=9, bundled=True)
+        async with asyncio.timeout(WAIT_SECONDS), aclosing(updates):
+            await anext(updates)
+            (folder / "shared.md").unlink()
+            return [Path(file.path).name for file in (await anext(updates)).deleted_files]
+
+    assert Background.current().run(delete_and_follow()) == ["shared.md"]
 
 
 def test_a_released_friend_is_described_truly(dev: InsideNode, tmp_path: Path) -> None:
