@@ -52,11 +52,11 @@ async def test_a_word_file_becomes_a_page_that_its_changes_continue(tmp_path: Pa
     }
     folder = write(tmp_path / "in", files)
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
-        await imported(ann, folder / "rules.docx", audience=CIRCLE)
+        assert "hidden text" in str((await imported(ann, folder / "rules.docx", audience=CIRCLE))["notes"])
         summary = await imported(ann, folder, audience=CIRCLE, pages=True)
         await settle()
         [warning] = [one for one in summary["notes"] if "hidden text" in str(one)]
-        assert "rules.docx" in str(warning) and "a.html" in str(warning) and not summary["failed"]
+        assert warning["path"] == str(folder / "a.html") and not summary["failed"]
         assert not [title for title in await items(ben) if "wages" in title]
         rules, a = await titled(ben, "Rules"), await titled(ben, "A")
         assert rules.text and "2. Sweep" in rules.text and "| Monday |  | Ida |" in rules.text
