@@ -100,7 +100,7 @@ def query(
     Items with the same text are one result. The best matching comment or answer stands below its item.
 
     With --keep-looking the words are stored on this computer. Those who did not answer are asked once when
-    they connect, but no strangers. Good results come to pkn news, and pkn watch show lists all.
+    they connect, but no strangers. Good results come to pkn news, and pkn watch list NAME has all.
     """
     check_query_words(app, words)
     if local and everyone:

@@ -1,4 +1,4 @@
-"""`pkn watch`: for, list, show, remove."""
+"""`pkn watch`: for, list, remove."""
 
 from __future__ import annotations
 
@@ -184,11 +184,20 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
 @watch.command(
     "list",
     prints="a table of saved searches: name, words, filters, new matches and age. Then one of the searches "
-    "that keep looking, and one of the watched pages and folders.",
-    examples=["pkn watch list"],
+    "that keep looking, and one of the watched pages and folders. With NAME, the results as pkn query does, "
+    "and on stderr who has answered and who is still awaited.",
+    examples=["pkn watch list", "pkn watch list boundary layer"],
 )
-def list_watches(app: App) -> None:
-    """List the saved searches, and the watched pages and folders."""
+@click.argument("name", nargs=-1)
+def list_watches(app: App, name: tuple[str, ...]) -> None:
+    """List the saved searches, and the watched pages and folders.
+
+    With the NAME of a search that keeps looking, list its old and late results instead. That asks no other
+    computer, and marks the search's news as seen.
+    """
+    if name:
+        _list_results(app, " ".join(name))
+        return
     listing = app.call_for_result(WATCHES)
     saved_watches = listing.watches
     if saved_watches:
@@ -257,19 +266,8 @@ def _format_day(time_ms: int) -> str:
         return format_time(time_ms)
 
 
-@watch.command(
-    "show",
-    prints="the results, as pkn query does. On stderr, who has answered and who is still awaited.",
-    examples=["pkn watch show boundary layer"],
-)
-@click.argument("name", nargs=-1, required=True)
-def show(app: App, name: tuple[str, ...]) -> None:
-    """Show the old and late results of a search that keeps looking.
-
-    pkn query --keep-looking begins such a search, and pkn watch list has its name. This command asks no other
-    computer, and marks the search's news as seen.
-    """
-    results = app.call_for_result(OPEN_SEARCH.of(" ".join(name)))
+def _list_results(app: App, name: str) -> None:
+    results = app.call_for_result(OPEN_SEARCH.of(name))
     hits = results.result.hits
     remember_items(app.home, [listed_id(hit) for hit in hits])
     for row in all_hits(hits).rows:

@@ -40,7 +40,7 @@ def print_search_news(line: SearchNews, number: str = "") -> None:
     """Print a search's line of news, and the next step below it. `number` is as in `print_news`."""
     search = line.search
     headline = f'your search "{sanitized(search.name)}" {line.outcome}'
-    step = f"all results: {typed('watch show {}', search.name)}"
+    step = f"all results: {typed('watch list {}', search.name)}"
     if item := line.item:
         go_between = name_go_between(item)
         through = f", through {worded(go_between)}" if go_between else ""

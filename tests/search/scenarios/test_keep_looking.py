@@ -127,7 +127,7 @@ def test_a_late_result_is_news_and_opens_after_its_supplier_has_left(asleep, que
     assert anna.pkn("status")["news"] == 1
     assert 'your search "zeolite" found Zeolite' in anna.run("news").stdout
     assert news(anna) == []
-    shown = anna.run("watch", "show", "zeolite")
+    shown = anna.run("watch", "list", "zeolite")
     assert "Zeolite" in shown.stdout and "found later: 1" in shown.stderr
     assert listed(anna) == found(anna, "zeolite") == []
     assert "Dora" not in anna.run("people").stdout
@@ -182,7 +182,7 @@ def test_old_and_late_results_are_one_list_and_only_good_late_ones_are_news(chai
     wake(carla, anna)
     [line] = anna.pkn("news", "--peek")["searches"]
     assert (line["search"]["new"], line["item"]["title"]) == (2, "Vacuum pump oil")
-    results = anna.pkn("watch", "show", "vacuum", "pump", "oil")
+    results = anna.pkn("watch", "list", "vacuum", "pump", "oil")
     assert {hit["title"] for hit in results["result"]["hits"][2:]} == {"My pump", "Salad"}
     assert len(results["late"]) == 2 and news(anna) == []
 
@@ -198,7 +198,7 @@ def test_a_result_that_was_shown_is_no_news_and_stays_listed(chain, tmp_path, qu
         carla.stop()
         wake(eve, anna, chain[2])
         assert state(anna)["asked"] == ["Carla", "Eve"] and news(anna) == []
-        assert "Zeolite" in anna.run("watch", "show", "zeolite").stdout
+        assert "Zeolite" in anna.run("watch", "list", "zeolite").stdout
 
 
 def test_notes_that_arrive_by_sync_count_within_the_filters(chain, queries):
@@ -233,7 +233,7 @@ def test_an_unopened_result_follows_edits_and_retractions(chain):
     carla.stop()
     wake(carla, anna, bea)
     assert news(anna) == [] and state(anna)["found"] == 0
-    assert anna.pkn("watch", "show", "zeolite")["result"]["hits"] == []
+    assert anna.pkn("watch", "list", "zeolite")["result"]["hits"] == []
 
 
 @pytest.mark.parametrize("act", ["untrust", "block"])
@@ -278,7 +278,7 @@ def test_a_search_in_a_team_goes_to_its_present_members_alone(tmp_path, queries,
         settle()
         wake(ben, anna)
         assert [ask.hops for ask in queries.at(ben)] == ([] if leaver else [0])
-        assert anna.pkn("watch", "show", "zeolite")["result"]["hits"] == []
+        assert anna.pkn("watch", "list", "zeolite")["result"]["hits"] == []
 
 
 def test_nobody_is_asked_while_sharing_is_paused(asleep, queries):
@@ -287,7 +287,7 @@ def test_nobody_is_asked_while_sharing_is_paused(asleep, queries):
     now = anna.inside.now()
     run(anna.inside.env.store.pause.on_unknown_own_record(now, now=now))
     wake(carla, anna)
-    assert queries == [] and "after you resume" in anna.run("watch", "show", "zeolite").stderr
+    assert queries == [] and "after you resume" in anna.run("watch", "list", "zeolite").stderr
     assert "Searches that keep looking" in read_view(anna, "/review").text_content()
     assert anna.run("status", "--review", "--yes").returncode == 0
     settle(10)
