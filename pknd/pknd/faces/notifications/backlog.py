@@ -28,6 +28,7 @@ from pknd.finding.news.service import LineReader, NewsFeed
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
+from pknd.storage.store.news.ongoing_searches import unread_of
 from pknd.storage.store.news.unread import NewsEntry
 from pknd.storage.store.records.discussion.remarks import first_version_id
 from pknd.storage.store.records.items.states import current_version
@@ -110,8 +111,11 @@ class Backlog:
                     )
                 )
         for search_line in searches:
-            current_keys.add(search_key := _hash_key("search", search_line.seq))
-            if search_key not in notified_keys:
+            # Each result has a key, since the line's number falls when its last result is read.
+            unread_seqs = unread_of(db, search_line.search.number).values()
+            search_keys = {_hash_key("search", seq) for seq in unread_seqs if seq <= search_line.seq}
+            current_keys |= search_keys
+            if not search_keys <= notified_keys:
                 item = search_line.item
                 is_restricted = item is not None and self._must_hide_item_text(db, item.item)
                 notifications.append(search_notification(search_line, is_restricted=is_restricted))

@@ -34,6 +34,7 @@ from pknd.storage.store.news.ongoing_searches import (
     people_of,
     record_answers,
     record_attempt,
+    search_by_number,
     spend_nodes,
 )
 
@@ -161,9 +162,7 @@ class LateQueries:
     async def _collect_answer(self, query: _LateQuery, state: QueryState) -> list[AnswerPart]:
         """Ask the peer, and return the parts of its answer that arrive."""
         message = self._build_message(query, state)
-        # Trust may have changed while the search was ranked.
-        askable = people_to_ask(self._people.view, query.search.filters.circle)
-        if message is None or query.connection.peer.author not in askable:
+        if message is None or not await self._may_still_send(query):
             return []
         parts = []
         with suppress(ConnectionClosed, TimeoutError):
@@ -172,6 +171,14 @@ class LateQueries:
                 async for part in answer:
                     parts.append(part)  # noqa: PERF401 (the first part counts even if the second breaks off)
         return parts
+
+    async def _may_still_send(self, query: _LateQuery) -> bool:
+        """Check a planned query again. The user may have removed the search while it was ranked."""
+        store = self._env.store
+        search = await store.read(partial(search_by_number, number=query.search.number))
+        if search is None or store.pause.is_active:
+            return False
+        return query.connection.peer.author in people_to_ask(self._people.view, search.filters.circle)
 
     def _build_message(self, query: _LateQuery, state: QueryState) -> m.Ask | None:
         if state.sent_to_peers is None:

@@ -15,7 +15,7 @@ from pkn_protocol.control.looking import MAX_LOOKING, OngoingSearch, SearchResul
 from pkn_protocol.control.news import MAX_WATCHES, WATCH_NAME_CHARS, WatchRequest
 from pkn_protocol.control.query import MAX_HITS, Hit, QueryRequest, QueryResult, Scope
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, cid_text, parse_cid
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.ongoing import FIRST_RESULTS
 from pknd.base import log
@@ -230,7 +230,7 @@ class OngoingSearches:
         store = self._env.store
         while True:
             searches = await store.read(ongoing_searches)
-            if any(_needs_upkeep(search, self._env.now()) for search in searches):
+            if any(_needs_upkeep(search, self._env.keys.device, self._env.now()) for search in searches):
                 async with self._results.lock:
                     await store.write(self._end_and_erase_due)
             await self._wakeup.wait(_CLOCK_SECONDS if searches else None)
@@ -253,10 +253,10 @@ class _LoadedSearch(NamedTuple):
     unread: Mapping[Cid | None, int]
 
 
-def _needs_upkeep(search: StoredSearch, now: int) -> bool:
-    is_overdue = not search.has_ended and now >= search.ends
+def _needs_upkeep(search: StoredSearch, device: DeviceId, now: int) -> bool:
+    must_end = not search.has_ended and (now >= search.ends or search.device != device)
     is_clock_noted = 0 <= now - search.checked < _CLOCK_NOTE_MS
-    return is_overdue or search.is_due_for_erasure(now) or not is_clock_noted
+    return must_end or search.is_due_for_erasure(now) or not is_clock_noted
 
 
 def _find(db: sqlite3.Connection, ref: str | int) -> StoredSearch:

@@ -28,6 +28,7 @@ from pknd.storage.store.records.visibility import (
     not_carried_copy_sql,
     not_in_transit_sql,
     not_own_referral_sql,
+    shown_head_sql,
     visible_sql,
 )
 from pknd.storage.store.rows import select_from_values
@@ -435,10 +436,22 @@ class StoreCounts:
 
 
 def store_counts(db: sqlite3.Connection) -> StoreCounts:
-    """Count the stored records, items and authors, except leads whom only a search shows."""
+    """Count the stored records, items and authors, except leads whom only a search shows.
+
+    An unopened copy is in no list, so it counts among the records but not among the items.
+    """
     query = "SELECT coalesce(sum(records), 0), count(*) FROM author_total WHERE author NOT IN lead"
     records, authors = db.execute(query).fetchone()
-    return StoreCounts(records, sum(item_counts_by_author(db).values()), authors)
+    items = sum(item_counts_by_author(db).values()) - _count_unopened_copies(db)
+    return StoreCounts(records, items, authors)
+
+
+def _count_unopened_copies(db: sqlite3.Connection) -> int:
+    query = (
+        "SELECT count(*) FROM supplied AS copy CROSS JOIN record USING (item)"  # noqa: S608
+        f" WHERE {shown_head_sql()} AND +record.author NOT IN lead AND NOT ({not_carried_copy_sql()})"
+    )
+    return int(db.execute(query).fetchone()[0])
 
 
 def lead_counts(db: sqlite3.Connection) -> StoreCounts:

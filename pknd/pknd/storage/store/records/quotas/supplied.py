@@ -106,7 +106,7 @@ def end_reservation(db: sqlite3.Connection, item: Cid) -> None:
 
 def is_reserved(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether no peer may get a copy, because only a search that keeps looking has brought it."""
-    query = f"SELECT 1 FROM supplied WHERE item = ? AND {IS_RESERVED_COPY}"  # noqa: S608
+    query = f"SELECT 1 FROM {REMOTE_COPIES} AND item = ? AND {IS_RESERVED_COPY}"  # noqa: S608
     return db.execute(query, (item,)).fetchone() is not None
 
 
@@ -185,10 +185,14 @@ def remove_copy(
 def remove_unreserved_copies(
     db: sqlite3.Connection, known: Collection[AuthorId], leads: Collection[AuthorId]
 ) -> None:
-    """Delete the copies that were reserved for a result which no search has any more."""
+    """Delete the copies that were reserved for a result which no search has any more.
+
+    A copy that such a result has brought stays, if it has become a result itself.
+    """
     for (item,) in db.execute(
         "SELECT item FROM supplied WHERE reserved_for NOT NULL"
         " AND reserved_for NOT IN (SELECT item FROM ongoing_result)"
+        " AND item NOT IN (SELECT item FROM ongoing_result)"
     ).fetchall():
         if is_shared(db, item):
             end_reservation(db, item)
