@@ -23,6 +23,7 @@ from pknd.formats.capture.notes.titles import is_derived_title, update_derived_t
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.library.publishing.preconditions import Precondition, not_ended_or_erased
 from pknd.library.publishing.revisions import draft_next_version, excerpt_source_ids
 from pknd.library.publishing.version_drafts import UnsignedVersion
@@ -184,11 +185,12 @@ def draft_merge(
     if has_title_conflict and title is None:
         titles = ", ".join(repr(old_title) for old_title in dict.fromkeys(body.title for body in bodies))
         notes = (f"its versions had different titles ({titles}); it has the newest one",)
+    media_type = _MARKDOWN_MEDIA_TYPE if newest_body.payload is None else newest_body.payload.type
     parsed = ParsedContent(
         kind=kind_after_edit(planned_merge.state, record),
         title=title or merged_title,
         is_title_given=bool(title) or any(body.own_title and body.title == merged_title for body in bodies),
-        media_type=_MARKDOWN_MEDIA_TYPE if newest_body.payload is None else newest_body.payload.type,
+        media_type=media_type,
         text=text,
         data=text.encode("utf-8", "replace"),
         size=len(text.encode("utf-8", "replace")),
@@ -197,7 +199,7 @@ def draft_merge(
         lang=merge_values(None if base is None else base.lang, [body.lang for body in bodies])[0],
         dated=record.dated,
         url=newest_body.url,
-        links=links_of(without_comments(text)),
+        links=links_of(without_comments(text, text_syntax(media_type, newest_body.name))),
     )
     draft = draft_next_version(
         planned_merge.state, record, parsed, find_replaced_ids(db, [version.record.id for version in own])

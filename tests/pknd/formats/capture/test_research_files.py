@@ -12,7 +12,7 @@ from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.html import searchable_text
 from pknd.formats.capture.syntax.org import ORG
-from pknd.library.contents.hidden_comments import copy_hidden_comments
+from pknd.library.contents.hidden_comments import copy_hidden_comments, strip_hidden_comments
 from pknd.library.links.file_names import FileNameIndex
 from tests.support.documents import cell, notebook
 
@@ -24,7 +24,7 @@ def captured(top: Path, name: str, text: str = "") -> ParsedContent:
     return capture_file(path)
 
 
-@pytest.mark.parametrize("line_end", ["\n", "\r\n"])
+@pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
 @pytest.mark.parametrize(
     ("before", "withheld", "after"),
     [
@@ -51,6 +51,28 @@ def test_withheld_org_parts_give_no_title_excerpt_or_link(tmp_path):
     parsed = captured(tmp_path, "a.org", "* COMMENT Resign :job:\n[[file:letter.pdf]]\n")
     assert (parsed.title, parsed.tags, parsed.links, parsed.excerpt) == ("a", (), (), "")
     assert parsed.hidden_links == ("[[file:letter.pdf]]",)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "#+title: Seals @@comment:windbag@@\nwords\n",
+        "* Seals @@comment:windbag@@\nwords\n",
+        ":LOGBOOK:\n:tags: windbag\n:END:\nwords\n",
+        "#+audience: lab\n* COMMENT windbag\n",
+        "* A\rwords\r* B :noexport:\rwindbag\r",
+    ],
+)
+def test_no_field_of_a_shared_org_note_has_withheld_words(tmp_path, text):
+    shared, _ = strip_hidden_comments(captured(tmp_path, "a.org", text))
+    assert "windbag" not in repr(shared)
+
+
+@pytest.mark.parametrize(
+    "text", ["* Seals :noexport:\n", "#+begin_comment\nx\n#+end_comment\n#+filetags: :private:\nwords\n"]
+)
+def test_a_mark_in_or_below_a_withheld_org_part_counts(tmp_path, text):
+    assert captured(tmp_path, "a.org", text).audience == "private"
 
 
 @pytest.mark.parametrize("edited", ["* A\nnew\n* C\n", "only this\n", "no line end"])
@@ -91,6 +113,17 @@ def test_drafts_of_quarto_and_their_rendered_copies_are_private(tmp_path, name, 
     captured(tmp_path, "next/_metadata.yml", "draft: true")
     captured(tmp_path, "marks.Rmd", "---\ndraft: true\n---\n# Marks")
     assert captured(tmp_path, name, "Words").audience == audience
+
+
+def test_a_figure_follows_its_draft_below_any_folder(tmp_path):
+    captured(tmp_path, "work_files/marks.Rmd", "---\ndraft: true\n---\n# Marks")
+    assert captured(tmp_path, "work_files/marks_files/plot.png", "Words").audience == "private"
+
+
+def test_a_copy_that_names_other_readers_than_its_source_is_private(tmp_path):
+    captured(tmp_path, "pay.Rmd", "---\naudience: company\n---\n# Pay")
+    parsed = captured(tmp_path, "pay.md", "---\naudience: board\n---\n# Pay")
+    assert (parsed.audience, parsed.circle) == ("private", None)
 
 
 def test_pages_wait_while_quartos_settings_are_broken(tmp_path):

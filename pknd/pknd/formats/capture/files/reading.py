@@ -92,6 +92,8 @@ def capture_file(path: Path, *, honour_private_folders: bool = True) -> ParsedCo
         raise unreadable_error(path, error) from error
     if readers.audience is None or (readers.audience != PRIVATE and parsed.audience == PRIVATE):
         return parsed
+    if parsed.audience not in (None, "public") and readers.circle not in (None, parsed.circle):
+        readers = StatedAudience(PRIVATE, "it names other readers than the file from which it was made")
     return replace(with_readers(parsed, readers), has_new_marks=True)
 
 

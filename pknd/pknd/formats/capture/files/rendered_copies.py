@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from pkn_protocol.file_formats import suffix_of
+from pkn_protocol.patterns import lazy_pattern
 
 _SOURCE_SUFFIXES = (".qmd", ".Rmd", ".rmd", ".ipynb", ".org")
 _SOURCES_BY_SUFFIX = {
@@ -18,8 +19,8 @@ _SOURCES_BY_SUFFIX = {
 }
 _INNER_SUFFIXES = (".nb", ".knit", ".utf8", ".html", ".pdf", ".slides", ".out", ".embed", ".nbconvert")
 """The first of the two suffixes of names such as `report.nb.html`."""
-_FOLDER_ENDINGS = ("_files", "_cache")
-"""Endings of the folders with a page's figures and cached results."""
+_FOLDER_ENDING = lazy_pattern(r"_(?:files|cache)[/\\]")
+"""The ending of a folder with a page's figures and cached results."""
 
 
 def find_sources(path: Path) -> Iterator[Path]:
@@ -30,8 +31,6 @@ def find_sources(path: Path) -> Iterator[Path]:
     stem = text[: len(text) - len(suffix)]
     stems = (stem, stem.rpartition(".")[0]) if stem.endswith(_INNER_SUFFIXES) else (stem,)
     candidates = [start + source for start in stems for source in _SOURCES_BY_SUFFIX.get(suffix, ())]
-    for ending in _FOLDER_ENDINGS:
-        page, found, _ = text.partition(ending + os.sep)
-        if found:
-            candidates += [page + source for source in _SOURCE_SUFFIXES]
+    for ending in _FOLDER_ENDING.finditer(text):
+        candidates += [text[: ending.start()] + source for source in _SOURCE_SUFFIXES]
     return (Path(candidate) for candidate in candidates if os.access(candidate, os.F_OK))

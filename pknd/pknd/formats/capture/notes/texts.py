@@ -75,11 +75,20 @@ def _capture_org(text: str, *, name: str, stem: str) -> ParsedContent:
     if visible_text == text:
         return whole
     visible = _capture_markup(visible_text, "org", name=name, stem=stem)
-    # The title of a shared note must not come from a withheld heading.
-    is_title_safe = whole.audience == PRIVATE or not whole.heading or bool(visible.heading)
+    # A withheld part may name the readers, or stand above the field that does.
+    stricter = visible if whole.audience in (None, "public") and visible.audience else whole
+    is_private = stricter.audience == PRIVATE and stricter.circle is None
     hidden_links = set(possible_links("\n".join(comments_in(text, ORG)))) - set(visible.links)
     return replace(
-        whole if is_title_safe else replace(whole, title=visible.title, heading=None, tags=visible.tags),
+        # A private note may be titled by its only heading, although that is withheld.
+        whole if is_private and not (visible.heading or visible.stated_title) else visible,
+        text=whole.text,
+        data=whole.data,
+        size=whole.size,
+        audience=stricter.audience,
+        audience_reason=stricter.audience_reason,
+        circle=stricter.circle,
+        warnings=stricter.warnings,
         excerpt=visible_text if visible.excerpt is None else visible.excerpt,
         links=visible.links,
         hidden_links=tuple(sorted(hidden_links)),

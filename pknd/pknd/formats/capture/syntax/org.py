@@ -54,6 +54,9 @@ def withheld_spans(text: str) -> list[Span]:
     """Find the withheld subtrees, comments and logbooks of an Org text. Adjacent ones are joined."""
     if not _may_withhold(text):
         return []
+    if "\n" not in text:
+        # Emacs keeps the line ends of old Macs.
+        text = text.replace("\r", "\n")
     headings = [_read_heading(match) for match in _HEADING.finditer(text)]
     is_withheld = [False, *_flag_withheld(headings, text)]
     starts = [0, *(heading.start for heading in headings)]
