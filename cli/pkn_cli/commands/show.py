@@ -34,7 +34,7 @@ from pkn_protocol.control.items import (
 )
 from pkn_protocol.control.references import FIRST_VERSION, split_version
 from pkn_protocol.control.work import Progress
-from pkn_protocol.file_formats import document_format
+from pkn_protocol.file_formats import document_format, suffix_of
 
 _DEFAULT_TIMEOUT_SECONDS = 5.0
 # Code of an error that the item's detail explains better.
@@ -67,7 +67,7 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
     """Show an item and its text.
 
     If the text is not on this computer, your daemon fetches it from another. A terminal shows rendered
-    Markdown, with long texts in your pager. A pipe or a file gets the ids, and the text as it was written.
+    Markdown or Org, and pages long texts. A pipe or a file gets the ids, and the text as it was written.
 
     Comments by strangers are folded. Of people for whom your friends vouch you see three comments, or one
     through each friend. A terminal shows the newest 50 comments; a pipe gets all.
@@ -110,6 +110,8 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
     if app.json:
         app.print_json(reply)
         return
+    if terminal_width() and detail.text and suffix_of(detail.name or "") == ".org":
+        detail = _with_org_as_markdown(app, item, detail, local_options)
     if detail.earlier_text is not None:
         detail = replace(detail, text=detail.earlier_text)
     is_html_source = detail.media_type == _HTML_MEDIA_TYPE and detail.text is not None
@@ -130,6 +132,8 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
     )
     if detail.audience not in _BUILT_IN_AUDIENCES and not _is_text_missing(detail):
         record_shown_text(app, detail.item, detail.shown or (detail.id,))
+    if detail.formatting_problem:
+        app.note(sanitized(detail.formatting_problem))
     _print_paging_hints(app, detail, local_options.page)
     if detail.conversation and detail.conversation.waits:
         from pkn_cli.output.meaning import offer_model_for_question
@@ -168,6 +172,16 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
         app.note(f"{explanation}; to open it: {typed('open {}', shown_version_ref(detail))}")
     elif detail.text_state is TextState.NONE and detail.size:
         app.note(f"the content is not a text; to open it: {typed('open {}', shown_version_ref(detail))}")
+
+
+def _with_org_as_markdown(app: App, item: str, detail: ItemDetail, show_options: ShowOptions) -> ItemDetail:
+    try:
+        return read(ItemDetail, app.client.json(ITEM.of(item), replace(show_options, markdown=True)))
+    except Failure as failure:
+        # An older daemon does not know the option.
+        if failure.code != ErrorCode.BAD_REQUEST:
+            raise
+        return detail
 
 
 def _print_paging_hints(app: App, detail: ItemDetail, page: int) -> None:

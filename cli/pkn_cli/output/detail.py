@@ -89,6 +89,8 @@ def detail_lines(
     text = item.excerpt if item.text is None and not (item.has_page or item.spoken) else item.text
     if text:
         is_markdown = item.text is not None and (item.media_type or "").startswith(_MARKDOWN_TYPE)
+        if item.text_markdown is not None:
+            text, is_markdown = item.text_markdown, True
         for number, line in enumerate(
             text_lines(text, markdown=is_markdown, title=title, targets=item.targets)
         ):

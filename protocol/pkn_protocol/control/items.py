@@ -529,6 +529,10 @@ class ItemDetail:
     """The reason why the content is missing: it is still coming, or the peer that relays it has failed."""
     page_markdown: str | None = field(default=None, kw_only=True)
     """`page_text` as Markdown, with headings, links, lists, code and tables, if these were saved."""
+    text_markdown: str | None = field(default=None, kw_only=True)
+    """The text of an Org note as Markdown, if the request asked for that."""
+    formatting_problem: str = field(default="", kw_only=True)
+    """The reason why `text_markdown` is missing, such as that pandoc is not installed."""
     feed: str | None = field(default=None, kw_only=True)
     """The title of the feed, if the item is a feed's entry."""
     spoken: tuple[TimedParagraph, ...] = field(default=(), kw_only=True)
@@ -656,7 +660,7 @@ class ShowOptions:
     """The parameters for showing an item.
 
     `fetch` asks peers for a missing text. `hidden` includes the user's hidden comments. With `trash`, a title
-    is looked up in the trash first.
+    is looked up in the trash first. `markdown` asks for an Org note's `text_markdown`.
 
     `page` 1 has the newest 50 comments and backlinks, and page 2 has the next 50. Comments from other pages
     are added to complete the threads. Page 1 also has the suggestions that wait for a decision. Page 0 has
@@ -668,6 +672,7 @@ class ShowOptions:
     timeout_ms: int = between(1, MAX_WAIT_MS, 5_000)
     page: int = between(0, MAX_PAGES, 0)
     trash: bool = False
+    markdown: bool = False
 
 
 @dataclass(frozen=True, slots=True)

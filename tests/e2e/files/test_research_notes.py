@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import base64
+import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import pytest
 
 from pknd.formats.html.renderer import Renderer
+from tests.support.chain import on_terminal
 from tests.support.confluence_exports import write_folder
 from tests.support.documents import cell, notebook
 from tests.support.harness import running, trust_each_other
@@ -94,6 +96,31 @@ def test_an_org_note_is_rendered_with_its_links(friends: Friends, tmp_path: Path
     words = text.text_content()
     assert "[[ -f a ]]" in words and "tight" in words and "Weir" in words and "aa11" not in words
     friends[1].run("comment", items["Pump seals"], "Which grease?", "--quote", "Grease the gasket")
+
+
+@pytest.mark.needs("pandoc", "posix")
+def test_a_terminal_formats_an_org_note_and_a_pipe_gets_its_source(friends: Friends, tmp_path: Path) -> None:
+    manual = ":PROPERTIES:\n:ID: bb22\n:END:\n#+title: Manual\n"
+    pump = PUMP + "** TODO Torque :rig:\nSee [[file:manual.org]], and ~<span>~.\n"
+    items = share(friends, tmp_path / "notes", {"pump.org": pump, "manual.org": manual})
+    screen = on_terminal(friends[1], "show", items["Pump seals"], typed="q")
+    text = " ".join(re.sub(r"\x1b\[[\d;]*m", "", screen).split())
+    for link in ("the manual", "[[file:manual.org]]"):
+        reference = text.partition(f"{link} (")[2].partition(")")[0]
+        assert friends[1].pkn("show", reference)["title"] == "Manual"
+    assert "[[attachment:seal.png]]" in text
+    assert "TODO Torque" in text and "[[ -f a ]]" in text and text.count("<span") == 1
+    assert "#+begin_src" not in text and "aa11" not in text and "ninefold" not in text
+    assert "#+begin_src" in friends[1].run("show", items["Pump seals"]).stdout
+
+
+@pytest.mark.parametrize("command", ["import", "publish"])
+def test_asking_for_a_page_says_that_latex_stays_source(command: str, tmp_path: Path) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    path = write_folder(tmp_path / "thesis", {"creep.tex": "\\section{Creep}\nSlow."}) / "creep.tex"
+    with running(anna):
+        result = anna.run(command, str(path), "--kind", "page", "--yes")
+    assert "does not convert Org or LaTeX" in result.stdout + result.stderr
 
 
 @pytest.mark.needs("pandoc")

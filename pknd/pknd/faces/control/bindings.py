@@ -56,6 +56,7 @@ from pknd.faces.control.requests import parse_number_ref, read_arguments
 from pknd.faces.control.router import Router
 from pknd.faces.services import Services
 from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.reading.org_notes import with_text_as_markdown
 from pknd.library.reading.shelf import TEMPLATES_FOLDER
 
 _MAX_CACHED_EDIT_BASES = 1_000
@@ -170,7 +171,10 @@ def _bind_item_routes(router: Router, services: Services) -> None:
         bases.remember(detail)
         if readership := await services.network.readership.of_item(detail):
             detail = replace(detail, readership=readership)
-        detail = await services.library.remarks.quotes.locate_quotes(detail)
+        quotes = services.library.remarks.quotes
+        detail = await quotes.locate_quotes(detail)
+        if request.markdown:
+            detail = await with_text_as_markdown(detail, quotes.renderer, services.library.items.memo)
         if request.hidden:
             return detail
         comments = (replace(comment, text=without_comments(comment.text)) for comment in detail.comments)

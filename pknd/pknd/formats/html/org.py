@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 import re
+from urllib.parse import quote
 
 from pknd.formats.html.anchors import normalise_anchor
 
@@ -12,6 +13,10 @@ _OPTIONS = "#+OPTIONS: H:6 arch:t p:t tags:t ^:{}\n"
 _LINK_TARGET = re.compile(r"\[\[(?!https?://|mailto:)([^\[\]\n]{1,1000}+)(?=\][\]\[])")
 _STAND_IN = "https://link.invalid/"
 _STAND_IN_USE = re.compile(r'((?:href|src)=")?https://link\.invalid/(\d{1,9})/\w*+(?:\.\w++)?')
+_STAND_IN_IN_MARKDOWN = re.compile(r"(\]\(|<)?https://link\.invalid/(\d{1,9})/\w*+(?:\.\w++)?(>)?")
+_STYLING_TAG = re.compile(r"</?(?:span|div|u|sub|sup)\b[^<>\n]*+>")
+_CODE = re.compile(r"((?<![\\`])(?:```(?s:.*?)(?:```|\Z)|`[^`\n]*+`))")
+_PUNCTUATION = re.compile(r"[\\`*_<>\[\]&$~]")
 _PICTURE_SUFFIX = re.compile(r"\.(?:png|jpe?g|gif|svg|webp)\Z", re.IGNORECASE)
 _SOURCE_BLOCK = re.compile(r"^([ \t]*+#\+begin_src[ \t]++[^\s:]\S*+)[^\n]*+", re.IGNORECASE | re.MULTILINE)
 _PROPERTIES = re.compile(
@@ -62,6 +67,21 @@ class OrgNote:
         if target.startswith(("*", "#")):
             return f"{attribute}#{html.escape(normalise_anchor(target[1:]))}"
         return attribute + html.escape(target if target.startswith("pkn:") else f"[[{target.strip()}]]")
+
+    def for_terminal(self, markdown: str) -> str:
+        """Restore the links in pandoc's Markdown, and drop the tags by which it styles words for browsers."""
+        parts = _CODE.split(show_raw_parts(markdown))
+        parts[::2] = [_STYLING_TAG.sub("", prose) for prose in parts[::2]]
+        return _STAND_IN_IN_MARKDOWN.sub(self._restore_markdown_link, "".join(parts))
+
+    def _restore_markdown_link(self, use: re.Match[str]) -> str:
+        if (number := int(use[2])) >= len(self._targets):
+            return use[0]
+        target = self._targets[number]
+        if use[1] is None:
+            return target + (use[3] or "")
+        href = target if target.startswith("pkn:") else f"[[{target.strip()}]]"
+        return _PUNCTUATION.sub(r"\\\g<0>", href) if use[1] == "<" else f"]({quote(href)}"
 
 
 def show_raw_parts(markdown: str) -> str:

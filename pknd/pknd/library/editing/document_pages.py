@@ -28,10 +28,12 @@ from pknd.formats.capture.parsed_content import ItemKind
 from pknd.formats.media.facts import Facts, covered_picture_warnings
 from pknd.formats.media.pages.converter import (
     MAX_FILE_BYTES,
+    STAYS_SOURCE_REASON,
     ConvertedPage,
     PageConverter,
     detect_syntax,
     page_name,
+    stays_source,
 )
 from pknd.formats.pandoc import NoPandoc
 from pknd.library.contents.previews import Media
@@ -120,6 +122,8 @@ class DocumentConverter:
         if request.path is None or request.text is not None or request.url is not None:
             return ConversionResult()
         path = await asyncio.to_thread(canonical_path, Path(request.path))
+        if request.kind is Kind.PAGE and stays_source(path):
+            return ConversionResult(notes=(f"it stays source text, because {STAYS_SOURCE_REASON}",))
         was_converted_before = await store.read(partial(is_converted, path=path))
         try:
             page = (

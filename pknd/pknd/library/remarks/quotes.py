@@ -49,7 +49,7 @@ class QuoteService:
 
     def __init__(self, load_detail: Callable[[Sequence[str]], Awaitable[ItemDetail]]) -> None:
         self._load_detail = load_detail
-        self._renderer = Renderer(idle_seconds=_RENDERER_IDLE_SECONDS)
+        self.renderer = Renderer(idle_seconds=_RENDERER_IDLE_SECONDS)
         self.memo = Memo(_CACHE_CAPACITY_CHARS)
 
     async def build_quote(self, versions: Sequence[str], request: CommentRequest) -> model.Quote:
@@ -135,7 +135,7 @@ class QuoteService:
         if (markup := slot.value) is None:
             # A client may have asked for the text with the user's hidden comments.
             shared_text = await asyncio.to_thread(without_comments, item.text, syntax)
-            markup = await self._renderer.render_text(shared_text, syntax, item.title, slot=slot)
+            markup = await self.renderer.render_text(shared_text, syntax, item.title, slot=slot)
         passages_cache_slot: Slot[QuotableText] = self.memo.slot(("words", markup))
 
         def extract_passages() -> QuotableText:
@@ -149,7 +149,7 @@ class QuoteService:
         return passages_cache_slot.value or await asyncio.to_thread(extract_passages)
 
     async def close(self) -> None:
-        await self._renderer.close()
+        await self.renderer.close()
 
 
 def with_quote_state(quote: Quote, matched_text: str | None, item: ItemDetail) -> Quote:

@@ -37,6 +37,7 @@ from pknd.formats.media.pages.tidying import convert_footnotes, raw_markdown_of
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.pandoc import Pandoc
 
+STAYS_SOURCE_REASON = "pkn does not convert Org or LaTeX to Markdown"
 DOCUMENT = "document"
 HTML = "html"
 MARKUP_SYNTAXES = ("dokuwiki", "mediawiki", "rst", "asciidoc")
@@ -83,6 +84,11 @@ class ConvertedPage:
     pictures: dict[str, bytes] = field(default_factory=dict)
     original: str | None = None
     losses: ConversionLosses = field(default_factory=ConversionLosses)
+
+
+def stays_source(path: Path) -> bool:
+    """Tell whether a file has markup that `detect_syntax` does not know, so that a page keeps its source."""
+    return suffix_of(path.name) in (".org", ".tex", ".ltx")
 
 
 def detect_syntax(path: Path) -> str | None:

@@ -33,10 +33,12 @@ from pknd.formats.capture.syntax.lost_words import lost_words_warning
 from pknd.formats.media.facts import covered_picture_warnings
 from pknd.formats.media.pages.converter import (
     LOST_PICTURE_ADVICE,
+    STAYS_SOURCE_REASON,
     ConvertedPage,
     PageConverter,
     detect_syntax,
     page_name,
+    stays_source,
 )
 from pknd.formats.media.pages.dokuwiki import AccessControlList, find_data_folder, is_internal_file
 from pknd.formats.media.reader import MediaReader
@@ -62,6 +64,9 @@ _WIKI_TEMPLATE_OMISSION = OmissionKind(
     "templates and plugins of another wiki",
     "not carried out",
     "edit the page",
+)
+_SOURCE_TEXT_OMISSION = OmissionKind(
+    "file of markup", "files of markup", f"imported as source text, because {STAYS_SOURCE_REASON}"
 )
 _LOST_PICTURE_OMISSION = OmissionKind(
     "picture that a page cannot show",
@@ -119,6 +124,11 @@ class PageConversions:
                     omissions.add(_RESTRICTED_FILE_OMISSION, utf8_file_name(path))
             remaining_paths.append(path)
         return remaining_paths
+
+    def name_unconverted(self, files: Sequence[Path], omissions: Omissions) -> None:
+        """Report the files whose markup stays as it is, although the user has asked for pages."""
+        for path in filter(stays_source, files):
+            omissions.add(_SOURCE_TEXT_OMISSION, utf8_file_name(path))
 
     async def convert(
         self,

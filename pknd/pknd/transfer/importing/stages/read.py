@@ -76,6 +76,8 @@ async def read_files(
     paths = await asyncio.to_thread(
         conversions.without_wiki_internals, found.paths, set(job.named_paths), converted.omissions
     )
+    if job.request.pages:
+        await asyncio.to_thread(conversions.name_unconverted, paths, converted.omissions)
     convertible_paths = await job.read_store(
         lambda db: [path for path in converted.convertible_files(paths) if scan.may_convert(db, path)]
     )
