@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import inspect
 import itertools
+import json
 import random
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -16,6 +17,7 @@ from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from pathlib import Path
+from xml.sax.saxutils import escape
 
 import pytest
 
@@ -36,6 +38,7 @@ from pknd.formats.media.pages.labels import collect_labels
 from pknd.formats.media.pages.losses import words_lost_by_pandoc
 from pknd.library.publishing.analysis import analyse_items
 from pknd.library.publishing.drafts import analysis_input_of
+from tests.support import confluence_exports as confluence
 from tests.support import foreign_exports as exports
 from tests.support import syntax_samples as samples
 from tests.support.sizes import sizes
@@ -60,13 +63,47 @@ def _import_file(name: str, text: str, folder: Path) -> None:
     (folder / "page.md").touch()
     list(walk([folder]))
     detect_layout(folder, {name})
-    if export_format := detect_export_format(path):
-        list(export_format.convert(path, ConversionOutput(folder / "out", name, lambda _: None)))
+    if detect_export_format(path):
+        _convert(path)
         return
     capture_file(folder / "page.md")
     parsed = capture_file(path)
     shown_files(path, text, is_drawing=False)
     analyse_items([analysis_input_of(parsed, "en")])
+
+
+def _convert_export(pack: Callable[[str], confluence.Files], text: str, folder: Path) -> None:
+    """Convert a sound archive that holds the text, since a damaged one would not get that far."""
+    exports.write_zip(path := folder / "export.zip", pack(text))
+    _convert(path)
+
+
+def _convert_joplin(markup_language: int, text: str, folder: Path) -> None:
+    note = exports.joplin_note(6, "A", text, 20, markup_language=markup_language)
+    exports.write_joplin(path := folder / "export.jex", note)
+    _convert(path)
+
+
+def _convert(path: Path) -> None:
+    export_format = detect_export_format(path)
+    assert export_format is not None
+    (folder := path.with_name("out")).mkdir()
+    list(export_format.convert(path, ConversionOutput(folder, path.name, lambda _: None)))
+
+
+def _keep_files(text: str) -> confluence.Files:
+    fields = {"isTrashed": False, "isPinned": False, "textContent": text, "textContentHtml": text}
+    return {"Takeout/Keep/a.json": json.dumps({**fields, "listContent": [{"text": text}]})}
+
+
+def _confluence_csv_files(text: str) -> confluence.Files:
+    bodies = confluence.table("bodycontentid,body,contentid,bodytypeid", (101, text, 1, 2))
+    return {**confluence.csv_export(), "bodycontent.csv": bodies}
+
+
+def _mediawiki_files(text: str) -> confluence.Files:
+    page = f"<page><title>A</title><revision><text>{escape(text)}</text></revision></page>"
+    return {"dump.xml": f"<mediawiki>{page}</mediawiki>"}
 
 
 def _translate(generator: Generator, text: str, folder: Path) -> None:
@@ -128,6 +165,40 @@ _SAMPLES_BY_FILE: Mapping[str, str] = {
     "pocket.csv": exports.POCKET_CSV,
     "a.enex": exports.enex(exports.enex_note("A", "<div>a <b>b</b><en-todo/></div>")),
 }
+_NOTION_PAGE = f"Plans {'1' * 32}"
+_NOTION_MARKDOWN = (
+    f"# Plans\n\nCreated: March 5, 2024 10:00 AM\nSee: Sub (Sub%20{'2' * 32}.md), b\n\n<aside>\n💡 Mind\n\n"
+    f"</aside>\n\n- [x] [Sub](https://www.notion.so/Sub-{'2' * 32}?pvs=21) ![a](Plans/a (1).png) $`x`$\n"
+)
+_NOTION_HTML = (
+    '<html><body><article id="1" class="page"><header><h1 class="page-title">Plans</h1></header>'
+    f'<div class="page-body"><figure class="callout"><div>a</div></figure>{samples.HTML}</div></article>'
+)
+_CONFLUENCE_STORAGE = (
+    confluence.macro("warning", "<p>No <b>gloves</b>&nbsp;</p>", title="Hands")
+    + confluence.macro("code", "<![CDATA[a `b`]]>", language="c")
+    + '<ac:link><ri:page ri:content-title="A"/></ac:link><table><tr><td>a | b</td></tr></table>'
+)
+_EXPORTS: Mapping[str, tuple[Callable[[str], confluence.Files], str]] = {
+    "Notion's Markdown": (lambda text: {f"{_NOTION_PAGE}.md": text}, _NOTION_MARKDOWN),
+    "Notion's HTML": (lambda text: {f"{_NOTION_PAGE}.html": text}, _NOTION_HTML),
+    "Notion's CSV": (
+        lambda text: {f"{_NOTION_PAGE}.md": "# Plans\n", f"Plans/Tasks {'3' * 32}.csv": text},
+        f'Name,See\n"a ""b""",Sub (Sub%20{"2" * 32}.md)\n',
+    ),
+    "Confluence's HTML": (lambda text: confluence.html_export([(1, 0, "A", text)]), samples.HTML),
+    "Confluence's XML": (
+        lambda text: confluence.xml_export(confluence.xml_page(1, "A", text, contentStatus="current")),
+        _CONFLUENCE_STORAGE,
+    ),
+    "Confluence's CSV": (_confluence_csv_files, _CONFLUENCE_STORAGE),
+    "Keep": (_keep_files, samples.MARKDOWN),
+    "Simplenote": (
+        lambda text: {"source/notes.json": json.dumps({"activeNotes": [{"id": "a", "content": text}]})},
+        "[a](simplenote://note/a)\n" + samples.MARKDOWN,
+    ),
+    "MediaWiki's dump": (_mediawiki_files, samples.WIKI),
+}
 _MARKUP = {
     "rst": samples.RST,
     "asciidoc": samples.ASCIIDOC,
@@ -136,11 +207,18 @@ _MARKUP = {
 }
 _PARSERS: Mapping[str, tuple[Parser, str]] = {
     **{name: (partial(_import_file, name), text) for name, text in _SAMPLES_BY_FILE.items()},
+    **{name: (partial(_convert_export, pack), text) for name, (pack, text) in _EXPORTS.items()},
+    "Joplin's Markdown": (partial(_convert_joplin, 1), f"![a](:/{exports.joplin_id(9)})\n{samples.MARKDOWN}"),
+    "Joplin's HTML": (partial(_convert_joplin, 2), f'<img src=":/{exports.joplin_id(9)}">{samples.HTML}'),
     **{generator.name: (partial(_translate, generator), samples.SITE_PAGE) for generator in Generator},
     **{syntax: (partial(_prepare_markup, syntax), text) for syntax, text in _MARKUP.items()},
     "show_raw_parts": (
         partial(_call, show_raw_parts),
         "> ```{=latex}\n\\begin{align}\\label{a}\n`<b>`{=html}",
+    ),
+    "OrgNote.for_terminal": (
+        partial(_call, OrgNote("[[a]]").for_terminal),
+        '``` sh\na\n```\n<span class="a">`b`</span> [c](https://link.invalid/0/x) <https://link.invalid/0/x>',
     ),
     "OrgNote": (partial(_call, OrgNote), samples.ORG),
     **{
@@ -188,6 +266,13 @@ def test_a_parsers_work_grows_with_the_length_of_its_input(name, trials, tmp_pat
         if _stalls(parse, sample[:cut], piece, tmp_path):
             stalling_inputs.append((sample[:cut][-30:], piece))
     assert stalling_inputs == []
+
+
+@pytest.mark.parametrize("name", _EXPORTS)
+def test_the_sample_of_an_export_reaches_its_converter(name, tmp_path):
+    parse, sample = _PARSERS[name]
+    parse(sample, tmp_path)
+    assert any(path.is_file() for path in (tmp_path / "out").rglob("*"))
 
 
 @pytest.mark.parametrize(
