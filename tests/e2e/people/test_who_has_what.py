@@ -144,6 +144,25 @@ def test_a_block_that_is_lifted_denies_no_trust(dev: InsideNode, ben: InsideNode
     assert dev.pkn("people", "Ben")["trusted_you"] is None
 
 
+def test_a_new_key_confirms_nothing_for_a_sleeping_friend(
+    dev: InsideNode, ben: InsideNode, tmp_path: Path
+) -> None:
+    with running(anna := InsideNode("Anna", tmp_path)):
+        befriend(dev, anna)
+        befriend(dev, ben)
+        early = dev.publish("# Nettles", "--to", "trusted")
+        settle()
+        ben.stop()
+        dev.pkn("untrust", "Anna")
+        late = dev.publish("# Docks", "--to", "trusted")
+        dev.pkn("retract", early, "--yes")
+        settle()
+        assert (confirmed(dev, late), holders(dev)) == ({"Ben": False}, ["Ben"])
+        ben.start().connect(dev)
+        settle()
+        assert (confirmed(dev, late), holders(dev)) == ({"Ben": True}, [])
+
+
 def test_a_second_computer_judges_by_its_own_meetings(
     dev: InsideNode, ben: InsideNode, tmp_path: Path
 ) -> None:
