@@ -35,6 +35,13 @@ def format_duration(seconds: int) -> str:
     return f"{hours}:{minutes:02}:{seconds:02}" if hours else f"{minutes}:{seconds:02}"
 
 
+def join_with_and(words: Sequence[str]) -> str:
+    """Join words as a sentence has them: `a`, `a and b`, `a, b and c`."""
+    if len(words) <= 1:
+        return "".join(words)
+    return f"{', '.join(words[:-1])} and {words[-1]}"
+
+
 def summarise_names(names: Sequence[str], limit: int) -> str:
     """Join the first `limit` names and count the rest: `Anna, Bruno and 3 more`."""
     return ", ".join(names[:limit]) + (f" and {len(names) - limit} more" if len(names) > limit else "")

@@ -5,17 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from pkn_protocol.amounts import count
+from pkn_protocol.amounts import count, join_with_and
 from pkn_protocol.control.readership import Holders, Reader, Readership
 from pkn_protocol.naming import PersonName, name_author
 
 MAX_NAMED_READERS = 4
 """A larger group of readers is counted, unless the user asks for the whole list."""
-
-
-def join_with_and(words: Sequence[str]) -> str:
-    *first, last = words
-    return f"{', '.join(first)} and {last}" if first else last
 
 
 def not_trusted_yet(names: Sequence[str]) -> str:

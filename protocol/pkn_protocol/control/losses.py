@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import astuple
 
-from pkn_protocol.amounts import count
+from pkn_protocol.amounts import count, join_with_and
 from pkn_protocol.values import dataclass
 
 INSIDE_WORDS = "inside-words"
@@ -48,7 +48,7 @@ class Losses:
             "file": self.files,
         }
         phrases = [count(number, name) for name, number in counts.items() if number]
-        return " and ".join(filter(None, (", ".join(phrases[:-1]), *phrases[-1:])))
+        return join_with_and(phrases)
 
 
 @dataclass(frozen=True, slots=True)

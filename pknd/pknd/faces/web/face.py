@@ -59,7 +59,6 @@ from pknd.faces.web.common.words import (
     format_date_time,
     format_relative_time,
     format_utc_date,
-    join_with_and,
     speaker_from_person,
     summarise_names,
 )
@@ -334,7 +333,7 @@ class Face:
             "calendar_day": format_calendar_day,
             "moment": format_date_time,
             "digest": digest,
-            "listed": join_with_and,
+            "listed": amounts.join_with_and,
             "sentence": as_sentence,
             "relative_to": lambda path, folder: path.removeprefix(f"{folder}{os.sep}"),
             "counted": amounts.count,

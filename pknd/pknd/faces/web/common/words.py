@@ -8,6 +8,7 @@ from dataclasses import replace
 from datetime import UTC, date, datetime, timedelta
 
 from pkn_protocol import amounts
+from pkn_protocol.amounts import join_with_and as join_with_and
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary
@@ -204,11 +205,6 @@ def as_sentence(text: str) -> str:
     """Give a message of the daemon its capital letter and its full stop."""
     first_letter = text[:1] if text.startswith(("pkn ", "pknd ")) else text[:1].upper()
     return first_letter + text[1:] + ("" if text[-1:] in ".?!" else ".")
-
-
-def join_with_and(words: list[str]) -> str:
-    """Join words as a sentence has them: `a`, `a and b`, `a, b and c`."""
-    return words[0] if len(words) == 1 else f"{', '.join(words[:-1])} and {words[-1]}" if words else ""
 
 
 def describe_dimensions(item: ItemDetail) -> str:

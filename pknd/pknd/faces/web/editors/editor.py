@@ -14,13 +14,13 @@ from typing import Any
 from aiohttp import web
 from multidict import MultiMapping
 
+from pkn_protocol.amounts import join_with_and
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail, PublishRequest
 from pknd.base.errors import DomainError
 from pknd.base.services import Upload
 from pknd.faces.control.replies import explain_error
 from pknd.faces.web.common.pending import PendingFile
-from pknd.faces.web.common.words import join_with_and
 from pknd.faces.web.editors.draft_forms import (
     STORED_FILE_KEY,
     describe_cause,

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from aiohttp import web
 
+from pkn_protocol.amounts import join_with_and
 from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import News, NewsReason
@@ -15,7 +16,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.common.trees import TreeRoot
-from pknd.faces.web.common.words import format_relative_time, join_with_and
+from pknd.faces.web.common.words import format_relative_time
 from pknd.faces.web.face import FACE, ON_PHONE, Face, KnownPeople, digest, form_field, redirect_to
 from pknd.faces.web.news.friends import newest_notes, recent_friends, top_folders
 from pknd.faces.web.news.rows import news_rows, people_rows, shown_feed_entries

@@ -12,7 +12,7 @@ from pkn_protocol import amounts
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.mailboxes import Mailbox
 from pknd.faces.web.common.advice import StepLink
-from pknd.faces.web.common.words import as_sentence, format_relative_time, join_with_and
+from pknd.faces.web.common.words import as_sentence, format_relative_time
 from pknd.faces.web.face import FACE, ON_PHONE, Face, KnownPeople
 from pknd.faces.web.notices.board import SHARING_PAUSED, NoticeBoard, PageNotice, Urgency
 from pknd.faces.web.notices.computer import delivery_notice, start_page_notices
@@ -95,7 +95,7 @@ def _mailbox_notices(mailbox: Mailbox) -> Iterator[PageNotice]:
         advice = "pkn waits five minutes for the other files."
         yield notice("waiting", "A file in the mailbox removes an admin.", advice, "Mailbox")
     if mailbox.pending_removals:
-        text = f"The removal of {join_with_and(list(mailbox.pending_removals))} is pending."
+        text = f"The removal of {amounts.join_with_and(list(mailbox.pending_removals))} is pending."
         code = "removal-pending"
         advice = "No other member has confirmed it yet."
         if mailbox.removal_vanished:
