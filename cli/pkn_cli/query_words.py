@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
 import click
@@ -10,9 +9,7 @@ import click
 from pkn_cli.context import App
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.safe_text import sanitized
-
-_AUTHOR_GUESS = re.compile(r"(?:from|by):([^\s@]+)")
-"""Other programs' filter for an author. It stays a word here, since mails and code contain it."""
+from pkn_protocol.search.guessed_filters import find_author_guess
 
 
 def check_query_words(app: App, words: Sequence[str]) -> None:
@@ -37,8 +34,8 @@ def check_query_words(app: App, words: Sequence[str]) -> None:
         app.note(
             f"pkn: {word} excludes the word '{word[1:]}'; did you mean {option}? A command goes in quotes."
         )
-    if person := next((match[1] for word in words if (match := _AUTHOR_GUESS.fullmatch(word))), None):
-        app.note(sanitized(f"pkn: to find only items by {person}, type author:{person}"))
+    if guess := find_author_guess(" ".join(words)):
+        app.note(sanitized(f"pkn: to find only items by {guess.person}, type author:{guess.person}"))
 
 
 def _build_unknown_option_error(option: str, words: Sequence[str]) -> click.NoSuchOption:

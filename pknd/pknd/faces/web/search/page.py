@@ -12,6 +12,7 @@ from yarl import URL
 from pkn_protocol import amounts
 from pkn_protocol.control.query import Hit, QueryResult
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.search.guessed_filters import find_author_guess
 from pkn_protocol.search.weak_hits import describe_missing_words, words_missing_in_all
 from pkn_protocol.values import value_class
 from pknd.faces.web.common.advice import StepLink
@@ -138,6 +139,12 @@ class SearchPage:
         if self.result.excluded:
             return as_sentence(self.result.hint)
         return "" if self.result.unquoted else self.result.hint
+
+    @property
+    def author_link(self) -> StepLink | None:
+        """The search that a word such as `from:Ben` may have meant."""
+        guess = find_author_guess(self.params.words)
+        return StepLink(f"author:{guess.person}", self.params.address(q=guess.query)) if guess else None
 
     @property
     def more_link(self) -> StepLink | None:
