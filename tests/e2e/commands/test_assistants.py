@@ -11,6 +11,7 @@ import pytest
 from mcp import Client, StdioServerParameters
 
 from tests.support.authoring import PAGE
+from tests.support.chain import link
 from tests.support.harness import PKN, running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.recordings import VTT, sound
@@ -62,6 +63,27 @@ async def test_it_learns_of_code_and_missing_words_but_not_from_private_notes(an
     [note] = reply["notes"]
     assert note["passage_lines"] == [{"text": "Close the tunnel:"}, {"code": "ssh -O exit"}]
     assert reply["missing_words"] == ["bastion"] and "weak" not in note
+
+
+async def test_it_learns_who_wrote_a_comment_and_whose_name_is_unverified(tmp_path: Path) -> None:
+    anna, carla, bea = people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea")]
+    with running(*people):
+        link(*people)
+        question = anna.pkn("ask", "Which glue holds on glass?", "--onward")["item"]
+        settle()
+        carla.pkn("share", question, "--to", "Bea", "--onward")
+        settle()
+        bea.pkn("answer", bea.pkn("questions")["questions"][0]["item"], "Silicone.", "--onward")
+        note = bea.publish("# Kiln\n\nFire the kiln slowly.", "--to", "public")
+        bea.pkn("comment", note, "Overnight is best.")
+        settle()
+        async with assistant(anna, "--ask-people") as client:
+            answer = (await call(client, "read", note=question))["comments"][-1]
+            far_note = await call(client, "read", note=note)
+            [expert] = (await call(client, "who_knows", subject="kiln"))["friends_friends"]
+    assert (answer["by"], answer["original_writer"]) == ("Carla", "Bea")
+    for person, key in ((far_note, "by"), (far_note["comments"][0], "by"), (expert, "name")):
+        assert (person[key], person["name_is_claimed"], person["through"]) == ("Bea", True, "Carla")
 
 
 async def test_it_reads_a_long_note_in_parts(anna: InsideNode) -> None:
