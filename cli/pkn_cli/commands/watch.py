@@ -22,7 +22,7 @@ from pkn_cli.output.items import listed_id, title_of
 from pkn_cli.output.looking import describe_state, print_searches
 from pkn_cli.output.news import print_match
 from pkn_cli.output.piped import wording
-from pkn_cli.output.references import item_ref, person_ref
+from pkn_cli.output.references import item_ref, person_ref, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.query_words import check_query_words
@@ -152,11 +152,15 @@ def _build_watched_request(
     return WatchedRequest(item, folder, circle, author)
 
 
+def _name_tree_owner(watched: Watched) -> str:
+    return worded(watched.owner) if watched.owner else watched.circle or ""
+
+
 def _describe_watched_target(watched: Watched) -> str:
     if watched.item is not None:
         return f'"{title_of(watched.title)}"'
     folder_text = "all" if watched.folder == "/" else f'the folder "{watched.folder[1:]}"'
-    tree_owner = watched.circle or watched.author_name
+    tree_owner = _name_tree_owner(watched)
     return sanitized(f"{folder_text} of {tree_owner}" if tree_owner else folder_text)
 
 
@@ -226,7 +230,7 @@ def list_watches(app: App, name: tuple[str, ...]) -> None:
                     "(folder)" if watched_target.item is None else item_ref(watched_target.item),
                     watched_target.title + " (in the trash)" * watched_target.trashed,
                     watched_target.folder,
-                    watched_target.circle or watched_target.author_name or "",
+                    _name_tree_owner(watched_target),
                     ago(watched_target.made),
                 ]
                 for watched_target in listing.watched

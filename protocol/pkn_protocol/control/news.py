@@ -14,6 +14,7 @@ from pkn_protocol.control.sign_offs import SIGNATURES_TYPE, ReadRequest
 from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.control.verdicts import mark_note
+from pkn_protocol.naming import PersonName, name_by_id
 from pkn_protocol.values import dataclass
 
 DEFAULT_LINES = 100
@@ -485,6 +486,12 @@ class Watched:
     author: str | None = None
     author_name: str | None = None
     trashed: bool = False
+    author_claimed: bool = False
+
+    @property
+    def owner(self) -> PersonName | None:
+        """The person whose folder is watched. None for a page, and for a team's folder."""
+        return name_by_id(self.author, self.author_name, claimed=self.author_claimed) if self.author else None
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,6 +14,7 @@ from tests.support.chromium import Visit, chromium  # noqa: F401
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.machines import join
+from tests.support.page import read_view
 
 slow = pytest.mark.slow
 on_posix = pytest.mark.needs("posix")
@@ -64,8 +65,7 @@ def test_no_template_prints_a_name_without_its_mark():
     texts = {
         path.name: re.sub(r"avatar\([^)]*\)", "", path.read_text("utf-8")) for path in folder.rglob("*.html")
     }
-    # A watched folder's reply has only the name.
-    assert {name for name, text in texts.items() if "author_name" in text} <= {"watched.html"}
+    assert [name for name, text in texts.items() if "author_name" in text] == []
 
 
 @slow
@@ -79,6 +79,51 @@ def test_a_vouched_person_does_not_pass_for_the_friend_whose_name_she_takes(tmp_
         settle()
         for command in (["questions"], ["list"], ["query", "door"]):
             assert f"~Саrla ({bea.id[8:20]}) (claimed)" in anna.run(*command).stdout, command
+        anna.pkn("watch", "for", "--folder", "/", "--author", bea.id)
+        assert "(claimed)" in anna.run("watch", "list").stdout
+        [watched] = anna.pkn("watch", "list")["watched"]
+        assert (watched["author_name"], watched["author_claimed"]) == (f"Саrla ({bea.id[8:20]})", True)
+        assert f"“Саrla ({bea.id[8:20]})”" in read_view(anna, "/watched").xpath(
+            "//li//p[@class='note']/text()"
+        )
+
+
+@slow
+def test_a_colleague_does_not_pass_for_the_friend_whose_name_she_imitates(tmp_path):
+    anna, carla, other = people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "CarIa")]
+    with running(*people):
+        link(anna, carla)
+        anna.pkn("team", "new", "aero")
+        other.pkn("join", anna.pkn("invite", "--team", "aero")["invitation"], "--yes")
+        settle()
+        other.publish("# Door code\n", "--to", "aero")
+        settle()
+        assert [hit["author_name"] for hit in anna.query("door")] == [f"CarIa ({other.id[8:20]})"]
+
+
+@slow
+def test_sites_and_feeds_have_no_petname_and_no_go_between(tmp_path):
+    anna, carla, bea = people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea")]
+    with running(*people):
+        link(*people)
+        anna.pkn("trust", "Carla", "Grumpy")
+        own_item = publish(anna, "# Kiln\n\nFire it slowly.\n")
+        publish(carla, "# Glaze\n\nStir it first.\n")
+        carla.pkn("comment", own_item, "Overnight is best.")
+        assert "through Grumpy" in anna.run("show", publish(bea)).stdout
+        folder = tmp_path / "out"
+        folder.mkdir()
+        anna.pkn("export", "site", str(folder / "site"), "--all")
+        anna.pkn("export", "feed", str(folder / "all.xml"), "--all")
+        anna.pkn("export", "feed", str(folder / "friend.xml"), "--author", "Grumpy")
+        anna.pkn("export", "feed", str(folder / "query.xml"), "--all", "--query", "author:Grumpy glaze")
+        anna.pkn("export", "bundle", str(folder / "notes.car"), "--all")
+    files = {path.name: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+    assert b"Glaze" in files["friend.xml"] and b"Glaze" in files["query.xml"]
+    assert b"Autoclave" in files["all.xml"]
+    assert [
+        name for name, data in files.items() if b"grumpy" in data.lower() or b"through Carla" in data
+    ] == []
 
 
 @slow
@@ -97,6 +142,12 @@ def test_a_passed_on_answer_keeps_its_writer_and_takes_no_friends_name(tmp_path)
         for command in (["show", question], ["news"], ["query", "silicone"]):
             assert "“Carla”, through Carla" in anna.run(*command).stdout, command
         assert "\n│ Carla · 1s ago · huqcphy3sb" in anna.run("show", question).stdout
+        [answer] = [comment for comment in anna.pkn("show", question)["comments"] if comment["speaker"]]
+        assert answer["reply_name"] == "“Carla”"
+        assert "“Carla” gets your key" in anna.run("comment", answer["id"], "--introduce").stderr
+        # The quotation marks would tell others that Anna knows a person of that name.
+        anna.pkn("comment", answer["id"], "--introduce", "--yes")
+        assert "[An invitation for Carla]" in anna.pkn("show", question)["comments"][-1]["text"]
 
 
 @slow
@@ -113,6 +164,27 @@ def test_a_result_names_the_friend_who_knows_its_author(tmp_path):
         assert "through Carla" in anna.run("show", item).stdout
         assert anna.asked_of_disk("SELECT supplier FROM supplied") == [(carla.inside.env.keys.author,)]
         assert did_key(carla.inside.env.keys.author) in anna.pkn("people", bea.id)["known_by"]
+
+
+@slow
+def test_the_friend_who_answered_supplies_a_text_that_the_other_lacks(tmp_path, monkeypatch):
+    monkeypatch.setattr("pknd.network.contents.fetcher.DOCUMENT_BYTES", 1024)
+    monkeypatch.setattr("pknd.library.contents.reader._OFFLINE_WAIT_SECONDS", 10.0)
+    people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben", "Carla", "Bea", "Dora")]
+    anna, ben, carla, bea, dora = people
+    with running(*people):
+        link(ben, anna, carla, bea, dora, ben)
+        item = publish(bea, "# Autoclave\n\n" + "Descale it with vinegar. " * 4000 + "The end.\n")
+        assert ben.pkn("show", item)["have_payload"]
+        assert not carla.query("autoclave", "--local")[0]["have_payload"]
+        for person in (bea, carla, dora):
+            person.stop()
+        [hit] = anna.query("autoclave")
+        assert hit["known_by"]["author_name"] == "Carla"
+        carla.start()
+        carla.connect(anna)
+        settle()
+        assert "The end." in anna.pkn("show", item)["text"]
 
 
 @slow

@@ -12,7 +12,7 @@ from itertools import product
 from typing import NamedTuple
 from weakref import WeakKeyDictionary, WeakSet
 
-from cachetools import TTLCache
+from cachetools import LRUCache, TTLCache
 
 from pkn_protocol import amounts
 from pkn_protocol.channel import messages as m
@@ -97,6 +97,7 @@ _MAX_ASKED_PEERS = 3
 _MAX_LINKS_PER_READ = 16
 """Limit on the missing link targets that are fetched when an item is read."""
 _MAX_REMEMBERED_LINKS = 4096
+_MAX_REMEMBERED_SUPPLIERS = 1024
 _LINK_RETRY_SECONDS = 600.0
 """Time before a dead link is tried again."""
 _FAILURE_MESSAGES = {
@@ -167,6 +168,8 @@ class Copies:
         self._fetcher = fetcher
         self._unresponsive_until: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
         self._requested_links = TTLCache[Cid, bool](_MAX_REMEMBERED_LINKS, _LINK_RETRY_SECONDS, env.monotonic)
+        self._first_suppliers = LRUCache[Cid, AuthorId](_MAX_REMEMBERED_SUPPLIERS)
+        """The people who answered with the items that were then opened through another friend."""
         self._shared_items_fetch_lock = asyncio.Lock()
         self._wakeup = env.store.changes.wakeup(Topic.CONNECTIONS)
         self._edited_items: set[Cid] = set()
@@ -190,6 +193,8 @@ class Copies:
         if is_local:
             return
         if plan.update:
+            if plan.copy and plan.copy.supplier not in plan.update.people[:1]:
+                self._first_suppliers[plan.copy.item] = plan.copy.supplier
             await self._fetch_state(plan.update, is_opened=True)
             if is_read:
                 # The new version may have other links.
@@ -289,6 +294,19 @@ class Copies:
         Return None if the go-between has the content now. Otherwise return a reason for the user, which may
         be empty.
         """
+        problem = await self._ask_next_hop(record)
+        return None if problem is None or await self._ask_first_supplier(record) else problem
+
+    async def _ask_first_supplier(self, record: Record) -> bool:
+        """Let the person who answered with an item supply it again. Tell whether they have its content."""
+        supplier = self._first_suppliers.get(record.item_id)
+        if supplier is None or supplier not in self._network.connected_authors():
+            return False
+        await self._fetch_state(FetchPlan(record.item_id, record.id, (supplier,)), is_opened=True)
+        reply = await self.request_content(record)
+        return reply is not None and reply.lacks == "nothing"
+
+    async def _ask_next_hop(self, record: Record) -> str | None:
         view = self._people.view
         payload = body_of(record).payload
         copy = await self._env.store.read(lambda db: copy_of(db, record.item_id))
@@ -376,6 +394,9 @@ class Copies:
         ref_names_version = record.item is not None and ids.includes(record.id)
         needs_update = opening.is_read or opening.is_hit or (opening.is_download and not ref_names_version)
         update = plan_update(db, item, view) if needs_update else None
+        if update:
+            # The result has named a friend who knows the author, so that friend is asked first.
+            update = update._replace(people=(*view.leads.get(record.author, ())[:1], *update.people))
         if opening.is_local and record.author in view.leads:
             return _OpenItemPlan(None, None, [])
         copy = copy_of(db, item) or copy_for_lead_item(db, record, view, self._env.now())

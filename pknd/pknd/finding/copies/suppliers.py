@@ -41,12 +41,11 @@ def plan_update(db: sqlite3.Connection, item: Cid, view: PeopleView) -> FetchPla
     stored = current_version(db, item)
     if stored is None or stored.record.audience or is_synced(db, stored.record, view):
         return None
-    # The result has named a friend who knows the author, so that friend is asked first.
-    people = [*view.leads.get(stored.record.author, ())[:1]]
+    people: list[AuthorId] = []
     copy = copy_of(db, item)
     if copy:
         people += [copy.supplier, copy.author]
-    people += view.leads.get(stored.record.author, ())[1:]
+    people += view.leads.get(stored.record.author, ())
     if stored.record.kind == "page":
         people += [writer for writer in writers_of(db, item) if writer in view.neighbours]
     people += [share.people[0] for share in plan_shared_items(db, "item = ?", item)]

@@ -286,9 +286,9 @@ def _describe_watch(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, n
         )
     owner = parse_did_key(target.tree)
     folder = TreeReader(db, ItemFilter(now=now), owner).folder(target.path)
-    name = view.label(owner)
+    name, is_claimed = view.name(owner)
     return Watched(
-        folder.title or folder.name or name,
+        folder.title or folder.name or view.label(owner),
         row.created_at,
         None,
         target.path,
@@ -296,4 +296,5 @@ def _describe_watch(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, n
         target.tree,
         name,
         is_trashed,
+        is_claimed,
     )

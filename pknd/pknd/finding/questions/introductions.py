@@ -123,7 +123,7 @@ class Introductions:
         view = self._social_wing.people.view
         store = self._env.store
         my_name = public_name(view, view.me)
-        base_name = f"{_first_name(my_name)} and {_first_name(addressee.name)}"
+        base_name = f"{_first_name(my_name)} and {_first_name(addressee.public_name)}"
         used_names = {circle.name.casefold() for circle in view.circles.values()}
         name = await store.write(lambda db: _reserve_team_name(db, view.me, base_name, used_names))
         await self._social_wing.circles.create(name, CircleRequest())
@@ -142,7 +142,7 @@ class Introductions:
 
     async def _accept_offer(self, ref: str, offer: _IntroductionOffer, request: IntroduceRequest) -> Remark:
         """Join the team of an offer's invitation, once the user has agreed to the terms."""
-        name = offer.sender_name
+        name = self._social_wing.people.view.passed_on_name(offer.sender_name, offer.go_between)
         text = await self._enclosures.read_received_text(offer.note, offer.go_between)
         if text is None:
             raise DomainError(ErrorCode.RETRACTED, "this offer was withdrawn", "make one of your own")

@@ -80,6 +80,9 @@ class Addressee:
     question: str
     person: AuthorId
     name: str
+    """The name for the user's own screens."""
+    public_name: str
+    """The name for a text that other people get."""
     other_side: OtherSide | None
     comment_readers: str
     delay_warning: str
@@ -205,7 +208,7 @@ class NoteAnswers:
         self, ref: str, addressee: Addressee, text: str, enclosed: SignedEnclosure
     ) -> Remark:
         """Write a comment on `ref` that has `text` and a link to the enclosed note or invitation."""
-        name = "".join(char for char in addressee.name if char not in "[]\\`<%@")
+        name = "".join(char for char in addressee.public_name if char not in "[]\\`<%@")
         label = "An invitation" if enclosed.introduces else "A note"
         link = f"[{label} for {name}](pkn:{cid_text(enclosed.note)})"
         request = CommentRequest(f"{text.strip()}\n\n{link}", onward=addressee.other_side is not None)
@@ -219,9 +222,11 @@ class NoteAnswers:
         if other_side:
             person = other_side.go_between
             name = other_side.name
+            name_for_others = other_side.public_name
         else:
             person = state.owner or question.record.author
-            name = public_name(view, person)
+            name = view.label(person)
+            name_for_others = public_name(view, person)
         problem = _reason_cannot_enclose(view, person, other_side)
         if problem:
             raise DomainError(ErrorCode.CONFLICT, problem, "answer in words")
@@ -232,6 +237,7 @@ class NoteAnswers:
             cid_text(state.item),
             person,
             name,
+            name_for_others,
             other_side,
             _describe_comment_readers(view, state, other_side),
             self._delay_warning(view, person),

@@ -34,6 +34,7 @@ _OBSTACLE_MESSAGES = {
     ForwardingObstacle.CARRIER_CANNOT_READ: "{carrier} cannot read it, since you no longer trust {carrier}",
     ForwardingObstacle.LIMIT: f"{{carrier}} passes on only your first {MAX_ANSWERS} comments",
 }
+_NAMELESS_WRITER = "the answer's writer"
 _UNREAD_BY_CARRIER = (ForwardingObstacle.CARRIER_LEFT, ForwardingObstacle.CARRIER_CANNOT_READ)
 
 
@@ -47,10 +48,16 @@ class OtherSide:
     crossing: ForwardingRoute
     """The route that the user's comment takes through the go-between."""
     name: str
+    """The name for the user's own screens, in quotation marks if it could be taken for a known person's."""
     readers: str
     """Description of all the people who can read a forwarded comment."""
     problem: str
     """The reason why the user's comment is not forwarded to the other party, or "" if it is forwarded."""
+
+    @property
+    def public_name(self) -> str:
+        """The name as the go-between gave it, for a text that other people get."""
+        return self.crossing.name or _NAMELESS_WRITER
 
     @property
     def go_between(self) -> AuthorId:
@@ -75,9 +82,9 @@ def describe_other_side(
     if route is None:
         return None
     go_between_name = view.label(route.carrier)
-    name = route.name or "the answer's writer"
+    name = view.passed_on_name(route.name, route.carrier) if route.name else _NAMELESS_WRITER
     if referral := side.referral:
-        readers = Passing(asker=referral.asker, readers=referral.readers).readers_in_words
+        readers = Passing(asker=name, readers=referral.readers).readers_in_words
     elif side.relays:
         readers = f"{name} (and {name}'s team, if {go_between_name} asked a team)"
     else:

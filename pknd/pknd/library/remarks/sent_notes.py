@@ -46,7 +46,8 @@ def describe_other_readers(
 ) -> str:
     """Name the people outside an item's audience who may read its answers or a copy. Return "" if none."""
     if referral := referral_in(version):
-        return f"answers go to {Passing(asker=referral.asker, readers=referral.readers).readers_in_words}"
+        asker = view.passed_on_name(referral.asker, version.author)
+        return f"answers go to {Passing(asker=asker, readers=referral.readers).readers_in_words}"
     names = [name for copy in sent_copies for name in (copy.recipient, copy.carrier) if name]
     is_for_readers = any(copy.for_readers for copy in sent_copies)
     if is_enclosure(version) and (found := find_answer(db, version)):

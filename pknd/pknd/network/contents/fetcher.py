@@ -331,7 +331,8 @@ class Fetcher:
         if shared_download is None:
             raise LookupError("it has no content")
         if dial and stored.record.audience is None:
-            shared_download.download.last_resort = partial(self._try_fetch_via_friend, stored.record)
+            download = shared_download.download
+            download.last_resort = partial(self._try_fetch_via_friend, download, stored.record)
         shared_download.followers += 1
         try:
             yield shared_download
@@ -348,9 +349,13 @@ class Fetcher:
                 if not shared_download.download.has_fetched_all:
                     shared_download.task.cancel()
 
-    async def _try_fetch_via_friend(self, record: Record) -> bool:
+    async def _try_fetch_via_friend(self, download: ContentDownload, record: Record) -> bool:
         problem = await self.fetch_via_friend(record) if self.fetch_via_friend else ""
         self.friend_problems[record.id] = problem or ""
+        if problem is None and download.allowed_sources:
+            # Another friend may have become the supplier.
+            new_sources = await self._env.store.read(partial(self._allowed_sources, record=record))
+            download.allowed_sources = {*download.allowed_sources, *new_sources}
         return problem is None
 
     async def stop(self) -> None:

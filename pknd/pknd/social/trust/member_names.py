@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import field
 from functools import lru_cache
 from itertools import count
@@ -13,6 +13,7 @@ from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.rosters import MEMBER_NAME_BYTES, member_name
 from pkn_protocol.teams.team import AnyCircle
 from pkn_protocol.values import value_class
+from pknd.social.trust.namesakes import name_skeleton
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 SELF_NAMES = ("me", "self", "you")
@@ -55,21 +56,33 @@ def index_member_names(circles: Collection[AnyCircle], used_names: Collection[st
                     (current if person in people else former).setdefault(typed, set()).add(person)
     by_name = former | current
     names = [pair for circle in circles for pair in circle.names.items()]
+    look_alikes = _find_look_alikes((*(name for _, name in names), *used_names, *SELF_NAMES))
+    misleading = {name for _, name in names if name in look_alikes or contains_key(name)}
     display_names = {
         member: name
         for member, name in names
-        if by_name.get(normalise_name(name)) == {member} and not contains_key(name)
+        if by_name.get(normalise_name(name)) == {member} and name not in misleading
     }
     people_by_name: dict[str, set[AuthorId]] = {}
     for member, name in names:
         people_by_name.setdefault(normalise_name(name), set()).add(member)
     for member, name in names:
         if member not in display_names and (
-            len(people_by_name[normalise_name(name)]) > 1 or contains_key(name)
+            len(people_by_name[normalise_name(name)]) > 1 or name in misleading
         ):
             display_names[member] = name_with_key(name, did_key(member))
             by_name[normalise_name(display_names[member])] = {member}
     return MemberNames(by_name, display_names)
+
+
+def _find_look_alikes(names: Iterable[str]) -> set[str]:
+    """Find the names that read like another one, but are typed differently."""
+    names_by_look: dict[str, set[str]] = {}
+    for name in names:
+        names_by_look.setdefault(name_skeleton(name), set()).add(name)
+    return {
+        name for group in names_by_look.values() if len(set(map(normalise_name, group))) > 1 for name in group
+    }
 
 
 def unused_name(circle: AnyCircle, requested_name: str) -> str:
@@ -86,7 +99,7 @@ def unused_name(circle: AnyCircle, requested_name: str) -> str:
 
 def contains_key(name: str) -> bool:
     """Tell whether a name could pass for a result of `name_with_key`."""
-    return "z6mk" in normalise_name(name)
+    return "z6mk" in name_skeleton(name)
 
 
 @lru_cache(maxsize=4096)

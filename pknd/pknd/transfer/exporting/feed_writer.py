@@ -6,8 +6,10 @@ The result is written to a file, or served to programs on this machine.
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from hashlib import blake2b
 from urllib.parse import urlencode
 
@@ -19,6 +21,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import MAX_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.ids import Cid, did_key, parse_cid, parse_did_key
+from pkn_protocol.search.filters import split_filters
 from pkn_protocol.values import value_class
 from pknd.finding.search.service import Queries
 from pknd.finding.search.unquoted_retry import final_result
@@ -30,7 +33,8 @@ from pknd.library.reading.filters import saved_filters
 from pknd.library.versions.incomplete_text import incomplete_item_warning
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
-from pknd.social.trust.view import CurrentView
+from pknd.social.trust.references import find_person
+from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.watches import find_watch
 from pknd.storage.store.records.items.states import state_of
@@ -51,6 +55,16 @@ def is_allowed_in_feed(choice: FeedChoice, audience: str) -> bool:
     A feed must not show an item to anybody outside the item's audience.
     """
     return not widens_audience(audience, choice.audience)
+
+
+def _with_key_as_author(db: sqlite3.Connection, view: PeopleView, choice: FeedChoice) -> FeedChoice:
+    """Name a feed's author by key. The user may have typed a petname, which the id and title would show."""
+    words, typed_filters = split_filters(choice.query or "")
+    author = choice.author or typed_filters.author
+    if author is None:
+        return choice
+    query = words if typed_filters.author else choice.query
+    return replace(choice, author=did_key(find_person(db, view, author)), query=query)
 
 
 def _suits_feed_type(choice: FeedChoice, item: ItemSummary) -> bool:
@@ -95,7 +109,9 @@ class FeedWriter:
         found_items = await (
             self._list_items(choice) if choice.query is None else self._query_items(choice, choice.query)
         )
+        view = self._people.view
         choice = self.normalise_audience(choice)
+        choice = await self._env.store.read(partial(_with_key_as_author, view=view, choice=choice))
         allowed_items = [
             item
             for item in found_items
