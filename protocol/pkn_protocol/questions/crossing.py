@@ -48,6 +48,8 @@ class ForwardingRoute(NamedTuple):
     relays: bool
     """Whether the go-between's program also forwards enclosures (notes attached to comments)."""
     obstacle: ForwardingObstacle | None
+    number: str = ""
+    """The end of `name` that tells namesakes in a thread apart, such as " (2)"."""
 
     @property
     def accepts_onward(self) -> bool:
@@ -76,13 +78,16 @@ def find_forwarding_route(
     if copy is None or copy.comment.mark != PASSED_ON:
         return None
     speaker = speaker_labels(side).get(copy.comment_id)
+    number = (speaker or "").removeprefix(copy.comment.speaker or "")
     if side.owner != people.me:
-        return ForwardingRoute(copy.author, speaker, relays=False, obstacle=ForwardingObstacle.NOT_ASKER)
+        return ForwardingRoute(
+            copy.author, speaker, relays=False, obstacle=ForwardingObstacle.NOT_ASKER, number=number
+        )
     if speaker is None:
         return ForwardingRoute(copy.author, None, relays=False, obstacle=ForwardingObstacle.OLD_CARRIER)
     has_ended = side.has_ended or _has_referral_ended(side, copy)
     obstacle = _find_forwarding_obstacle(side, people, copy.author, comment_id, has_ended=has_ended)
-    return ForwardingRoute(copy.author, speaker, relays=True, obstacle=obstacle)
+    return ForwardingRoute(copy.author, speaker, relays=True, obstacle=obstacle, number=number)
 
 
 def onward_posts(side: Side, writer: AuthorId) -> dict[Cid, Post]:

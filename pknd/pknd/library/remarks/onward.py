@@ -82,7 +82,9 @@ def describe_other_side(
     if route is None:
         return None
     go_between_name = view.label(route.carrier)
-    name = view.passed_on_name(route.name, route.carrier) if route.name else _NAMELESS_WRITER
+    name = _NAMELESS_WRITER
+    if route.name:
+        name = view.passed_on_name(route.name.removesuffix(route.number), route.carrier) + route.number
     if referral := side.referral:
         readers = Passing(asker=name, readers=referral.readers).readers_in_words
     elif side.relays:
