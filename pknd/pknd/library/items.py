@@ -50,7 +50,7 @@ from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.library.contents.payloads import retains_location
 from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
-from pknd.library.contents.secret_check import check_secret
+from pknd.library.contents.secret_check import refuse_secret
 from pknd.library.deleting.erasing import ErasureService
 from pknd.library.deleting.old_versions import OldVersions
 from pknd.library.deleting.retract import Retractor
@@ -68,7 +68,7 @@ from pknd.library.links.mentions import Mentions, has_mentions
 from pknd.library.links.service import LinkService
 from pknd.library.links.warnings import file_warnings
 from pknd.library.publishing.attachments import is_note_name
-from pknd.library.publishing.drafts import content_warnings
+from pknd.library.publishing.drafts import content_warnings, warn_of_unshown
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
@@ -250,6 +250,7 @@ class Items:
             missing_file_warnings = file_warnings(db, signed_draft.record, parsed) if is_text_file else ()
             return (
                 *content_warnings(parsed),
+                *warn_of_unshown(parsed, signed_draft.draft.audience),
                 *conversion.notes,
                 *publication_plan.warnings,
                 *extra_warnings,
@@ -360,9 +361,11 @@ class Items:
         if request.path is None and request.text is None and item.payload is not None and plan.text is None:
             await self.contents.require(base_version, _FETCH_SECONDS)
         audience = base_version.record.audience or PUBLIC
-        await asyncio.to_thread(check_secret, request.path, request.text, audience)
         parsed = await asyncio.to_thread(
             apply_edit, self._env.store, base_version, item, request, self._people.view, plan.text
+        )
+        await asyncio.to_thread(
+            refuse_secret, request.path, request.text, audience, parsed.credentials if request.path else ()
         )
         is_same_content = parsed.data is None and parsed.path is None and item.payload is not None
         if is_same_content:

@@ -45,7 +45,7 @@ from pknd.library.audience_changes.wording import (
     erased_records,
     summarise_change,
 )
-from pknd.library.contents.secret_check import check_secret
+from pknd.library.contents.secret_check import refuse_secret
 from pknd.library.deleting.annexes import signed_texts
 from pknd.library.deleting.erasing import Deletion
 from pknd.library.deleting.service import DeletionService
@@ -233,7 +233,7 @@ class AudienceChanger:
 
         plan = await store.read(read_plan)
         if widens_audience(plan.item.audience, plan.audience, people):
-            await asyncio.to_thread(_check_text_secrets, text, plan.audience)
+            await asyncio.to_thread(refuse_secret, None, text, plan.audience)
         for replaced in (plan.item, *plan.attachments):
             await self._require_content(replaced.version)
             if widens_audience(replaced.audience, plan.audience, people) and (
@@ -415,10 +415,3 @@ def _check_erasure_limit(
             "after erasing so much, members with a pkn older than 0.4 could not sync",
             "have them update first, or share a copy",
         )
-
-
-def _check_text_secrets(text: str, audience: str) -> None:
-    try:
-        check_secret(None, text, audience)
-    except DomainError as error:
-        raise DomainError(error.code, error.message, "take it out of the text first") from None

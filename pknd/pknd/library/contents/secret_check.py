@@ -56,3 +56,16 @@ def check_secret(
             f"{name} holds {secret}, and {readers} could read it",
             NextStep(Step.PUBLISH_ANYWAY),
         )
+
+
+def refuse_secret(
+    path: str | None, text: str | None, audience: str, credentials: Sequence[Credential] = ()
+) -> None:
+    """Do as `check_secret`, for a request that has no way to insist. Blocking."""
+    try:
+        check_secret(path, text, audience, credentials)
+    except DomainError as error:
+        if error.code != ErrorCode.CONFIDENTIAL:
+            raise
+        hint = "take it out of the text first; if it is only an example, replace most of it with xxxx"
+        raise DomainError(error.code, error.message, hint) from None

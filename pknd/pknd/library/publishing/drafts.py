@@ -10,8 +10,10 @@ from pknd.formats.capture.fields.language import stemming_warning
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES, ParsedContent
 from pknd.formats.capture.syntax.comments import comment_spans
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
+from pknd.formats.hidden_content import hidden_content_warning
 from pknd.formats.missing_text import SCAN_PROBLEMS
 from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis
+from pknd.social.trust.own_circles import PRIVATE
 
 _MAX_BYTES_PER_CHAR = 4
 
@@ -35,6 +37,15 @@ def content_warnings(parsed: ParsedContent) -> tuple[str, ...]:
     if len(parsed.tags) > limits.TAGS:
         warnings.append(f"it has {len(parsed.tags)} tags; only the first {limits.TAGS} are kept")
     return (*warnings, *hidden_comments_notice(len(comment_spans(parsed.text or "", parsed.syntax))))
+
+
+def warn_of_unshown(parsed: ParsedContent, audience: str) -> tuple[str, ...]:
+    """Warn that readers get more of a file than pkn shows, unless the file's reader has said so."""
+    is_told = hidden_content_warning(parsed.hidden) in parsed.warnings
+    if audience == PRIVATE or not parsed.unshown or is_told:
+        return ()
+    kinds = ", ".join(parsed.unshown)
+    return (f"the file holds {kinds}; pkn cannot show all of it, but each reader gets all",)
 
 
 def hidden_comments_notice(count: int) -> tuple[str, ...]:

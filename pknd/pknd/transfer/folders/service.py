@@ -143,6 +143,9 @@ class FollowedFolderService:
             for path, file in scan_result.changed.items()
             if format_path(file.path) not in failed
         ]
+        # Only the import finds the choice of a renamed folder.
+        if folder.audience is None and folder.path not in self._followers:
+            folder = replace(folder, audience=await self._find_chosen_audience(folder.path))
         await self._env.store.write(partial(follow_folder, folder=folder, stamps=stamps))
         await self._stop_follower(folder.path)
         await self._env.store.pause.allow(f"folder {folder.path}")
@@ -158,9 +161,10 @@ class FollowedFolderService:
         return self._find_follower(request.path).share_kept_back(frozenset(request.files))
 
     async def set_audience(self, folder: Path, audience: str) -> None:
-        """Give the later files of the followed folders at and below `folder` another audience."""
+        """Give the later files of a followed folder another audience. Those below it get no more readers."""
         for path, follower in list(self._followers.items()):
-            if path.is_relative_to(folder):
+            is_widened = widens_audience(follower.folder.audience or audience, audience)
+            if path == folder or (path.is_relative_to(folder) and not is_widened):
                 await self._env.store.write(partial(set_folder_audience, path=path, audience=audience))
                 follower.folder = replace(follower.folder, audience=audience)
 
@@ -298,8 +302,7 @@ class FollowedFolderService:
         current = FollowedFolder(path, None, default, DEFAULT_REST_S) if follower is None else follower.folder
         audience = request.audience or request.choice
         if follower is None and audience is None:
-            choice = await self._env.store.read(lambda db: FolderChoices(db).find(path))
-            audience = None if choice is None else choice.audience
+            audience = await self._find_chosen_audience(path)
         return replace(
             current,
             audience=current.audience if audience is None else find_audience(self._importer.people, audience),
@@ -311,6 +314,10 @@ class FollowedFolderService:
             as_pages=current.as_pages if request.pages is None else request.pages,
             is_mount=await run_in_own_thread(lambda: os.path.ismount(path)),
         )
+
+    async def _find_chosen_audience(self, path: Path) -> str | None:
+        choice = await self._env.store.read(lambda db: FolderChoices(db).find(path))
+        return None if choice is None else choice.audience
 
     def _find_follower(self, path: str) -> FolderFollower:
         # A folder that is away cannot be resolved, so the path is also tried as it was given.

@@ -130,6 +130,14 @@ class FileScanner:
             self._scan.written_links.hidden.pop(number, None)
         self._read_files(db, files, number_by_path, number_by_path)
 
+    def apply_new_choices(self, db: sqlite3.Connection) -> None:
+        """Correct the files' audience rules, now that renamed folders have their choices."""
+        for number, scanned in self._scan.files.items():
+            if not scanned.is_own_export:
+                requested, keeps_existing = self._request_for(db, scanned.source, self._scan.path(number))
+                rules = replace(scanned.rules, requested=requested, keeps_existing=keeps_existing)
+                scanned.rules = self._interned_rules.setdefault(rules, rules)
+
     def _read_files(
         self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path], numbers: Mapping[Path, int]
     ) -> None:

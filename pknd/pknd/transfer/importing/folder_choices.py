@@ -9,9 +9,11 @@ from typing import NamedTuple
 
 from pkn_protocol.control.work import ImportRequest
 from pknd.social.trust.audiences import widens_audience
-from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.settings import FOLDER_READERS
+from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.kept_back import hash_path
+from pknd.transfer.importing.file_hashes import hash_file
 
 
 class FolderChoice(NamedTuple):
@@ -24,7 +26,13 @@ class FolderChoice(NamedTuple):
 
 def remember_choice(db: sqlite3.Connection, choice: FolderChoice) -> None:
     # By a hash, since a retraction leaves no path behind.
-    FOLDER_READERS.of(hash_path(choice.folder)).put(db, [choice.audience, choice.time])
+    for key in filter(None, (hash_path(choice.folder), _hash_inode(choice.folder))):
+        FOLDER_READERS.of(key).put(db, [choice.audience, choice.time])
+
+
+def _hash_inode(folder: Path) -> bytes | None:
+    hashes = hash_file(folder)
+    return None if hashes is None else hashes.identity
 
 
 class FolderChoices:
@@ -32,18 +40,43 @@ class FolderChoices:
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._stored = FOLDER_READERS.members(db)
+        self._followed = followed_folders(db)
         self._found: dict[Path, FolderChoice | None] = {}
         self.new: list[FolderChoice] = []
         """The choices that the request makes. An import stores them."""
 
-    def add_request(self, request: ImportRequest, folders: Collection[Path], now: int) -> None:
+    @property
+    def is_empty(self) -> bool:
+        return not self._stored
+
+    def add_request(
+        self, request: ImportRequest, folders: Collection[Path], now: int, *, is_followed: bool
+    ) -> None:
         """Take up what a request says about the readers of the folders that it names."""
-        for folder in folders:
-            if audience := request.choice or self._replacing_audience(request, folder):
-                self.new.append(FolderChoice(folder, audience, now))
-        for choice in self.new:
-            self._stored[hash_path(choice.folder).hex()] = [choice.audience, choice.time]
+        audiences = {
+            folder: request.choice or self._replacing_audience(request, folder) for folder in folders
+        }
+        for folder, audience in audiences.items():
+            if audience and (is_followed or self._may_outlast_import(request, folder, audience)):
+                self.add(FolderChoice(folder, audience, now))
+
+    def add(self, choice: FolderChoice, *, is_lasting: bool = True) -> None:
+        if is_lasting:
+            self.new.append(choice)
+        self._stored[hash_path(choice.folder).hex()] = [choice.audience, choice.time]
         self._found.clear()
+
+    def find_at(self, folder: Path) -> FolderChoice | None:
+        """Find the choice that was made for this very path."""
+        stored = self._stored.get(hash_path(folder).hex())
+        return FolderChoice(folder, *stored) if stored else None
+
+    def find_by_inode(self, folder: Path) -> FolderChoice | None:
+        """Find the choice that was made for this folder when it had another path. Blocking."""
+        key = _hash_inode(folder)
+        stored = self._stored.get(key.hex()) if key else None
+        choice = FolderChoice(folder, *stored) if stored else None
+        return None if choice == self.find_at(folder) else choice
 
     def find(self, folder: Path) -> FolderChoice | None:
         """Find the choice that applies to the files in a folder.
@@ -54,16 +87,24 @@ class FolderChoices:
             return None
         if folder not in self._found:
             choice = None if folder == folder.parent else self.find(folder.parent)
-            if stored := self._stored.get(hash_path(folder).hex()):
-                inner = FolderChoice(folder, *stored)
-                if (
-                    choice is None
-                    or choice.time <= inner.time
-                    or not widens_audience(choice.audience, inner.audience)
-                ):
-                    choice = inner
+            if (inner := self.find_at(folder)) and (
+                choice is None
+                or choice.time <= inner.time
+                or not widens_audience(choice.audience, inner.audience)
+            ):
+                choice = inner
             self._found[folder] = choice
         return self._found[folder]
+
+    def _may_outlast_import(self, request: ImportRequest, folder: Path, audience: str) -> bool:
+        """Tell whether later files may get the readers of a single import, which no plan has said."""
+        if request.choice is None and audience == PUBLIC:
+            return False
+        return not any(
+            widens_audience(followed.audience or followed.default_audience, audience)
+            for followed in self._followed
+            if folder.is_relative_to(followed.path)
+        )
 
     def _replacing_audience(self, request: ImportRequest, folder: Path) -> str | None:
         """Return the audience of a script's request if it must replace a choice, which is outdated then."""

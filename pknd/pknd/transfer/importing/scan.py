@@ -42,7 +42,7 @@ from pknd.storage.store.sources.source_files import (
     SourceFile,
 )
 from pknd.transfer.importing.content_cache import ContentCache
-from pknd.transfer.importing.folder_choices import FolderChoices
+from pknd.transfer.importing.folder_choices import FolderChoice, FolderChoices
 from pknd.transfer.importing.other_programs.converted_exports import ConvertedExports
 from pknd.transfer.importing.other_programs.former_addresses import FormerAddresses
 from pknd.transfer.importing.other_programs.sites import SiteFinder
@@ -309,6 +309,7 @@ def begin_scan(
     converted: ConvertedExports,
     now: int,
     keeps_audience: bool,
+    is_followed: bool,
 ) -> ImportScan:
     """Create the empty scan for an import of `paths`.
 
@@ -327,7 +328,12 @@ def begin_scan(
     choices = FolderChoices(db)
     if not keeps_audience:
         folders = [path for path in paths if path.is_dir() and path not in converted.folders]
-        choices.add_request(request, [folder for folder in folders if not is_uploaded(folder / "-")], now)
+        folders = [folder for folder in folders if not is_uploaded(folder / "-")]
+        choices.add_request(request, folders, now, is_followed=is_followed)
+    if request.choice is not None:
+        for export in converted.exports:
+            if export.format.is_zipped_folder:
+                choices.add(FolderChoice(export.output.folder, request.choice, now), is_lasting=False)
     return ImportScan(
         request.audience,
         default_audience,

@@ -80,3 +80,10 @@ async def test_following_asks_for_readers_and_for_the_extra_yes(
     await browser.send("/folder/share", disk=notes, to="private", shown=value_of(plan, "shown"))
     await settle()
     assert await trusted_titles(anna) == []
+
+
+async def test_the_plan_says_how_to_share_a_note_with_an_example_token(browser: Browser) -> None:
+    token = "gh" + "p_" + "R7kq2ZmV9xLw4TnB8cYd3HsJ6uPe1GaF5oKi"
+    address, _ = await drop(browser, "", {"beds/deploy.md": f"# Deploy\n{token}\n"})
+    plan = await confirm(browser, address, to="trusted")
+    assert "With a key or token" in plan and "replace most of it with xxxx" in plan

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +12,7 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.readers import FolderReadersChanged, FolderReadersRequest, ReadersRequest
 from pknd.base.errors import DomainError
 from tests.support.folders import imported, items, write
-from tests.support.following import following
+from tests.support.following import Garden, following
 from tests.support.inside import Inside
 
 pytestmark = pytest.mark.slow
@@ -142,3 +143,91 @@ async def test_a_plan_that_has_changed_is_not_carried_out(tmp_path: Path) -> Non
         with pytest.raises(DomainError, match="no folder"):
             await move(ann, "public", "pots/")
         assert await titles_for(ann, "public") == set()
+
+
+@pytest.mark.parametrize("is_copied", [False, True])
+async def test_a_renamed_folder_keeps_its_choice(tmp_path: Path, is_copied: bool) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", {"beds/leek.md": "# Leek\n"})
+    async with ann.running():
+        await imported(ann, notes, choice="private")
+        if is_copied:
+            garden = shutil.copytree(notes, tmp_path / "garden")
+            shutil.rmtree(notes)
+        else:
+            garden = notes.rename(tmp_path / "garden")
+        await imported(ann, write(garden, {"diary.md": "# Diary\n"}))
+        await imported(ann, write(garden, {"beds/kale.md": "# Kale\n"}))
+        assert await titles_for(ann, "private") == {"Leek", "Diary", "Kale"}
+
+
+async def test_a_renamed_part_of_a_followed_folder_keeps_its_choice(tmp_path: Path) -> None:
+    async with following(tmp_path, {"leek.md": "# Leek\n", "finance/pay.md": "# Pay\n"}) as garden:
+        await move(garden.one, "private", "finance/")
+        (garden.folder / "finance").rename(garden.folder / "money")
+        write(garden.folder, {"money/tax.md": "# Tax\n", "kale.md": "# Kale\n"})
+        await garden.becomes("Kale", "Leek", "Pay", "Tax")
+        assert await garden.shared() == {"Leek", "Kale"}
+
+
+async def test_one_import_for_more_readers_does_not_widen_later_files(tmp_path: Path) -> None:
+    async with following(tmp_path, {"leek.md": "# Leek\n"}) as garden:
+        await move(garden.one, "private", None, path=str(garden.folder))
+        await imported(garden.one, garden.folder, audience="trusted", choice="trusted", widen=True)
+        write(garden.folder, {"diary.md": "# Diary\n"})
+        await garden.becomes("Diary", "Leek")
+        assert "Diary" not in await garden.shared()
+
+        other = write(tmp_path / "other", {"pea.md": "# Pea\n"})
+        await imported(garden.one, other, choice="private")
+        await imported(garden.one, other, audience="public", widen=True)
+        await imported(garden.one, write(other, {"bean.md": "# Bean\n"}))
+        assert await titles_for(garden.one, "public") == {"Pea"}
+
+
+async def test_a_folder_whose_items_all_stay_keeps_its_readers_for_later_files(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", {"leek.md": "# Leek\n", "kale.md": "# Kale\n"})
+    diary = write(tmp_path / "diary", {"monday.md": "# Monday\n"})
+    async with ann.running():
+        await imported(ann, notes, choice="trusted")
+        await imported(ann, diary, choice="private")
+        assert staying(await move(ann, "public", "/")) == {"Monday"}
+        await imported(ann, write(diary, {"friday.md": "# Friday\n"}))
+        assert await titles_for(ann, "public") == {"Leek", "Kale"}
+
+
+async def test_a_zip_of_notes_is_asked_about_when_it_brings_new_files(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", {"leek.md": "# Leek\n", ".obsidian/app.json": "{}"})
+    archive = Path(shutil.make_archive(str(tmp_path / "vault"), "zip", notes))
+    async with ann.running():
+        assert (await imported(ann, archive, dry_run=True))["unchosen"] == [str(archive)]
+        assert (await imported(ann, archive, choice="private"))["by_audience"] == {"private": 1}
+        assert (await imported(ann, archive, dry_run=True))["unchosen"] == []
+
+
+async def test_a_followed_subfolder_gets_no_more_readers_with_the_folder_around_it(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", {"leek.md": "# Leek\n", "diary/monday.md": "# Monday\n"})
+    garden = Garden(ann, notes / "diary")
+    async with ann.running():
+        await garden.follow("private")
+        await imported(ann, notes)
+        await move(ann, "public", None, path=str(notes))
+        write(garden.folder, {"friday.md": "# Friday\n"})
+        await garden.becomes("Friday", "Leek", "Monday")
+        assert await titles_for(ann, "public") == {"Leek"}
+
+
+async def test_a_plan_is_outdated_once_a_further_attachment_would_come_along(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", {"beds/leek.md": "# Leek\n![](leek.png)\n", "beds/leek.png": PICTURE})
+    async with ann.running():
+        await imported(ann, notes, choice="private")
+        write(notes, {"beds/leek.png": PICTURE + b"other"})
+        plan = await move(ann, "trusted", "beds/", dry_run=True)
+        assert staying(plan) == {"leek.png"}
+        await imported(ann, notes)
+        with pytest.raises(DomainError, match="has changed since the plan"):
+            await move(ann, "trusted", "beds/", shown=plan.shown)

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from pkn_protocol.control.folders import FollowRequest
-from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pknd.base.errors import DomainError
 from pknd.storage.store.settings import OLD_RULES_UNTIL
 from tests.support.folders import imported, items, write
@@ -143,3 +143,31 @@ async def test_a_token_that_an_earlier_release_shared_is_named_once(tmp_path: Pa
         assert "--to private" in note["note"]
         assert (await imported(ann, notes))["notes"] == []
         assert await shared(ann) == {"Deploy"}
+
+
+async def test_publishing_one_file_warns_of_its_unshown_data(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", FOLDER)
+    async with ann.running() as daemon:
+        for name, audience, count in (
+            ("board.html", "trusted", 1),
+            ("cards.json", "trusted", 1),
+            ("log.json", "private", 0),
+            ("clay.csv", "trusted", 0),
+        ):
+            reply = await daemon.library.items.publish(
+                PublishRequest(path=str(notes / name), audience=audience)
+            )
+            assert sum("cannot show" in warning for warning in reply.warnings) == count
+
+
+async def test_an_edit_adds_no_token_and_names_the_way_for_an_example(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    path = write(tmp_path / "notes", {"deploy.md": f"# Deploy\n{TOKEN}\n"}) / "deploy.md"
+    async with ann.running() as daemon:
+        note = await daemon.library.items.publish(PublishRequest(text="# Deploy"))
+        for request in (EditRequest(path=str(path)), EditRequest(text=path.read_text())):
+            with pytest.raises(DomainError, match="a GitHub token in line 2") as refusal:
+                await daemon.library.items.edit(note.item, request)
+            assert "xxxx" in refusal.value.hint
+        await daemon.library.items.edit(note.item, EditRequest(text=f"# Deploy\n{TOKEN[:-4]}xxxx\n"))

@@ -107,6 +107,8 @@ class FolderReaders:
                 async for progress in steps:
                     yield progress
         to_change = await self._read(lambda db: _separate_attachments(db, items, widened, staying))
+        held_back = {item.id for item in widened if item.id in staying}
+        contents = replace(contents, disk_folders=_list_changing_folders(contents, held_back))
         yield _FolderPlan(contents, audience, to_change, staying)
 
     async def _read(self, work: Callable[[sqlite3.Connection], _T]) -> _T:
@@ -170,9 +172,9 @@ class FolderReaders:
         return describe_history(db, ids, self._env.now())
 
     def _summarise(self, plan: _FolderPlan, history: str) -> FolderReadersChanged:
-        token = blake2b(
-            repr((plan.audience, sorted(item.id for item in plan.to_change))).encode(), digest_size=8
-        )
+        changing = sorted(item.id for item in plan.to_change)
+        facts = (plan.audience, changing, sorted(plan.staying), plan.contents.disk_folders)
+        token = blake2b(repr(facts).encode(), digest_size=8)
         return FolderReadersChanged(
             tuple(self._describe(plan, history)),
             tuple(item.title for item in plan.to_change),
@@ -239,6 +241,18 @@ class FolderReaders:
                 failed[item.id] = _unmoved(item, error.message)
         await store.erase_traces()
         yield failed
+
+
+def _list_changing_folders(contents: FolderContents, held_back: Container[Cid]) -> Sequence[Path]:
+    """List the folders on disk whose later files get the new readers.
+
+    If there are several, one whose items are all held back keeps its readers for later files too.
+    """
+    if len(contents.disk_folders) == 1:
+        return contents.disk_folders
+    sources = (item.source for item in contents.items if item.source and item.id not in held_back)
+    changing = {folder for source in sources for folder in source.parents}
+    return [folder for folder in contents.disk_folders if folder in changing]
 
 
 def _separate_attachments(

@@ -18,6 +18,7 @@ from pknd.transfer.importing.file_selection import SelectedFiles
 from pknd.transfer.importing.job import ImportJob
 from pknd.transfer.importing.kept_back.kept_back_check import KeptBackCheck
 from pknd.transfer.importing.matching.moved_folders import match_moved_folders
+from pknd.transfer.importing.matching.renamed_choices import carry_over_choices
 from pknd.transfer.importing.scan import ImportScan
 from pknd.transfer.importing.stages.read import ReadFiles
 
@@ -53,6 +54,8 @@ async def match_files(job: ImportJob, read: ReadFiles) -> MatchedFiles:
         )
     )
     former_paths = await job.read_store(lambda db: match_moved_folders(db, block_files, scan, read.scanner))
+    if await job.read_store(lambda db: carry_over_choices(db, scan, selection.renamed if selection else {})):
+        await job.read_store(read.scanner.apply_new_choices)
     kept_back_check = KeptBackCheck(scan, job.request, selection)
     await job.read_store(lambda db: kept_back_check.look_up_files(db, read.left_out, former_paths))
     if selection is not None:

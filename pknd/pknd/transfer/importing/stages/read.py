@@ -142,5 +142,6 @@ def _begin(db: sqlite3.Connection, job: ImportJob) -> tuple[ImportScan, FileScan
         converted=job.converted,
         now=job.env.now(),
         keeps_audience=job.selection is not None and job.selection.keeps_audience,
+        is_followed=job.is_followed,
     )
     return scan, FileScanner(db, job, scan)

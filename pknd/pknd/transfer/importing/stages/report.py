@@ -220,6 +220,12 @@ def _find_unchosen_folders(job: ImportJob, scan: ImportScan, plan: ImportPlan) -
         has_item = [file.source is not None for file in files if str(file.file.path).startswith(prefix)]
         if 2 * sum(has_item) <= len(has_item):
             folders.append(format_path(folder))
+    # No choice is stored for a zip, so it is asked about whenever it brings new files.
+    new_paths = [scan.path(file.number) for file in files if file.source is None and not file.export_match]
+    for export in job.converted.exports:
+        is_unchosen = export.format.is_zipped_folder and job.request.choice is None
+        if is_unchosen and any(path.is_relative_to(export.output.folder) for path in new_paths):
+            folders.append(format_path(export.file))
     return tuple(folders)
 
 
