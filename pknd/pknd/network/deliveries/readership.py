@@ -14,7 +14,7 @@ from pkn_protocol.control.readership import Holder, Holders, Reader, Readership
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.work import RetractSummary
 from pkn_protocol.readership_words import not_trusted_yet
-from pkn_protocol.records.ids import AuthorId, Cid, did_key, parse_cid
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key, parse_cid
 from pkn_protocol.sync.marks import Mark, OwnRecord
 from pknd.network.channel.network import Network
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -56,8 +56,10 @@ class ReadershipReports:
         if isinstance(result, RetractSummary) and result.dry_run:
             return result
         items = result.items if isinstance(result, RetractSummary) else (result,)
-        item_ids = {parse_cid(item.id) for item in items if not item.archived}
-        deletions = [deletion for deletion in await self._recent_deletions() if deletion.item in item_ids]
+        # An erasure's result names a version as ITEM@N, and a draft by its own reference.
+        item_ids = {item.id.partition("@")[0] for item in items if not item.archived}
+        recent_deletions = await self._recent_deletions()
+        deletions = [deletion for deletion in recent_deletions if cid_text(deletion.item) in item_ids]
         return replace(result, holders=await self._find_holders(deletions, only_expected=False))
 
     async def holders_of_recent_deletions(self) -> Holders | None:
