@@ -151,6 +151,7 @@ COMMAND_HINTS = {
     "tree": "pkn list --tree shows the folders",
     "new": "pkn publish writes a new item, and pkn team new NAME makes a team",
     "init": "pkn up makes your home at its first start",
+    "searches": "pkn watch list shows your saved searches, and those that keep looking",
     "grep": "pkn query WORDS searches all texts",
     "friends": "pkn people lists the people whom you know",
 }

@@ -13,6 +13,7 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import ReportedFailure
+from pkn_cli.folder_advice import advising_folder_move
 from pkn_cli.folder_readers import change_folder_readers
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
@@ -120,7 +121,8 @@ def move_item(
         request = ReadersRequest(
             audience, Kind(kind) if kind else None, folder, confirmed=yes, **sharing_flags
         )
-        change_readers(app, item, request, move_request.circle)
+        with advising_folder_move(item, audience):
+            change_readers(app, item, request, move_request.circle)
     elif flags := [name for name, value in (sharing_flags | {"kind": kind}).items() if value]:
         raise click.UsageError(f"--{flags[0]} needs --to")
     elif move_request == MoveRequest(None, circle=move_request.circle):

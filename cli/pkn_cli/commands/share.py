@@ -7,6 +7,7 @@ import click
 from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.context import App
+from pkn_cli.folder_advice import advising_folder_move
 from pkn_cli.output.published import print_remark
 from pkn_protocol.control.remarks import SHARE, ShareRequest
 
@@ -41,5 +42,6 @@ def share(app: App, item: str, audience: str, note: str, onward: bool) -> None:
 
     An entry of a feed is shared as a bookmark: address, title, a short excerpt and your note.
     """
-    share_remark = app.call_for_result(SHARE.of(item), ShareRequest(audience, note, onward))
+    with advising_folder_move(item, audience):
+        share_remark = app.call_for_result(SHARE.of(item), ShareRequest(audience, note, onward))
     print_remark(app, share_remark, "passed on" if share_remark.kind == "question" else "shared")

@@ -53,7 +53,7 @@ class OngoingSearch:
             clauses.append(f"{summarise_names(self.failed, _MAX_NAMES)} gave no whole answer")
         if not self.awaited:
             return (
-                clauses if self.ended else [*clauses, "nobody is awaited, but notes that arrive still count"]
+                clauses if self.ended else [*clauses, "everybody has been asked, and new notes still count"]
             )
         awaited = summarise_names(self.awaited, _MAX_NAMES)
         if self.ended:

@@ -42,6 +42,8 @@ def test_a_guess_works_or_names_the_right_command(tmp_path):
             ("ls git", 1, "pkn list git/"),
             ("show Ben", 2, "pkn people Ben"),
             ("share Reset Ben", 2, "pkn move ITEM --to Ben"),
+            ("share til/", 2, "pkn move til/ --to trusted"),
+            ("searches", 2, "pkn watch list"),
             ("status Reset", 2, "pkn show Reset"),
             ("who Reset", 0, "pkn show Reset"),
             ("query from:Ben commits", 0, "author:Ben"),
