@@ -133,8 +133,8 @@ class FakeDaemon:
         self.on(method, path, {"error": {"code": code, "message": message, "hint": "", **more}}, status)
 
     def body(self) -> Any:
-        """The body of the last request, but for the question whether it was delivered."""
-        return [one for one in self.asked if one.path != "/v1/deliveries"][-1].body
+        """The body of the last request, but for the questions that only add advice to its result."""
+        return [one for one in self.asked if one.path not in ("/v1/deliveries", "/v1/network")][-1].body
 
 
 def _check(asked: Asked, encoded_path: str) -> None:

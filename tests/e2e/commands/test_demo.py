@@ -109,7 +109,7 @@ def test_pkn_demo_shows_peers_a_note_and_a_far_answer_on_one_screen(tmp_path: Pa
         shown = demo.communicate(timeout=MAX_SECONDS)[0]
     assert demo.returncode == 0 and len(shown.splitlines()) <= 20, "a terminal adds four lines"
     _, peers, published, far = shown.split(" $ pkn ")
-    assert len(re.findall(r"friend +online", peers)) == 2
+    assert len(re.findall(r"friend .* online", peers)) == 2
     assert "Sourdough  (note" in published
     assert "Sourdough" in far and "~Bea (claimed) · through Carla" in far
 

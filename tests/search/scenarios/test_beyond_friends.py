@@ -56,7 +56,9 @@ def test_a_long_text_and_its_picture_come_through_two_friends(chain, tmp_path):
         person.pkn("get", note["targets"]["plan.png"], "-o", str(tmp_path / f"{person.name}.png"))
     assert (tmp_path / "Anna.png").read_bytes() == (tmp_path / "Dora.png").read_bytes()
     settle()
-    assert listed(carla) == [] and "Autoclave" not in carla.run("news").stdout
+    assert listed(carla) == []
+    reasons = [line["reason"] for line in carla.pkn("news")["lines"] if "Autoclave" in str(line)]
+    assert reasons == ["match"], "only her saved search reports the note of her friend's friend"
     assert opened(carla)["through"] == "Bea" and listed(carla) == ["Autoclave"]
     carla.stop()
     anna.stop()

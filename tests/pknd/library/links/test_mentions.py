@@ -47,7 +47,7 @@ def test_a_text_mentions(text: str, people: list[AuthorId]) -> None:
 def test_the_writer_learns_who_is_not_told() -> None:
     namesakes, outsider, typo = mention_warnings(VIEW, "@Kim @Outsider @Annna @media @Anna", READERS)
     assert THIS_KIM in namesakes
-    assert outsider.startswith("Outsider cannot read this")
+    assert outsider.startswith("“Outsider” cannot read this")
     assert typo.endswith("did you mean @Anna?")
     [unsure] = mention_warnings(VIEW, "@Outsider", replace(READERS, trusted_by=ANNA))
     assert "only if Anna trusts them" in unsure
