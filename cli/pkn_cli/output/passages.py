@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import can_use_colour, clip, prose_width
+from pkn_cli.output.terminal import can_use_colour, clip, is_piped, prose_width, terminal_width
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, visible_width, wrap
 from pkn_protocol.control.query import Mark
 from pkn_protocol.search.passage_lines import ShownLine
@@ -87,6 +87,9 @@ def _marked(passage: str, marks: Sequence[Mark]) -> str:
     Sanitizing replaces characters one for one, so the offsets in `marks` stay valid.
     """
     text = sanitized(passage, prose=True)
+    is_demo_in_pipe = not is_piped() and terminal_width() is None
+    if is_demo_in_pipe:
+        return text
     bold_on, bold_off = (BOLD_ON, BOLD_OFF) if can_use_colour() else (_PLAIN_MARK, _PLAIN_MARK)
     pieces = []
     position = 0

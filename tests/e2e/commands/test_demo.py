@@ -37,10 +37,7 @@ STEPS = {
     "Anna and Bruno trust each other": ("Bruno", "Carla", "trusted"),
     "One question, answered from all three gardens": ("How a wing makes lift", "Bruno", "Carla"),
     "Bruno's note on the kingfisher is for those": ("in none of Carla's",),
-    "Bea works elsewhere, and only Carla knows her": (
-        "“Bea” (unverified) · through Carla",
-        "behind the panel",
-    ),
+    "Bea works elsewhere, and only Carla knows her": ("~Bea (claimed) · through Carla", "behind the panel"),
     "Anna's search does not help": ("pkn ask", 'Bea may know (wrote "Saturday")'),
     "Bea's pkn shows her a private note": (
         'your note "Workshop log"',
@@ -111,7 +108,8 @@ def test_pkn_demo_shows_peers_a_note_and_a_far_answer_on_one_screen(tmp_path: Pa
     _, peers, published, far = shown.split(" $ pkn ")
     assert len(re.findall(r"friend .* online", peers)) == 2
     assert "Sourdough  (note" in published
-    assert "Sourdough" in far and "~Bea (claimed) · through Carla" in far
+    assert "Sourdough" in far and "“Bea” (unverified) · through Carla" in far
+    assert "    Feed the starter at night.\n" in far
 
 
 @pytest.mark.slow

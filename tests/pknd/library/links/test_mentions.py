@@ -50,7 +50,7 @@ def test_the_writer_learns_who_is_not_told() -> None:
     assert outsider.startswith("“Outsider” cannot read this")
     assert typo.endswith("did you mean @Anna?")
     [unsure] = mention_warnings(VIEW, "@Outsider", replace(READERS, trusted_by=ANNA))
-    assert "only if Anna trusts them" in unsure
+    assert "only if “Anna” trusts them" in unsure
 
 
 def test_a_reader_goes_before_a_namesake() -> None:
