@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from pkn_protocol.control.comments import Comment
     from pkn_protocol.control.discovering import FarExpert
     from pkn_protocol.control.items import ItemDetail
-    from pkn_protocol.control.news import NewsLine
     from pkn_protocol.control.people import Peer, Person
     from pkn_protocol.control.summaries import ItemSummary
 
@@ -162,18 +161,6 @@ def name_commenter(comment: Comment) -> PersonName:
     if comment.shown_speaker:
         return PersonName(comment.shown_speaker, through=author, passed_on=True)
     return author
-
-
-def name_actor(line: NewsLine) -> PersonName:
-    """Describe the person whose act a line of news reports."""
-    if line.by:
-        return name_author(line.by)
-    if line.comment:
-        return name_commenter(line.comment)
-    if line.shared:
-        return name_author(line.shared)
-    writer = name_writer(line.item)
-    return writer if writer.passed_on and not line.item.begun_by else name_author(line.item)
 
 
 def name_far_expert(expert: FarExpert) -> PersonName:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import REMARK_ACTS, DeletedFile, MemberChange, News, NewsLine, NewsReason
+from pkn_protocol.naming import PersonName, name_author, name_commenter, name_writer
 
 NEWEST = "newest:"
 """The word between a phrase that counts several items and the one title that is shown."""
@@ -228,3 +229,15 @@ def _departure_pattern(change: MemberChange) -> str:
     if change.asked and not cause:
         return "{who} has left {team}"
     return "{who} is no longer in {team}" + cause
+
+
+def name_actor(line: NewsLine) -> PersonName:
+    """Describe the person whose act a line of news reports."""
+    if line.by:
+        return name_author(line.by)
+    if line.comment:
+        return name_commenter(line.comment)
+    if line.shared:
+        return name_author(line.shared)
+    writer = name_writer(line.item)
+    return writer if writer.passed_on and not line.item.begun_by else name_author(line.item)

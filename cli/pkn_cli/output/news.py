@@ -23,7 +23,8 @@ from pkn_protocol import news_words
 from pkn_protocol.control.news import NewsLine, NewsReason
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
-from pkn_protocol.naming import name_actor, name_by_id, name_writer
+from pkn_protocol.naming import name_by_id, name_writer
+from pkn_protocol.news_words import name_actor
 
 _MIN_TITLE_WIDTH = 16
 _TITLE_WIDTH_BESIDE_COMMENT = 40

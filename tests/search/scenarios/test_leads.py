@@ -256,7 +256,7 @@ def test_a_list_that_was_emptied_meanwhile_ends_at_the_next_meeting_but_a_copy_s
 
 
 @slow
-def test_a_thousand_invented_people_displace_nobody_and_reach_no_inbox(chain, tmp_path, monkeypatch):
+def test_a_thousand_invented_people_displace_nobody_and_bring_ten_matches(chain, tmp_path, monkeypatch):
     # The deadline is there to name a hang. On a busy machine, a thousand authors take over a minute.
     monkeypatch.setattr("tests.support.settling.DEADLINE_SECONDS", 240.0)
     anna, _, bea, _ = chain
@@ -278,7 +278,8 @@ def test_a_thousand_invented_people_displace_nobody_and_reach_no_inbox(chain, tm
         [(size,)] = anna.asked_of_disk("SELECT total(length(block)) FROM record WHERE author IN lead")
         assert 0 < size <= 16 * 2**20 // 50
         assert found(anna, "autoclave") == ["Autoclave"]
-        assert anna.pkn("status")["news"] == news and listed(anna) == ["Headaches"]
+        assert anna.pkn("status")["news"] == news + 10, "one partner's matches of a day, and no comment"
+        assert listed(anna) == ["Headaches"]
         received = anna.inside.daemon.network.sync.record_counts(mallory.inside.env.keys.device)
         settle(130)
         assert anna.inside.daemon.network.sync.record_counts(mallory.inside.env.keys.device) == received

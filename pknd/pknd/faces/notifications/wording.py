@@ -13,8 +13,8 @@ from datetime import date
 from pkn_protocol.control.looking import SearchNews
 from pkn_protocol.control.news import ERASURE_LATE, LATE, NewsLine
 from pkn_protocol.control.sign_offs import ReadRequest
-from pkn_protocol.naming import name_actor, name_author
-from pkn_protocol.news_words import action_of, quote_of
+from pkn_protocol.naming import name_author
+from pkn_protocol.news_words import action_of, name_actor, quote_of
 from pkn_protocol.values import value_class
 from pknd.faces.news_links import news_address
 
