@@ -38,7 +38,7 @@ def test_only_a_comment_with_consent_names_its_writer_and_only_while_it_lasts(ch
     carla.pkn("share", item)
     settle()
     assert records_of(bea, anna) == 0
-    assert anna.pkn("show", item)["telling"] == {"name": "Bea", "through": "Carla", "earlier_remarks": 2}
+    assert anna.pkn("show", item)["telling"] == {"name": "“Bea”", "through": "Carla", "earlier_remarks": 2}
     assert carla.pkn("show", item)["telling"] is None
 
     told = anna.pkn("comment", item, "--out-of-date", "Use borax.", "--tell-author")
@@ -96,7 +96,7 @@ def test_invented_people_get_ten_news_a_day_also_after_a_restart(chain):
 def test_a_terminal_asks_and_enter_means_no_and_an_edit_points_to_suggesting(chain):
     anna, _, bea, _ = chain
     item = publish(bea, "# Kiln\n\nFire it.\n", "--kind", "page")
-    assert "Tell Bea? Carla, or anybody" in on_terminal(anna, "comment", item, "Quietly.", typed="")
+    assert "Tell “Bea”? Carla, or anybody" in on_terminal(anna, "comment", item, "Quietly.", typed="")
     [first] = anna.pkn("show", item)["comments"]
     assert "your 1 earlier remark" in on_terminal(anna, "comment", first["id"], "Aloud.", typed="y")
     assert "suggest a change" in anna.run("edit", item, "--append", "Slowly.").stderr
@@ -118,10 +118,10 @@ def test_in_the_browser_a_correction_reaches_the_author_and_her_yes_comes_back(c
     page.locator(".ProseMirror").get_by_text("Descale it").click()
     page.keyboard.press("End")
     page.keyboard.type(" Rinse it twice.")
-    expect(page.get_by_label("Tell Bea?").first).not_to_be_checked()
-    page.get_by_label("Tell Bea?").first.check()
+    expect(page.get_by_label("Tell “Bea”?").first).not_to_be_checked()
+    page.get_by_label("Tell “Bea”?").first.check()
     page.get_by_role("button", name="Publish the suggestion").click()
-    expect(page.locator("main")).to_contain_text("Bea gets it if")
+    expect(page.locator("main")).to_contain_text("“Bea” gets it if")
     expect(page.locator(".notice.calm", has_text="waits for a decision")).to_be_visible()
 
     carla.start().connect(anna)
