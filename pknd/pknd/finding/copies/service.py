@@ -173,7 +173,7 @@ class Copies:
         self._shared_items_fetch_lock = asyncio.Lock()
         self._wakeup = env.store.changes.wakeup(Topic.CONNECTIONS)
         self._edited_items: set[Cid] = set()
-        """The items of leads whose new versions sync has brought, without their contents."""
+        """The items whose new versions by distant people sync has brought, without their contents."""
 
     async def open_item(
         self, ref: str, *, is_read: bool = False, is_download: bool = False, is_local: bool = False
@@ -328,10 +328,11 @@ class Copies:
         return _FAILURE_MESSAGES.get(reply.lacks, _PEER_NEEDS_UPGRADE_MESSAGE).format(name)
 
     def on_records_received(self, records: Sequence[Record]) -> None:
-        """Note the edits of leads, so that an opened copy gets its new text."""
-        leads = self._people.view.leads
+        """Note the edits of distant people, so that an opened copy gets its new text."""
+        # Not only those of leads: the edit that makes its writer a lead again can arrive before the new list.
+        neighbours = self._people.view.neighbours
         edits = (record for record in records if record.is_item and record.replaces)
-        if items := {record.item_id for record in edits if record.author in leads}:
+        if items := {record.item_id for record in edits if record.author not in neighbours}:
             self._edited_items |= items
             self._wakeup.set()
 
