@@ -20,7 +20,7 @@ export npm_config_cache ?= $(CURDIR)/build/cache/npm
 export PIP_NO_CACHE_DIR ?= 1
 endif
 
-LONG_STAGES := test-long-sizes test-long-alone test-long-properties test-long-starts test-long-installs
+LONG_STAGES := test-long-sizes test-long-alone test-long-properties test-long-starts test-long-installs test-long-benchmarks
 scenarios = $(foreach name,$(1),$(or $(wildcard tests/e2e/*/test_$(name).py),$(error no scenario "$(name)")))
 # These hold a promised time, race a transfer, start 73 daemons, or share one Wine server.
 ALONE := $(call scenarios,people twenty_hosts film circle_links) tests/windows/test_beside_linux.py
@@ -89,6 +89,10 @@ test-long-starts: bytecode
 
 test-long-installs: bytecode
 	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m long tests/packaging
+
+# Shows that the benchmarks work. Some of them need Linux.
+test-long-benchmarks: bytecode
+	[ "$$(uname)" != Linux ] || $(BIN)/python -m bench --size tiny
 
 test-windows: bytecode
 	$(BIN)/python -m tests.windows $(ARGS)
