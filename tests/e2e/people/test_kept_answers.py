@@ -112,7 +112,7 @@ def test_the_writer_sees_her_note_and_the_team_sees_one_copy(four, direct):
         warning = printed(writer, *act)
         assert KEPT in warning and "delete your answer" in warning, act
 
-    credit = "Carla, kept by Anna" if direct else "Bea, through Carla, kept by Anna"
+    credit = "“Carla”, kept by Anna" if direct else "Bea, through Carla, kept by Anna"
     assert credit in printed(dora, "query", "megohmmeter", "--local")
     assert f"By {credit}" in view(dora, f"/items/{story.kept}")
     experts = dora.pkn("who", "megohmmeter")
