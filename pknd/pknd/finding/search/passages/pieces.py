@@ -66,12 +66,12 @@ _FENCE = re.compile(
     r"(?P<info>[^\r\n]*+)"
 )
 _BLOCK_START = re.compile(
-    r"[ \t>]*+(?:(?P<rule>(?P<sign>[-*_=+])(?:[ \t]*+(?P=sign)){2,}+\s*+\Z)"
+    r"[ \t>]*+(?:(?P<rule>(?P<sign>[-*_=+])(?>[ \t]*+(?P=sign)){2,}+\s*+\Z)"
     r"|(?P<table_rule>[|:+ \t]*+[-=]{2}[-=|:+ \t]*+\s*+\Z)"
     r"|(?P<heading>#{1,6}[ \t])|(?P<row>\|)|(?P<item>(?:[-*+•]|\d{1,9}[.)])[ \t])"
     r"|(?P<container>!!!|\?\?\?|:::|<)|(?P<definition>\[[^\[\]^]++\]:))?"
 )
-_QUOTE_MARKS = re.compile(r"(?:[ \t]{0,3}> ?)*+")
+_QUOTE_MARKS = re.compile(r"(?>[ \t]{0,3}> ?)*+")
 
 
 def pieces_around(text: str, begin: int, end: int, syntax: Syntax, section_start: int) -> list[Piece]:
