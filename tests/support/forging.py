@@ -66,7 +66,9 @@ async def interrupt_move(daemon: Daemon, item: str, request: ReadersRequest, *, 
     def is_stored(one: SignedDraft | UnsignedRecord) -> bool:
         return (one.draft if isinstance(one, SignedDraft) else one).item != parse_cid(before)
 
-    async def commit_part(records: list[SignedDraft | UnsignedRecord], *_: Precondition) -> None:
+    async def commit_part(
+        records: list[SignedDraft | UnsignedRecord], *_: Precondition, **__: object
+    ) -> None:
         await commit(list(takewhile(is_stored, records)))
         raise InterruptedError
 
