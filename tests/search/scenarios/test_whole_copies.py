@@ -264,7 +264,7 @@ def test_a_suggestion_that_may_not_arrive_is_not_called_sent(chain):
     assert "may never get it" in in_browser(anna, f"/items/{item}")
     anna.trust(bea)
     said = anna.run("edit", item, "-", "--suggest", text="# Autoclave\n\nUse acid.\n")
-    assert "sent" not in said.stdout and "“Bea” gets it only if" in said.stderr
+    assert "sent" not in said.stdout and "Bea gets it only if" in said.stderr
 
 
 def test_a_far_edit_starts_no_erasure(chain, monkeypatch):
