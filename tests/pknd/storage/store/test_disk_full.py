@@ -28,7 +28,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
 @pytest.fixture
 def volume(tmp_path: Path) -> Iterator[Path]:
-    with small_volume(tmp_path, 4) as folder:
+    with small_volume(tmp_path, 5) as folder:
         yield folder
 
 
