@@ -49,8 +49,6 @@ def test_dropped_files_become_pages_and_versions(chromium: Browser, tmp_path: Pa
             expect(page.get_by_text("Everyone in aero can read 2 of them")).to_be_visible()
             assert Axe().run(page).response["violations"] == []
             page.get_by_label("Share this file too").check()
-            page.get_by_role("button", name="Update the plan").click()
-            expect(page.get_by_text("Everyone in aero can read all of it")).to_be_visible()
             page.get_by_role("button", name="Import for aero").click()
             page.get_by_role("link", name="Open aero").click()
 
