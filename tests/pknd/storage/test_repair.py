@@ -91,7 +91,8 @@ def overwrite(path: Path, first: int, pages: int) -> None:
 
 
 def middle(path: Path) -> None:
-    overwrite(path, path.stat().st_size // PAGE // 2, 6)
+    """Damage pages of records. The first half of the file holds the schema, without which nothing is read."""
+    overwrite(path, path.stat().st_size // PAGE * 2 // 3, 6)
 
 
 def cut_off(path: Path) -> None:
