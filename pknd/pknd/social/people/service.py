@@ -70,6 +70,7 @@ from pknd.storage.store.social.people import (
     current_vouch,
     devices_of,
     forget_opinion,
+    has_items_outside_circles,
     holder_of_petname,
     last_note_time,
     listed_authors,
@@ -226,13 +227,16 @@ class People:
         return await self._describe(await self._resolve_person(ref))
 
     async def friends_by_last_note(self) -> list[str]:
-        """List the did:keys of the friends who have items here, the latest writer first."""
+        """List the did:keys of the friends who have items outside of circles, the latest writer first."""
         friends = self.view.trusted
-        times = await self._env.store.read(
-            lambda db: {friend: last_note_time(db, friend) for friend in friends}
-        )
+
+        def read_times(db: sqlite3.Connection) -> dict[bytes, int]:
+            writers = (friend for friend in friends if has_items_outside_circles(db, friend))
+            return {friend: last_note_time(db, friend) for friend in writers}
+
+        times = await self._env.store.read(read_times)
         return [
-            did_key(friend) for friend in sorted(friends, key=lambda friend: -times[friend]) if times[friend]
+            did_key(friend) for friend in sorted(times, key=lambda friend: -times[friend]) if times[friend]
         ]
 
     async def propose_petname(self, ref: str) -> str | None:

@@ -215,3 +215,9 @@ def last_note_time(db: sqlite3.Connection, author: AuthorId) -> int:
     """Return the time of a person's newest version of any item, or 0 if there is none."""
     query = "SELECT coalesce(max(time), 0) FROM record WHERE kind = ? AND author = ?"
     return max(int(db.execute(query, (kind, author)).fetchone()[0]) for kind in ITEM_KINDS)
+
+
+def has_items_outside_circles(db: sqlite3.Connection, author: AuthorId) -> bool:
+    """Tell whether the store has a live item of this author that belongs to no circle."""
+    query = "SELECT 1 FROM item_state WHERE owner = ? AND live AND NOT attached AND +circle IS NULL LIMIT 1"
+    return db.execute(query, (author,)).fetchone() is not None
