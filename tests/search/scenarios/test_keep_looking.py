@@ -3,7 +3,6 @@
 # ruff: noqa: F811
 from __future__ import annotations
 
-import asyncio
 from contextlib import closing
 from itertools import pairwise
 from urllib.parse import urljoin
@@ -18,7 +17,6 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.search.ongoing import LATE_NODES, MAX_ATTEMPTS
 from pknd.faces.notifications.backlog import Backlog
-from pknd.finding.search.peers.responder import Responder
 from pknd.network.channel.fetching import fetch_records
 from pknd.network.contents.small_contents import request_blocks
 from pknd.storage.store.records.items.states import current_version
@@ -35,6 +33,15 @@ from tests.support.chain import (
 from tests.support.chromium import Visit, chromium  # noqa: F401
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside_node import InsideNode, settle
+from tests.support.keep_looking import (
+    ZEOLITE,
+    asleep,  # noqa: F401
+    keep_looking,
+    news,
+    queries,  # noqa: F401
+    state,
+    wake,
+)
 from tests.support.machines import join
 from tests.support.page import read_view
 from tests.support.people import Person
@@ -42,63 +49,6 @@ from tests.support.released import ReleasedNode
 
 pytestmark = pytest.mark.slow
 DAY_MS = 86_400_000
-ZEOLITE = f"# Zeolite\n\n{'The workshop has long made its own moulds. ' * 12}\n\nDry it at sixty degrees.\n"
-
-
-@pytest.fixture(autouse=True)
-def queries(monkeypatch):
-    """The queries that each device has got, with the loop's time. A device in `mute` answers none."""
-    received = Received()
-    answer = Responder.answer
-
-    async def note_and_answer(self, peer, ask):
-        received.append((self._env.keys.device, ask, self._env.monotonic()))
-        if self._env.keys.device in received.mute:
-            await asyncio.Event().wait()
-        async for part in answer(self, peer, ask):
-            yield part
-
-    monkeypatch.setattr(Responder, "answer", note_and_answer)
-    return received
-
-
-class Received(list[tuple[bytes, m.Ask, float]]):
-    mute = ()
-
-    def at(self, person):
-        return [ask for device, ask, _ in self if device == person.inside.env.keys.device]
-
-
-@pytest.fixture
-def asleep(chain):
-    """Carla has Dora's note, and sleeps. So do Bea and Dora."""
-    anna, carla, bea, dora = chain
-    item = publish(dora, ZEOLITE)
-    settle(10)
-    for person in carla, bea, dora:
-        person.stop()
-    settle()
-    return anna, carla, item
-
-
-def wake(person, *friends):
-    person.start()
-    for friend in friends:
-        friend.connect(person)
-    settle(10)
-
-
-def keep_looking(person, *words):
-    return person.pkn("query", *words, "--keep-looking")["looking"]
-
-
-def news(person):
-    return [line["item"] and line["item"]["title"] for line in person.pkn("news", "--peek")["searches"]]
-
-
-def state(person):
-    [search] = person.pkn("watch", "list")["looking"]
-    return search
 
 
 def pass_days(person, days):

@@ -9,7 +9,9 @@ from pkn_protocol.records.ids import parse_cid
 from pknd.faces.notifications.backlog import Backlog
 from pknd.finding.looking.results import LateResults
 from pknd.storage.store.records.quotas.supplied import is_reserved
-from tests.search.scenarios.test_keep_looking import (
+from tests.support.chain import chain, link, publish, run  # noqa: F401
+from tests.support.inside_node import settle
+from tests.support.keep_looking import (
     asleep,  # noqa: F401
     keep_looking,
     news,
@@ -17,8 +19,6 @@ from tests.search.scenarios.test_keep_looking import (
     state,
     wake,
 )
-from tests.support.chain import chain, link, publish, run  # noqa: F401
-from tests.support.inside_node import settle
 
 pytestmark = pytest.mark.slow
 

@@ -278,6 +278,7 @@ def test_a_thousand_invented_people_displace_nobody_and_bring_ten_matches(chain,
         [(size,)] = anna.asked_of_disk("SELECT total(length(block)) FROM record WHERE author IN lead")
         assert 0 < size <= 16 * 2**20 // 50
         assert found(anna, "autoclave") == ["Autoclave"]
+        settle(20)  # Arrivals are matched after a pause.
         assert anna.pkn("status")["news"] == news + 10, "one partner's matches of a day, and no comment"
         assert listed(anna) == ["Headaches"]
         received = anna.inside.daemon.network.sync.record_counts(mallory.inside.env.keys.device)
