@@ -58,7 +58,8 @@ class OrgNote:
         return _STAND_IN_USE.sub(self._restore_link, markup)
 
     def _restore_link(self, use: re.Match[str]) -> str:
-        attribute, number = use[1], int(use[2])
+        attribute = use[1]
+        number = int(use[2])
         if number >= len(self._targets):
             return use[0]
         target = self._targets[number]

@@ -153,7 +153,9 @@ class _Planner:
         self._old_paths = set(matched.moves.values())
 
     def plan(self, doubted: Sequence[SourceFile], unshown_check: UnshownCheck) -> ImportPlan:
-        db, job, scan = self._db, self._job, self._scan
+        db = self._db
+        job = self._job
+        scan = self._scan
         held_rules = self._release_unshown_for_matching()
         for number, scanned in scan.files.items():
             self._decisions[number] = self._decide_file(scanned)
@@ -235,7 +237,9 @@ class _Planner:
         return FileDecision(path, Action.PUBLISH, plan.reason, plan)
 
     def _plan_file(self, scanned: ScannedFile) -> FilePlan:
-        db, request, scan = self._db, self._job.request, self._scan
+        db = self._db
+        request = self._job.request
+        scan = self._scan
         keep_metadata = request.keep_metadata and scan.path(scanned.number) == scanned.file.path
         plan = plan_file(
             db,
