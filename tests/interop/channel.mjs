@@ -58,8 +58,8 @@ function floor (value) {
 
 function readHits ({ hits, details }) {
   const found = list(hits, 200).map(([id, score, passage, marks, confirmed]) => ({ type: 'answerhit', id: hex(id.bytes), score, passage, marks, confirmed, detail: null }))
-  for (const { hit, relevance, page = null, seconds = null, corrected } of list(details, 200)) {
-    found[integer(hit, 0, found.length - 1)].detail = { type: 'hitdetail', relevance: integer(relevance, 0, COUNT), page, seconds, corrected: list(corrected, 3) }
+  for (const { hit, relevance, page = null, seconds = null, corrected, lines } of list(details, 200)) {
+    found[integer(hit, 0, found.length - 1)].detail = { type: 'hitdetail', relevance: integer(relevance, 0, COUNT), page, seconds, corrected: list(corrected, 3), lines: list(lines, 8) }
   }
   return found
 }
