@@ -13,6 +13,7 @@ from aiohttp import web
 
 from pknd.faces.web.face import FACE, browser_port, cookie_name, redirect_to
 from pknd.faces.web.gate import HOST
+from pknd.faces.web.routing import WebRoute, get
 
 _EXTERNALLY_LINKABLE_PATTERN = re.compile(r"/items/bafyrei[a-z2-7]{52}(?:@[0-9]{1,6})?|/bookmarks")
 """The paths that other sites may link to.
@@ -28,8 +29,8 @@ If the two were equal and had a #fragment, the browser would only scroll, and se
 _COOKIE_NAME_PATTERN = re.compile(r"pkn-([1-9][0-9]{3,4})")
 
 
-def routes() -> list[web.RouteDef]:
-    return [web.get(_REDIRECT_PATH_PREFIX + "/{path:.+}", _redirect_to_view)]
+def routes() -> list[WebRoute]:
+    return [get(_REDIRECT_PATH_PREFIX + "/{path:.+}", _redirect_to_view, phone=True)]
 
 
 def is_link_navigation(request: web.Request) -> bool:

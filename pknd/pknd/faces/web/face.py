@@ -66,7 +66,7 @@ from pknd.faces.web.compiled_templates import CompiledTemplates
 from pknd.faces.web.gate import Gate
 from pknd.faces.web.notices.board import SHARING_PAUSED
 from pknd.faces.web.phone.access import PhoneAccess
-from pknd.faces.web.phone.allowed import is_open_to_phones
+from pknd.faces.web.routing import ROUTES
 from pknd.formats.html.renderer import Renderer, renderer_fingerprint
 from pknd.social.trust.audiences import audience_label
 from pknd.storage.store.changes import ChangeNotifier, Topic
@@ -551,7 +551,11 @@ class Face:
     def render_error(self, request: web.Request, status: int, message: str, hint: str = "") -> web.Response:
         """Render the error view, with a link to the next step if the hint has one."""
         link = link_for_hint(hint)
-        if link is not None and ON_PHONE in request.app and not is_open_to_phones(link.address):
+        if (
+            link is not None
+            and ON_PHONE in request.app
+            and not request.app[ROUTES].is_open_to_phones(link.address)
+        ):
             link = None
         return self.render(
             request,

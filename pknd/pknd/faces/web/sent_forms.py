@@ -31,6 +31,7 @@ from pknd.faces.web.face import (
     local_address,
     redirect_to,
 )
+from pknd.faces.web.routing import ROUTES
 
 _OUTCOME_TICKET_PARAMETER = "outcome"
 _MAX_CACHED_OUTCOMES = 64
@@ -41,11 +42,6 @@ _VIEW_TTL_SECONDS = 60
 The time is short, because the page may show recovery words or erased words.
 """
 _ANSWER_SHOWN_ONCE_WARNING = "the answer to a form is shown only once, and nothing was sent again"
-_UPLOAD_PATHS = ("/import", "/signatures", "/restore/file")
-"""The paths of forms that are streamed, and so cannot be read in advance.
-
-Such a form is identified only by its token and the name of its first file.
-"""
 
 
 @dataclass
@@ -64,8 +60,12 @@ class _FormOutcome:
 
 
 async def _identify_form(request: web.Request) -> tuple[str, object]:
-    """Return a form's token, and the values that distinguish it from the other forms of its view."""
-    if request.path in _UPLOAD_PATHS:
+    """Return a form's token, and the values that distinguish it from the other forms of its view.
+
+    An upload cannot be read in advance, so only its token and the name of its first file identify it.
+    """
+    route = request.app[ROUTES].find(request)
+    if route is not None and route.upload:
         form_start = await read_form_start(request)
         return form_start.token, (
             form_start.token,

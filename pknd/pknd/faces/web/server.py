@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from dataclasses import replace
 
 from aiohttp import web
 from aiohttp.typedefs import Middleware
@@ -14,7 +14,7 @@ from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.faces.control.mutations import Mutations
 from pknd.faces.control.remote_results import remote_results_middleware
-from pknd.faces.control.replies import explain_error
+from pknd.faces.control.replies import Handler, explain_error
 from pknd.faces.web import cross_site, static_files
 from pknd.faces.web.common import sidebar
 from pknd.faces.web.editors import (
@@ -46,6 +46,7 @@ from pknd.faces.web.pages import (
 )
 from pknd.faces.web.phone import settings as phone_settings
 from pknd.faces.web.questions import asking, enclosures, listing, model_offer
+from pknd.faces.web.routing import ROUTES, RouteTable, WebRoute, get
 from pknd.faces.web.search import looking, searching, typing_help
 from pknd.faces.web.sent_forms import FormDeduplicator
 from pknd.faces.web.settings import devices, machine, own_data, restoring, review, tor, welcome
@@ -54,8 +55,6 @@ from pknd.faces.web.teams import circles, collections, folders, invitations, mai
 COOKIE_SECONDS = 400 * 24 * 3600
 """The longest time for which browsers keep a cookie."""
 _MAX_FORM_BYTES = MAX_COPIED_BYTES
-_COOKIELESS_PATHS = ("/static/", "/enter/", "/feeds/")
-"""Paths that need no cookie. Each either shows no personal data, or has its own secret in the URL."""
 _PROXY_HEADERS = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "Via")
 """Headers that reveal a reverse proxy.
 
@@ -85,8 +84,6 @@ _SECURITY_HEADERS = {
     "Cache-Control": "no-store",
 }
 
-Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
-
 
 def build_application(face: Face, mutations: Mutations) -> web.Application:
     """Build the aiohttp application with all views.
@@ -98,8 +95,10 @@ def build_application(face: Face, mutations: Mutations) -> web.Application:
     return app
 
 
-def all_routes() -> list[web.RouteDef]:
+def all_routes() -> list[WebRoute]:
+    """List the declarations of all routes of this computer's server."""
     view_modules = (
+        static_files,
         home,
         welcome,
         inbox,
@@ -150,15 +149,15 @@ def all_routes() -> list[web.RouteDef]:
         trash,
     )
     return [
-        web.get("/enter/{token}", _admit_browser),
+        get("/enter/{token}", _admit_browser, cookieless=True),
         *(route for module in view_modules for route in module.routes()),
     ]
 
 
 def build_guarded_app(
-    face: Face, mutations: Mutations, guard: Middleware, routes: list[web.RouteDef]
+    face: Face, mutations: Mutations, guard: Middleware, routes: list[WebRoute]
 ) -> web.Application:
-    """Build an application that serves the routes and the static files behind the `guard` middleware."""
+    """Build an application that serves the routes behind the `guard` middleware."""
     middlewares = [
         guard,
         sidebar.insert_sidebar,
@@ -171,11 +170,11 @@ def build_guarded_app(
     app[FACE], app[sidebar.OPEN_FOLDERS] = face, LRUCache(sidebar.MAX_BROWSERS)
     app.cleanup_ctx.append(folders.bulk_run_context)
     app.on_response_prepare.append(_add_security_headers)
-    app.router.add_get("/static/{name:.+}", static_files.send_file)
+    app[ROUTES] = RouteTable(app.router)
     for route in routes:
         # A request that changes something is finished, even if the browser goes away.
-        handler = route.handler if route.method == "GET" else mutations.shield(route.handler)
-        app.router.add_route(route.method, route.path, handler)
+        handler = mutations.shield(route.handler) if route.method == "POST" else route.handler
+        app[ROUTES].add(replace(route, handler=handler))
     return app
 
 
@@ -221,12 +220,15 @@ async def _guard_request(request: web.Request, handler: Handler) -> web.StreamRe
     own_hosts = {f"{host}:{port}" for host in (HOST, "localhost")}
     if request.host not in own_hosts:
         return refuse_request(request, "host")
-    if any(name in request.headers for name in _PROXY_HEADERS) and not request.path.startswith("/feeds/"):
+    routes = request.app[ROUTES]
+    # A feed reader that asks for a wrong address should get "not found", not a request to sign in.
+    route = routes.find(request) or routes.find_cookieless_neighbour(request.path)
+    if any(name in request.headers for name in _PROXY_HEADERS) and not (route and route.proxied):
         return refuse_request(request, "proxy")
     origin = request.headers.get("Origin")
     if origin is not None and origin not in {f"http://{host}" for host in own_hosts}:
         return refuse_request(request, "origin")
-    needs_no_cookie = request.path.startswith(_COOKIELESS_PATHS)
+    needs_no_cookie = route is not None and route.cookieless
     if request.headers.get("Sec-Fetch-Site", "none") not in ("same-origin", "none") and not needs_no_cookie:
         return (
             cross_site.render_interstitial(request)

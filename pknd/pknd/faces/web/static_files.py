@@ -11,11 +11,16 @@ from pathlib import Path
 
 from aiohttp import web
 
+from pknd.faces.web.routing import WebRoute, get, head
 from pknd.formats.html.sanitizer import read_text_style_sheet
 
 _STATIC_FOLDER = Path(__file__).with_name("static")
 _MEDIA_TYPES = {".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
 _IMMUTABLE_CACHE_CONTROL = "max-age=31536000, immutable"
+
+
+def routes() -> list[WebRoute]:
+    return [method("/static/{name:.+}", _send_file, phone=True, cookieless=True) for method in (get, head)]
 
 
 @cache
@@ -42,7 +47,7 @@ def address(name: str) -> str:
     return f"/static/{version()}/{name}"
 
 
-async def send_file(request: web.Request) -> web.StreamResponse:
+async def _send_file(request: web.Request) -> web.StreamResponse:
     """Send a static file.
 
     A tab that was opened before an upgrade asks for an old version. That tab gets the current file, and is

@@ -24,7 +24,6 @@ from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
 from pknd.faces.web.phone.access import PHONE_PORT
-from pknd.faces.web.phone.allowed import ALLOWED_ROUTES
 from pknd.faces.web.phone.certificate import ensure_certificate
 from pknd.faces.web.server import all_routes
 from pknd.storage.config.settings import parse_value
@@ -71,16 +70,16 @@ async def posted(phone, path, **headers):
 
 
 @pytest.mark.slow
-async def test_every_route_needs_pairing_and_is_closed_unless_it_is_listed(anna):
-    routes = {(one.method, one.path) for one in all_routes()}
-    assert routes >= ALLOWED_ROUTES and not [path for _, path in ALLOWED_ROUTES if path.startswith(FORBIDDEN)]
+async def test_every_route_needs_pairing_and_is_closed_unless_it_is_declared_open(anna):
+    routes = [route for route in all_routes() if not route.path.startswith("/static/")]
+    assert not [route.path for route in routes if route.phone and route.path.startswith(FORBIDDEN)]
     async with phone_of(anna) as phone, phone_of(anna, pairs=False) as stranger:
-        for method, route in routes:
-            path = re.sub(r"\{\w+(?::(\w+))?[^/]*\}", lambda part: part[1] or "1", route)
-            status, page = await (stranger.get(path) if method != "POST" else posted(stranger, path))
+        for route in routes:
+            path = re.sub(r"\{\w+(?::(\w+))?[^/]*\}", lambda part: part[1] or "1", route.path)
+            status, page = await (stranger.get(path) if route.method != "POST" else posted(stranger, path))
             assert status == 403 and UNPAIRED in page and "Anna" not in page, route
-            if (method, route) not in ALLOWED_ROUTES:
-                status, page = await (phone.get(path) if method != "POST" else phone.send(path))
+            if not route.phone:
+                status, page = await (phone.get(path) if route.method != "POST" else phone.send(path))
                 assert status == 403 and CLOSED in page, route
         await anna.daemon.social.circles.create("aero", CircleRequest())
         for path in ("/static/none", "/pair/a/b", "/none"):
@@ -120,7 +119,11 @@ async def test_a_wording_is_chosen_with_one_tap(anna):
 
 async def test_no_page_offers_what_is_closed_or_shows_a_path_or_link(anna, tmp_path):
     bruno, invitations = Inside("Bruno", tmp_path), anna.daemon.network.invitations
-    forms = [re.sub(r"\{\w+\}", "[^/]+", path) for method, path in ALLOWED_ROUTES if method == "POST"]
+    forms = [
+        re.sub(r"\{\w+\}", "[^/]+", route.path)
+        for route in all_routes()
+        if route.phone and route.method == "POST"
+    ]
     async with bruno.running(), phone_of(anna) as phone:
         assert "/folders" not in (await phone.get("/"))[1]
         await anna.daemon.social.circles.create("aero", CircleRequest())

@@ -25,6 +25,7 @@ from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.common.trees import SIDEBAR_ROWS, TreeRoot, TreeView
 from pknd.faces.web.face import COOKIE, FACE, RENDERED_TEMPLATE, REVISION, TREE_STAMP, Face
 from pknd.faces.web.news.inbox import is_seen_by_user
+from pknd.faces.web.routing import WebRoute, get
 from pknd.library.reading.collections import FolderListing
 from pknd.storage.store.records.folders.trees import Child, Folder, ListsInUse
 
@@ -158,11 +159,11 @@ class SidebarTrees:
         )
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/tree", _toggle_folder),
-        web.get("/tree/events", _stream_tree_changes),
-        web.get("/sidebar", _refresh_sidebar),
+        get("/tree", _toggle_folder, phone=True),
+        get("/tree/events", _stream_tree_changes, phone=True),
+        get("/sidebar", _refresh_sidebar, phone=True),
     ]
 
 

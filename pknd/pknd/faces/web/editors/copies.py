@@ -17,14 +17,15 @@ from pknd.faces.web.common.trees import TreeView, load_item_tree
 from pknd.faces.web.editors.draft_forms import editor_context, encode_draft_base
 from pknd.faces.web.editors.editor import BLANK_VALUES, EditorForm, handle_editor_form, has_visual_editor
 from pknd.faces.web.face import FACE, Face
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/templates", _list_templates),
-        web.get("/items/{item}/cut", _open_copy_editor),
-        web.post("/items/{item}/cut", _publish_copy_or_excerpt),
+        get("/templates", _list_templates, phone=True),
+        get("/items/{item}/cut", _open_copy_editor, phone=True),
+        post("/items/{item}/cut", _publish_copy_or_excerpt, phone=True),
     ]
 
 

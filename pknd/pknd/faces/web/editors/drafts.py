@@ -21,19 +21,20 @@ from pknd.faces.web.editors.editor import EditorForm, leave_editor
 from pknd.faces.web.editors.preview import render_preview
 from pknd.faces.web.face import FACE, Face, form_field, local_address
 from pknd.faces.web.pages.differences import parse_diff_blocks
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.formats.html.diff import diff_html
 from pknd.library.drafts.listing import diff_from_published
 from pknd.library.drafts.rebasing import RebaseStatus
 from pknd.storage.store.private_drafts import DraftFile, encode_base
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/drafts", _list_drafts),
-        web.get("/drafts/file", _send_draft_file),
-        web.post("/drafts/save", _save_draft),
-        web.post("/drafts/discard", _discard_draft),
-        web.post("/drafts/difference", _compare_texts),
+        get("/drafts", _list_drafts, phone=True),
+        get("/drafts/file", _send_draft_file, phone=True),
+        post("/drafts/save", _save_draft, phone=True),
+        post("/drafts/discard", _discard_draft, phone=True),
+        post("/drafts/difference", _compare_texts, phone=True),
     ]
 
 

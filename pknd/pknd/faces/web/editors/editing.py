@@ -40,6 +40,7 @@ from pknd.faces.web.editors.editor import (
 )
 from pknd.faces.web.editors.writing import offer_as_new_item
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import title_heading
 from pknd.formats.capture.syntax.org import text_syntax
@@ -54,11 +55,11 @@ _FETCH_SECONDS = 10.0
 _CONFLICT_SIDE_BY_CHOICE: dict[str, int | None] = {"all": None, **{str(at): at for at in range(MAX_WORDINGS)}}
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/items/{item}/edit", _open_editor),
-        web.post("/items/{item}/edit", _publish_edit),
-        web.post("/items/{item}/tasks", _tick_task),
+        get("/items/{item}/edit", _open_editor, phone=True),
+        post("/items/{item}/edit", _publish_edit, phone=True),
+        post("/items/{item}/tasks", _tick_task, phone=True),
     ]
 
 

@@ -19,6 +19,7 @@ from pknd.faces.control.replies import explain_error
 from pknd.faces.web.common.icons import hue
 from pknd.faces.web.editors.editor import EditorForm
 from pknd.faces.web.face import FACE, form_field
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.library.contents.hidden_comments import copy_hidden_comments
 from pknd.library.live.tab import Tab
@@ -39,14 +40,14 @@ writing.
 _FETCH_TIMEOUT_SECONDS = 10.0
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/pulse", _answer_heartbeats),
-        web.get("/items/{item}/writers", _stream_people_editing),
-        web.get("/items/{item}/live", _join_shared_draft),
-        web.post("/items/{item}/live/merge", _merge_into_shared_draft),
-        web.post("/items/{item}/live/shared", _strip_hidden_comments),
-        web.post("/items/{item}/live/files", _publish_attachment_before_page),
+        get("/pulse", _answer_heartbeats, phone=True),
+        get("/items/{item}/writers", _stream_people_editing, phone=True),
+        get("/items/{item}/live", _join_shared_draft, phone=True),
+        post("/items/{item}/live/merge", _merge_into_shared_draft, phone=True),
+        post("/items/{item}/live/shared", _strip_hidden_comments, phone=True),
+        post("/items/{item}/live/files", _publish_attachment_before_page, phone=True),
     ]
 
 

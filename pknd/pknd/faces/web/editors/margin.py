@@ -17,14 +17,15 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field
 from pknd.faces.web.pages.linked_texts import CommentLinks
 from pknd.faces.web.pages.threads import ThreadedComment, Threads, build_threads
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.library.remarks.quotes import to_record_quote
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/items/{item}/threads", _render_threads),
-        web.post("/items/{item}/passages", _locate_passages),
-        web.post("/items/{item}/quotable", _check_quote_is_published),
+        get("/items/{item}/threads", _render_threads, phone=True),
+        post("/items/{item}/passages", _locate_passages, phone=True),
+        post("/items/{item}/quotable", _check_quote_is_published, phone=True),
     ]
 
 

@@ -18,6 +18,7 @@ from pknd.faces.web.common.pending import PendingFile
 from pknd.faces.web.common.words import summarise_names
 from pknd.faces.web.face import FACE, Face, form_field
 from pknd.faces.web.pages.linked_texts import clean_html, load_embeds, new_page_addresses
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.capture.syntax.org import text_syntax
@@ -44,8 +45,11 @@ class Preview:
     warnings: Sequence[str]
 
 
-def routes() -> list[web.RouteDef]:
-    return [web.post("/preview", _show_preview), web.get("/pending/{key}/content", _send_pending_picture)]
+def routes() -> list[WebRoute]:
+    return [
+        post("/preview", _show_preview, phone=True),
+        get("/pending/{key}/content", _send_pending_picture, phone=True),
+    ]
 
 
 async def render_preview(face: Face, values: Mapping[str, str], files: Sequence[PendingFile] = ()) -> Preview:

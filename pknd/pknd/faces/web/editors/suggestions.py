@@ -23,14 +23,15 @@ from pknd.faces.web.editors.editing import (
 )
 from pknd.faces.web.editors.editor import EditorForm, handle_editor_form, item_to_values
 from pknd.faces.web.face import FACE, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/items/{item}/suggest", _open_suggestion_editor),
-        web.post("/items/{item}/suggest", _send_suggestion),
-        web.post("/items/{item}/decline", _decline_suggestion),
-        web.post("/items/{item}/editors", _set_friends_can_edit),
+        get("/items/{item}/suggest", _open_suggestion_editor, phone=True),
+        post("/items/{item}/suggest", _send_suggestion, phone=True),
+        post("/items/{item}/decline", _decline_suggestion, phone=True),
+        post("/items/{item}/editors", _set_friends_can_edit),
     ]
 
 

@@ -19,6 +19,7 @@ from pknd.faces.web.common.words import summarise_names
 from pknd.faces.web.editors.draft_forms import editor_context
 from pknd.faces.web.editors.editor import BLANK_VALUES, EditorForm, handle_editor_form, has_visual_editor
 from pknd.faces.web.face import FACE, Face
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.titles import first_prose_line
 from pknd.formats.capture.notes.unsaved_fields import unsaved_field_warnings
@@ -33,11 +34,11 @@ A tab opened under an earlier release sends "yes" instead, which allows forwardi
 """
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/write", _open_new_editor),
-        web.post("/write", _publish_new_item),
-        web.get("/complete/folders", _list_folder_completions),
+        get("/write", _open_new_editor, phone=True),
+        post("/write", _publish_new_item, phone=True),
+        get("/complete/folders", _list_folder_completions, phone=True),
     ]
 
 

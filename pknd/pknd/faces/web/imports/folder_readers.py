@@ -19,13 +19,14 @@ from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field
 from pknd.faces.web.imports.sources import await_summary
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.teams.folders import BulkRun, begin_bulk_run
 
 _MAX_FAILURE_WARNINGS = 5
 
 
-def routes() -> list[web.RouteDef]:
-    return [web.get("/folder/share", _open_form), web.post("/folder/share", _change_readers)]
+def routes() -> list[WebRoute]:
+    return [get("/folder/share", _open_form), post("/folder/share", _change_readers)]
 
 
 async def _open_form(request: web.Request) -> web.StreamResponse:

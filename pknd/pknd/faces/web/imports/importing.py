@@ -20,6 +20,7 @@ from pknd.faces.web.common.trees import TreeView, load_item_tree, resolve_typed_
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
 from pknd.faces.web.imports import folder_readers
 from pknd.faces.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive_upload
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.library.publishing.typed_folders import checked_optional_folder
 from pknd.social.trust.audiences import AUDIENCES
 from pknd.social.trust.own_circles import PRIVATE
@@ -28,12 +29,12 @@ _WAIT_FOR_IMPORT_SECONDS = 1.0
 """How long a view waits for a running import. A small import ends in time, and needs no progress view."""
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/import", _show_file_chooser),
-        web.post("/import", _receive_upload),
-        web.get("/import/{key}", _show_upload),
-        web.post("/import/{key}", _handle_upload_button),
+        get("/import", _show_file_chooser),
+        post("/import", _receive_upload, upload=True),
+        get("/import/{key}", _show_upload),
+        post("/import/{key}", _handle_upload_button),
         *folder_readers.routes(),
     ]
 

@@ -33,6 +33,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.common.usual_readers import choose_default_readers
 from pknd.faces.web.editors.draft_forms import parse_tags
 from pknd.faces.web.face import FACE, Face, form_field, query_number, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 
 _T = TypeVar("_T")
@@ -45,21 +46,21 @@ _ENTRIES_PER_PAGE = 30
 _MAX_NUMBER_DIGITS = 9
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     # Addresses below /feeds/ are those of served feeds, which need no cookie.
     return [
-        web.get("/bookmarks", _show_bookmarks),
-        web.post("/bookmarks", _form_handler(_show_bookmarks, keep=_add_bookmark)),
-        web.get("/feeds", _show_feeds),
-        web.post(
+        get("/bookmarks", _show_bookmarks),
+        post("/bookmarks", _form_handler(_show_bookmarks, keep=_add_bookmark)),
+        get("/feeds", _show_feeds),
+        post(
             "/feeds", _form_handler(_show_feeds, add=_add_feed, refresh=_refresh_feeds, remove=_remove_feed)
         ),
-        web.get("/entries", _show_feed_entries),
-        web.post("/entries", _mark_entries_seen),
-        web.get("/feeds.opml", _export_opml),
-        web.post("/items/{item}/download", _download_media),
-        web.get("/folders", _show_folders),
-        web.post(
+        get("/entries", _show_feed_entries, phone=True),
+        post("/entries", _mark_entries_seen, phone=True),
+        get("/feeds.opml", _export_opml),
+        post("/items/{item}/download", _download_media),
+        get("/folders", _show_folders),
+        post(
             "/folders",
             _form_handler(
                 _show_folders,

@@ -10,15 +10,18 @@ from aiohttp import web
 from pknd.base.errors import DomainError
 from pknd.faces.control.contents import read_byte_range, send_content
 from pknd.faces.web.face import FACE
+from pknd.faces.web.routing import WebRoute, get, head
 
 _MAX_SECRET_CHARS = 100
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     # Podcast players ask by HEAD first.
     handlers = {"/feeds/{secret}/feed.xml": _send_feed, "/feeds/{secret}/{item}/{name}": _send_item_content}
     return [
-        web.route(method, path, handler) for path, handler in handlers.items() for method in ("GET", "HEAD")
+        method(path, handler, cookieless=True, proxied=True)
+        for path, handler in handlers.items()
+        for method in (get, head)
     ]
 
 

@@ -23,6 +23,7 @@ from pknd.faces.web.news.rows import news_rows, people_rows, shown_feed_entries
 from pknd.faces.web.notices.board import NoticeBoard, PageNotice, Urgency
 from pknd.faces.web.notices.computer import delivery_notice, start_page_notices
 from pknd.faces.web.questions.listing import questions_digest, urgent_questions
+from pknd.faces.web.routing import WebRoute, get, post
 
 _MAX_NEWS_LINES = 12
 _MAX_RECENT_ITEMS = 5
@@ -36,11 +37,11 @@ _NOBODY_ONLINE = PageNotice(
 )
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.post("/news/seen", _mark_news_seen),
-        web.get("/notices", _show_notices),
-        web.get("/events", _stream_home_changes),
+        post("/news/seen", _mark_news_seen, phone=True),
+        get("/notices", _show_notices, phone=True),
+        get("/events", _stream_home_changes, phone=True),
     ]
 
 

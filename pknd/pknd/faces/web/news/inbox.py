@@ -20,15 +20,16 @@ from pknd.faces.web.face import (
     query_number,
 )
 from pknd.faces.web.news.rows import news_rows, people_rows, shown_feed_entries
+from pknd.faces.web.routing import WebRoute, get
 
 _ENTRIES_PER_PAGE = 50
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/inbox", _show_inbox),
-        web.get("/inbox/events", _stream_inbox_changes),
-        web.get("/inbox/unread", _stream_unread_count),
+        get("/inbox", _show_inbox, phone=True),
+        get("/inbox/events", _stream_inbox_changes, phone=True),
+        get("/inbox/unread", _stream_unread_count, phone=True),
     ]
 
 

@@ -11,16 +11,17 @@ from typing import TYPE_CHECKING
 from aiohttp import web
 
 from pknd.faces.web.face import COOKIE, FACE, ON_PHONE, digest, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 
 if TYPE_CHECKING:
     from pknd.faces.notifications.wording import Notification
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.post("/notifications", _switch_notifications),
-        web.get("/notifications/system", _report_system_problem),
-        web.get("/notifications/events", _stream_notifications),
+        post("/notifications", _switch_notifications),
+        get("/notifications/system", _report_system_problem),
+        get("/notifications/events", _stream_notifications, phone=True),
     ]
 
 

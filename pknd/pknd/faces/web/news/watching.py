@@ -14,6 +14,7 @@ from pkn_protocol.control.news import Watched, WatchedRequest
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeRoot
 from pknd.faces.web.face import FACE, Face, form_field, local_address
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.search.addresses import saved_search_address
 
 
@@ -27,8 +28,8 @@ class WatchButton(NamedTuple):
     """A watched folder that contains the page or folder, if there is one."""
 
 
-def routes() -> list[web.RouteDef]:
-    return [web.get("/watched", _show_watch_list), web.post("/watched", _change_watch)]
+def routes() -> list[WebRoute]:
+    return [get("/watched", _show_watch_list, phone=True), post("/watched", _change_watch, phone=True)]
 
 
 async def page_watch_button(face: Face, item: str) -> WatchButton:

@@ -18,6 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
 from pknd.faces.web.pages.formatted import FormattedText
 from pknd.faces.web.pages.notebooks import format_notebook
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.html.anchors import normalise_anchor
 from pknd.formats.html.csv_tables import csv_table
@@ -42,10 +43,10 @@ class Document:
     may_become_page: bool = False
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/items/{item}/pictures/{number}", _send_picture),
-        web.post("/items/{item}/page", _convert_to_page),
+        get("/items/{item}/pictures/{number}", _send_picture, phone=True),
+        post("/items/{item}/page", _convert_to_page),
     ]
 
 

@@ -17,6 +17,7 @@ from pkn_protocol.control.references import ITEM_LINK
 from pkn_protocol.records.paths import path_problem, typed_path
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
+from pknd.faces.web.routing import WebRoute, get
 from pknd.formats.capture.syntax.code import without_code
 from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.capture.syntax.org import text_syntax
@@ -60,8 +61,8 @@ _NOTICE_BY_TEXT_STATE = {
 }
 
 
-def routes() -> list[web.RouteDef]:
-    return [web.get("/complete/titles", _list_title_completions)]
+def routes() -> list[WebRoute]:
+    return [get("/complete/titles", _list_title_completions, phone=True)]
 
 
 async def _list_title_completions(request: web.Request) -> web.StreamResponse:

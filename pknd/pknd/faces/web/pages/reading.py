@@ -28,6 +28,7 @@ from pknd.faces.web.pages.threads import build_threads
 from pknd.faces.web.pages.versions import mark_as_read, may_edit, render_item_view
 from pknd.faces.web.questions.conversation import load_question_context, without_preamble
 from pknd.faces.web.questions.model_offer import offered_model_bytes
+from pknd.faces.web.routing import WebRoute, get
 from pknd.library.links.resolved import PICTURE_TYPES, player_tag_of
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.live.service import Writer
@@ -49,14 +50,14 @@ viewer shrinks to a small box.
 """
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/items/{item}", _show_item),
-        web.get("/items/{item}/links", _show_backlinks),
-        web.get("/items/{item}/similar", _show_similar_pages),
-        web.get("/items/{item}/events", _stream_item_changes),
-        web.get("/items/{item}/content", _send_item_content),
-        web.get("/items/{item}/small", _send_thumbnail),
+        get("/items/{item}", _show_item, phone=True),
+        get("/items/{item}/links", _show_backlinks, phone=True),
+        get("/items/{item}/similar", _show_similar_pages, phone=True),
+        get("/items/{item}/events", _stream_item_changes, phone=True),
+        get("/items/{item}/content", _send_item_content, phone=True),
+        get("/items/{item}/small", _send_thumbnail, phone=True),
         *documents.routes(),
     ]
 

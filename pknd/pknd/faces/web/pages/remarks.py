@@ -23,20 +23,21 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import as_sentence
 from pknd.faces.web.editors.draft_forms import parse_tags
 from pknd.faces.web.face import FACE, Face, form_field, local_address, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.library.publishing.preconditions import WriteConflict
 from pknd.library.remarks.quotes import QuoteMissingError
 from pknd.library.remarks.seen_readers import ReadersChangedError
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.post("/items/{item}/comments", _post_comment),
-        web.post("/items/{item}/rating", _item_form_handler(_rate_item)),
-        web.post("/items/{item}/tags", _item_form_handler(_change_tags)),
-        web.post("/items/{item}/correct", _item_form_handler(_correct_words)),
-        web.post("/items/{item}/share", _share_item),
-        web.post("/items/{item}/verdict", _post_verdict),
-        web.get("/unconfirmed", _list_texts_needing_review),
+        post("/items/{item}/comments", _post_comment, phone=True),
+        post("/items/{item}/rating", _item_form_handler(_rate_item), phone=True),
+        post("/items/{item}/tags", _item_form_handler(_change_tags), phone=True),
+        post("/items/{item}/correct", _item_form_handler(_correct_words)),
+        post("/items/{item}/share", _share_item),
+        post("/items/{item}/verdict", _post_verdict, phone=True),
+        get("/unconfirmed", _list_texts_needing_review, phone=True),
     ]
 
 

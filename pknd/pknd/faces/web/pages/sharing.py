@@ -26,14 +26,15 @@ from pknd.faces.web.common.trees import (
     resolve_typed_folder,
 )
 from pknd.faces.web.face import FACE, Face, digest, form_field
+from pknd.faces.web.routing import WebRoute, get, post
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/items/{item}/readers", _show_item_readers),
-        web.post("/items/{item}/readers", _change_item_readers),
-        web.get("/folder/readers", _open_folder_readers),
-        web.post("/folder/readers", _change_folder_readers),
+        get("/items/{item}/readers", _show_item_readers),
+        post("/items/{item}/readers", _change_item_readers),
+        get("/folder/readers", _open_folder_readers),
+        post("/folder/readers", _change_folder_readers),
     ]
 
 

@@ -7,15 +7,16 @@ from urllib.parse import quote
 from aiohttp import web
 
 from pknd.faces.web.face import FACE, form_field, local_address
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.library.reading.shelf import TEMPLATES_FOLDER
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/viewed", _show_recently_viewed),
-        web.post("/items/{item}/favourite", _set_item_marker),
-        web.post("/items/{item}/pin", _set_item_marker),
-        web.post("/items/{item}/template", _set_item_marker),
+        get("/viewed", _show_recently_viewed, phone=True),
+        post("/items/{item}/favourite", _set_item_marker, phone=True),
+        post("/items/{item}/pin", _set_item_marker, phone=True),
+        post("/items/{item}/template", _set_item_marker, phone=True),
     ]
 
 

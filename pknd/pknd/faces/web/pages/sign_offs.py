@@ -32,6 +32,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field
 from pknd.faces.web.pages.formatted import format_changes
 from pknd.faces.web.pages.versions import render_item_view
+from pknd.faces.web.routing import WebRoute, get, post
 
 _FETCH_SECONDS = 10.0
 _CHANGED_WHILE_READING_WARNING = (
@@ -39,18 +40,18 @@ _CHANGED_WHILE_READING_WARNING = (
 )
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/items/{item}/signed", _show_signature_report),
-        web.get("/items/{item}/signed/table", _export_table),
-        web.get("/items/{item}/signed/proof", _export_proof),
-        web.get("/items/{item}/since", _show_changes_since),
-        web.get("/items/{item}/ask", _show_ask_form),
-        web.post("/items/{item}/ask", _ask_to_read),
-        web.post("/items/{item}/sign", _sign_or_approve),
-        web.post("/items/{item}/approve", partial(_sign_or_approve, is_approval=True)),
-        web.post("/items/{item}/remind", _remind_readers),
-        web.post("/items/{item}/end-request", _end_request),
+        get("/items/{item}/signed", _show_signature_report, phone=True),
+        get("/items/{item}/signed/table", _export_table),
+        get("/items/{item}/signed/proof", _export_proof),
+        get("/items/{item}/since", _show_changes_since, phone=True),
+        get("/items/{item}/ask", _show_ask_form, phone=True),
+        post("/items/{item}/ask", _ask_to_read, phone=True),
+        post("/items/{item}/sign", _sign_or_approve, phone=True),
+        post("/items/{item}/approve", partial(_sign_or_approve, is_approval=True), phone=True),
+        post("/items/{item}/remind", _remind_readers, phone=True),
+        post("/items/{item}/end-request", _end_request, phone=True),
     ]
 
 

@@ -14,13 +14,14 @@ from pkn_protocol.sign_offs.proof import MAX_FILE_BYTES, BadProof, CheckedProof,
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.large_files import read_uploaded_file
 from pknd.faces.web.face import FACE, Face
+from pknd.faces.web.routing import WebRoute, get, post
 
 _MAX_SHOWN_BYTES = 2 * 1024 * 1024
 """Largest signed text that the page shows. A longer one would stall the tab."""
 
 
-def routes() -> list[web.RouteDef]:
-    return [web.get("/signatures", _show_check_page), web.post("/signatures", _show_check_page)]
+def routes() -> list[WebRoute]:
+    return [get("/signatures", _show_check_page), post("/signatures", _show_check_page, upload=True)]
 
 
 async def _show_check_page(request: web.Request) -> web.StreamResponse:

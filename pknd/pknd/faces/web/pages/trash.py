@@ -18,19 +18,20 @@ from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.relationships import reader_words
 from pknd.faces.web.face import FACE, Face, digest, form_field
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.library.reading.folders import TrashedFolder
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/trash", _show_trash),
-        web.post("/items/{item}/retract", _delete_item),
-        web.get("/items/{item}/erase", _erase_item),
-        web.post("/items/{item}/erase", _erase_item),
-        web.get("/folder/erase", _erase_folder),
-        web.post("/folder/erase", _erase_folder),
-        web.get("/erase", _erase_words),
-        web.post("/erase", _erase_words),
+        get("/trash", _show_trash, phone=True),
+        post("/items/{item}/retract", _delete_item, phone=True),
+        get("/items/{item}/erase", _erase_item),
+        post("/items/{item}/erase", _erase_item),
+        get("/folder/erase", _erase_folder),
+        post("/folder/erase", _erase_folder),
+        get("/erase", _erase_words),
+        post("/erase", _erase_words),
     ]
 
 

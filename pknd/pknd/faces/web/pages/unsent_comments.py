@@ -18,6 +18,7 @@ from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
 from pknd.faces.web.editors.draft_forms import encode_draft_base
 from pknd.faces.web.face import FACE, Face, digest, form_field
+from pknd.faces.web.routing import WebRoute, post
 from pknd.library.drafts.rebasing import RebaseStatus, copied_from
 from pknd.library.drafts.service import DraftForm
 from pknd.storage.store.private_drafts import DraftCause, PrivateDraft, decode_base, encode_base
@@ -26,8 +27,10 @@ _MAX_CACHED_PAGE_BASES = 32
 _PAGE_BASE_TTL_SECONDS = 24 * 3600
 
 
-def routes() -> list[web.RouteDef]:
-    return [web.post("/items/{item}/unsent", partial(_apply_erasures, LRUCache(_MAX_CACHED_PAGE_BASES)))]
+def routes() -> list[WebRoute]:
+    return [
+        post("/items/{item}/unsent", partial(_apply_erasures, LRUCache(_MAX_CACHED_PAGE_BASES)), phone=True)
+    ]
 
 
 async def _choose_page_base(face: Face, ref: str, start: str) -> str:

@@ -24,18 +24,19 @@ from pknd.faces.web.face import FACE, form_field, query_number, redirect_to
 from pknd.faces.web.news.inbox import is_seen_by_user, mark_item_news_read
 from pknd.faces.web.pages.differences import parse_diff_blocks
 from pknd.faces.web.pages.formatted import format_changes
+from pknd.faces.web.routing import WebRoute, get, post
 
 _FETCH_SECONDS = 10.0
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/items/{item}/changes", _show_changes),
-        web.get("/items/{item}/history", _show_history),
-        web.post("/items/{item}/restore", _restore_version),
-        web.post("/items/{item}/drop", _drop_old_versions),
-        web.get("/items/{item}/merge", _go_to_conflicts),
-        web.post("/items/{item}/merge", _merge_versions),
+        get("/items/{item}/changes", _show_changes, phone=True),
+        get("/items/{item}/history", _show_history, phone=True),
+        post("/items/{item}/restore", _restore_version, phone=True),
+        post("/items/{item}/drop", _drop_old_versions),
+        get("/items/{item}/merge", _go_to_conflicts, phone=True),
+        post("/items/{item}/merge", _merge_versions, phone=True),
     ]
 
 

@@ -3,36 +3,33 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 
 from aiohttp import web
 
 from pkn_protocol.reach.addresses import is_public
 from pknd.faces.control.mutations import Mutations
+from pknd.faces.control.replies import Handler
 from pknd.faces.web import cross_site
 from pknd.faces.web.face import COOKIE, FACE, ON_PHONE, Face, cookie_name, form_field, redirect_to
 from pknd.faces.web.phone.access import is_on_local_network
-from pknd.faces.web.phone.allowed import ALLOWED_ROUTES
-from pknd.faces.web.server import COOKIE_SECONDS, Handler, all_routes, build_guarded_app, refuse_request
+from pknd.faces.web.routing import ROUTES, get, post
+from pknd.faces.web.server import COOKIE_SECONDS, all_routes, build_guarded_app, refuse_request
 
-_PAIR_ROUTE = "/pair/{code}"
-_UNGUARDED_ROUTES = (_PAIR_ROUTE, "/static/{name}")
 _PHONE_MODELS = ("iPhone", "iPad", "Android")
 
 
 def phone_application(face: Face, acts: Mutations) -> web.Application:
-    """Make the web application for phones. Routes that are not allowed get a handler that refuses."""
+    """Make the web application for phones. A route without `phone` gets a handler that refuses."""
     routes = [
-        route
-        if (route.method, route.path) in ALLOWED_ROUTES
-        else web.route(route.method, route.path, _refuse_computer_only_route)
-        for route in all_routes()
+        get("/pair/{code}", _show_pairing_form, phone=True, cookieless=True),
+        post("/pair/{code}", _pair_browser, phone=True, cookieless=True),
     ]
-    app = build_guarded_app(
-        face,
-        acts,
-        _guard_request,
-        [web.get(_PAIR_ROUTE, _show_pairing_form), web.post(_PAIR_ROUTE, _pair_browser), *routes],
+    routes += (
+        route if route.phone else replace(route, handler=_refuse_computer_only_route)
+        for route in all_routes()
     )
+    app = build_guarded_app(face, acts, _guard_request, routes)
     app[ON_PHONE] = True
     return app
 
@@ -58,8 +55,8 @@ async def _guard_request(request: web.Request, handler: Handler) -> web.StreamRe
         return refuse_request(request, "host")
     if request.headers.get("Origin", requested_origin) not in own_origins:
         return refuse_request(request, "origin")
-    resource = request.match_info.route.resource
-    if resource is not None and resource.canonical in _UNGUARDED_ROUTES:
+    route = request.app[ROUTES].find(request)
+    if route is not None and route.phone and route.cookieless:
         return await handler(request)
     if request.headers.get("Sec-Fetch-Site", "none") not in ("same-origin", "none"):
         if (request.method, request.path) == ("GET", "/"):

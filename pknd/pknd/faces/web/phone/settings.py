@@ -7,15 +7,16 @@ from aiohttp import web
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field, redirect_to
 from pknd.faces.web.phone.paired import PAIRING_CODE_SECONDS
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.teams.invitations import qr_code
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/phones", _show_phones),
-        web.post("/phones", _start_or_end_pairing),
-        web.post(r"/phones/{number:\d{1,15}}/remove", _remove_phone),
-        web.post("/phones/address", _set_outer_address),
+        get("/phones", _show_phones),
+        post("/phones", _start_or_end_pairing),
+        post(r"/phones/{number:\d{1,15}}/remove", _remove_phone),
+        post("/phones/address", _set_outer_address),
     ]
 
 

@@ -18,11 +18,15 @@ from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, KnownPeople, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, post
 from pknd.social.trust.audiences import find_audience
 
 
-def routes() -> list[web.RouteDef]:
-    return [web.post("/questions", _ask_question), web.post("/items/{item}/onward", _allow_passing_on)]
+def routes() -> list[WebRoute]:
+    return [
+        post("/questions", _ask_question, phone=True),
+        post("/items/{item}/onward", _allow_passing_on, phone=True),
+    ]
 
 
 def audience_choices(audiences: Iterable[str], known_people: KnownPeople) -> dict[str, str]:

@@ -20,6 +20,7 @@ from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
 from pknd.faces.web.editors.preview import render_preview
 from pknd.faces.web.face import FACE, Face, form_field
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.search.typing_help import may_end_mid_word, plain_query
 from pknd.finding.search.unquoted_retry import final_result
 from pknd.library.publishing.uploads import replace_names_with_ids
@@ -32,11 +33,11 @@ The first limit is much higher, because many hits may be a team's pages, which c
 """
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/items/{item}/enclose", _choose_note),
-        web.post("/items/{item}/enclose", _send_enclosure),
-        web.post("/items/{item}/introduce", _send_introduction),
+        get("/items/{item}/enclose", _choose_note, phone=True),
+        post("/items/{item}/enclose", _send_enclosure, phone=True),
+        post("/items/{item}/introduce", _send_introduction),
     ]
 
 

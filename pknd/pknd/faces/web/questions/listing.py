@@ -19,6 +19,7 @@ from pknd.faces.web.face import (
     query_number,
     redirect_to,
 )
+from pknd.faces.web.routing import WebRoute, get, post
 
 _DEFAULT_ROWS = 100
 _MAX_ROWS = 1_000
@@ -29,11 +30,11 @@ _NOTICE_BY_ACTION = {
 }
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/questions", _show_questions),
-        web.get("/questions/events", _stream_changes),
-        web.post("/questions/{item}/{act:close|reopen|skip|unskip}", _apply_action),
+        get("/questions", _show_questions, phone=True),
+        get("/questions/events", _stream_changes, phone=True),
+        post("/questions/{item}/{act:close|reopen|skip|unskip}", _apply_action, phone=True),
     ]
 
 

@@ -9,12 +9,13 @@ from aiohttp import web
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.meaning import MODEL_BYTES, ModelOfferRequest
 from pknd.faces.web.face import FACE, ON_PHONE, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, post
 
 _OFFERED_MODEL_NAME = "english"
 
 
-def routes() -> list[web.RouteDef]:
-    return [web.post("/meaning/offer", _answer_offer)]
+def routes() -> list[WebRoute]:
+    return [post("/meaning/offer", _answer_offer)]
 
 
 async def offered_model_bytes(request: web.Request, detail: ItemDetail) -> int | None:

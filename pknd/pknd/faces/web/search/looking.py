@@ -12,16 +12,17 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field, query_number, redirect_to
 from pknd.faces.web.news.inbox import is_seen_by_user, recount_unread
 from pknd.faces.web.questions.asking import audience_choices
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.search.addresses import SearchParams, parse_params
 from pknd.faces.web.search.rows import result_rows, usual_audience
 from pknd.library.reading.periods import format_moment
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.post("/looking", _keep_looking),
-        web.get("/looking/{number}", _show_search),
-        web.post("/looking/{number}/remove", _remove_search),
+        post("/looking", _keep_looking, phone=True),
+        get("/looking/{number}", _show_search, phone=True),
+        post("/looking/{number}/remove", _remove_search, phone=True),
     ]
 
 

@@ -29,6 +29,7 @@ from pkn_protocol.search.weak_hits import with_weak_marks
 from pkn_protocol.text.normal import normal_form
 from pknd.faces.web.face import FACE, IN_PLACE_HEADER, Face, form_field, query_number, redirect_to
 from pknd.faces.web.questions.asking import audience_choices
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.search.addresses import DEFAULT_HIT_LIMIT, SHOW_MORE_HIT_LIMIT, parse_params
 from pknd.faces.web.search.filter_form import filter_lists
 from pknd.faces.web.search.page import SearchPage
@@ -50,14 +51,14 @@ _MAX_TAGS = 2_000
 _MAX_LISTED_ITEMS = 30
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/search", _show_results),
-        web.post("/searches", _save_search),
-        web.post("/searches/{name}/remove", _remove_saved_search),
-        web.post("/circles/searches", _set_team_searches),
-        web.get("/tags", _show_tags),
-        web.get("/who", _show_experts),
+        get("/search", _show_results, phone=True),
+        post("/searches", _save_search, phone=True),
+        post("/searches/{name}/remove", _remove_saved_search, phone=True),
+        post("/circles/searches", _set_team_searches),
+        get("/tags", _show_tags, phone=True),
+        get("/who", _show_experts, phone=True),
     ]
 
 

@@ -10,6 +10,7 @@ from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import QueryRequest, Scope
 from pknd.faces.web.face import FACE, form_field
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.finding.search.unquoted_retry import final_result
 
 _MAX_HITS = 4
@@ -26,11 +27,11 @@ too many words to be useful.
 """
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/complete/people", _complete_people),
-        web.post("/complete/mentions", _find_mentions),
-        web.get("/complete/question", _show_question_hints),
+        get("/complete/people", _complete_people, phone=True),
+        post("/complete/mentions", _find_mentions, phone=True),
+        get("/complete/question", _show_question_hints, phone=True),
     ]
 
 

@@ -14,6 +14,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NoticeCode
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.social.people.devices import find_device
 
 _REMOVAL_FIELDS = ("fate", "since", "by_date", "force", "as_of", "words", "back")
@@ -45,13 +46,13 @@ They replace the warning's own text, which is worded for the command line.
 """
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/devices", _show_devices),
-        web.post("/devices/invite", _invite_device),
-        web.post("/devices/{device}/name", _rename_device),
-        web.get("/devices/{device}/remove", _remove_device),
-        web.post("/devices/{device}/remove", _remove_device),
+        get("/devices", _show_devices),
+        post("/devices/invite", _invite_device),
+        post("/devices/{device}/name", _rename_device),
+        get("/devices/{device}/remove", _remove_device),
+        post("/devices/{device}/remove", _remove_device),
     ]
 
 

@@ -23,6 +23,7 @@ from pknd.faces.web.common.advice import StepLink
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
 from pknd.faces.web.notices.board import NoticeBoard, PageNotice, Urgency
 from pknd.faces.web.notices.computer import fault_notices
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.settings.login import run_service_command
 
 _NON_CHECKBOX_SETTINGS = (
@@ -38,21 +39,21 @@ _BOOKMARKLET = (
 )
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/machine", _show_settings),
-        web.get("/settings", _show_settings),
-        web.get("/machine/notices", _show_notices),
-        web.post("/machine", _save_settings),
-        web.post("/machine/login", _set_start_at_login),
-        web.post("/machine/nightly", _set_backup_folder),
-        web.post("/machine/skip-release", _skip_release),
-        web.post("/machine/defaults", _dismiss_defaults_notice),
-        web.post("/machine/leads", _answer_leads_notice),
-        web.get("/meaning", _show_semantic_search),
-        web.post("/meaning", _set_semantic_search),
-        web.get("/recognition", _show_transcription_and_ocr),
-        web.post("/recognition", _change_recognition),
+        get("/machine", _show_settings),
+        get("/settings", _show_settings),
+        get("/machine/notices", _show_notices),
+        post("/machine", _save_settings),
+        post("/machine/login", _set_start_at_login),
+        post("/machine/nightly", _set_backup_folder),
+        post("/machine/skip-release", _skip_release),
+        post("/machine/defaults", _dismiss_defaults_notice),
+        post("/machine/leads", _answer_leads_notice),
+        get("/meaning", _show_semantic_search),
+        post("/meaning", _set_semantic_search),
+        get("/recognition", _show_transcription_and_ocr),
+        post("/recognition", _change_recognition),
     ]
 
 

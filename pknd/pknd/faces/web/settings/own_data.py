@@ -18,6 +18,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportRequest, ExportSummary
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, post
 from pknd.storage.backup.completeness import incomplete_backup_path
 from pknd.storage.backup.program import run_backup
 from pknd.storage.store.engine.backups import snapshot_prefix
@@ -25,12 +26,12 @@ from pknd.storage.store.engine.backups import snapshot_prefix
 _CHUNK_BYTES = 1024 * 1024
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     # All are forms: no link or picture in a text can ask for them.
     return [
-        web.post("/machine/words", _show_recovery_words),
-        web.post("/machine/backup", _download_backup),
-        web.post("/machine/export", _download_export),
+        post("/machine/words", _show_recovery_words),
+        post("/machine/backup", _download_backup),
+        post("/machine/export", _download_export),
     ]
 
 

@@ -10,6 +10,7 @@ from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.large_files import read_uploaded_file
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.settings.login import try_install_service
 from pknd.faces.web.settings.next_home import NEXT_HOME, RestoreRequest
 
@@ -17,15 +18,15 @@ _FORM_ROUTE = "/restore/{way:backup|words|computer}"
 _MAX_SECRET_CHARS = 4096
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/restore", _show_restore_sources),
-        web.get(_FORM_ROUTE, _show_form),
-        web.post(_FORM_ROUTE, _begin_restore),
-        web.post("/restore/file", _receive_backup),
-        web.post("/restore/cancel", _cancel_restore),
-        web.get("/restore/state", _show_restore_state),
-        web.post("/restore/state", _finish_restore),
+        get("/restore", _show_restore_sources),
+        get(_FORM_ROUTE, _show_form),
+        post(_FORM_ROUTE, _begin_restore),
+        post("/restore/file", _receive_backup, upload=True),
+        post("/restore/cancel", _cancel_restore),
+        get("/restore/state", _show_restore_state),
+        post("/restore/state", _finish_restore),
     ]
 
 

@@ -8,14 +8,15 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import ImportRequest, ImportSummary
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/review", _show_review),
-        web.post("/review", _resume_sharing),
-        web.post("/review/private", _import_file_as_private),
-        web.post("/review/{kind:person|folder|feed|invitation|join}", _remove_from_review),
+        get("/review", _show_review),
+        post("/review", _resume_sharing),
+        post("/review/private", _import_file_as_private),
+        post("/review/{kind:person|folder|feed|invitation|join}", _remove_from_review),
     ]
 
 

@@ -6,10 +6,11 @@ from aiohttp import web
 
 from pkn_protocol.control.reach import TOR_ADVICE, TOR_WARNING
 from pknd.faces.web.face import FACE, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 
 
-def routes() -> list[web.RouteDef]:
-    return [web.get("/tor", _show_tor), web.post("/tor", _set_tor)]
+def routes() -> list[WebRoute]:
+    return [get("/tor", _show_tor), post("/tor", _set_tor)]
 
 
 async def _show_tor(request: web.Request) -> web.StreamResponse:

@@ -29,6 +29,7 @@ from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.settings.login import try_install_service
 from pknd.faces.web.teams.invitations import preview_readable_items
 from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
@@ -46,12 +47,12 @@ _NOBODY_REACHED_WARNING = (
 _FORM_FIELD_NAMES = ("name", "link", "team", "login", "sure")
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/welcome", _show_welcome),
-        web.post("/welcome", _submit_form),
-        web.get("/join", _show_join_form),
-        web.post("/join", _submit_form),
+        get("/welcome", _show_welcome),
+        post("/welcome", _submit_form),
+        get("/join", _show_join_form),
+        post("/join", _submit_form),
     ]
 
 

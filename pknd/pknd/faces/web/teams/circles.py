@@ -25,6 +25,7 @@ from pknd.faces.web.news.home import needs_personal_home, show_personal_home
 from pknd.faces.web.news.inbox import is_seen_by_user
 from pknd.faces.web.notices.team import team_notices
 from pknd.faces.web.questions.listing import urgent_questions
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_change_lines
 from pknd.finding.news.people import describe_own_departure
@@ -41,16 +42,16 @@ They are kept until the circle's view has shown them.
 """
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     notices: _PendingNotices = {}
     # Names stand in the query: a browser would take a circle ".." out of a path.
     return [
-        web.get("/circles", _show_circles),
-        web.get("/", partial(_show_start_page, notices)),
-        web.get("/circle", partial(_show_circle_home, notices)),
-        web.get("/circle/people", partial(_show_circle_people, notices)),
-        web.get("/circle/notices", _show_circle_notices),
-        web.post(f"/circles/{{act:{_ACTION_ROUTE_PATTERN}}}", partial(_handle_action, notices)),
+        get("/circles", _show_circles),
+        get("/", partial(_show_start_page, notices), phone=True),
+        get("/circle", partial(_show_circle_home, notices), phone=True),
+        get("/circle/people", partial(_show_circle_people, notices), phone=True),
+        get("/circle/notices", _show_circle_notices, phone=True),
+        post(f"/circles/{{act:{_ACTION_ROUTE_PATTERN}}}", partial(_handle_action, notices)),
     ]
 
 

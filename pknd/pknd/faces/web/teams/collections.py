@@ -26,6 +26,7 @@ from pknd.faces.web.face import FACE, ON_PHONE, Face, KnownPeople, form_field, q
 from pknd.faces.web.news.watching import folder_watch_button
 from pknd.faces.web.pages.formatted import format_item_text
 from pknd.faces.web.pages.versions import mark_as_read, may_edit
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.teams.recent_changes import recent_change_lines
 from pknd.library.editing.moves import no_such_folder_error
 from pknd.storage.store.records.folders.trees import Folder
@@ -38,14 +39,14 @@ _MAX_POSITIONS = 500
 _FETCH_SECONDS = 2.0
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/mine", _go_to_own_page),
-        web.get("/folder", _show_folder),
-        web.get("/folder/questions", _show_unfiled_questions),
-        web.get("/recent", _show_recent_changes),
-        web.get("/move", _show_move_form),
-        web.post("/move", _handle_move),
+        get("/mine", _go_to_own_page, phone=True),
+        get("/folder", _show_folder, phone=True),
+        get("/folder/questions", _show_unfiled_questions, phone=True),
+        get("/recent", _show_recent_changes, phone=True),
+        get("/move", _show_move_form, phone=True),
+        post("/move", _handle_move, phone=True),
     ]
 
 

@@ -19,6 +19,7 @@ from pknd.base.tasks import Tasks
 from pknd.faces.control.replies import SHUTDOWN_SECONDS
 from pknd.faces.web.common.trees import TreeView
 from pknd.faces.web.face import FACE, digest, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.teams.collections import first_existing_folder, folder_request, unmoved_warnings
 from pknd.library.reading.folders import MAX_FOLDER_NAME_CHARS
 
@@ -65,14 +66,14 @@ async def bulk_run_context(app: web.Application) -> AsyncIterator[None]:
     await app[_BULK_TASKS_APP_KEY].stop(grace=SHUTDOWN_SECONDS, timeout_s=SHUTDOWN_SECONDS)
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/folder/new", _create_folder),
-        web.post("/folder/new", _create_folder),
-        web.get("/folder/trash", _trash_folder),
-        web.post("/folder/trash", _trash_folder),
-        web.post("/folder/restore", _restore_folder),
-        web.get("/folder/progress", _show_progress),
+        get("/folder/new", _create_folder, phone=True),
+        post("/folder/new", _create_folder, phone=True),
+        get("/folder/trash", _trash_folder, phone=True),
+        post("/folder/trash", _trash_folder, phone=True),
+        post("/folder/restore", _restore_folder, phone=True),
+        get("/folder/progress", _show_progress, phone=True),
     ]
 
 

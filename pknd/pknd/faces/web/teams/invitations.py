@@ -17,6 +17,7 @@ from pkn_protocol.invitations.text import is_friend_invitation, read_invitation
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import format_date_time
 from pknd.faces.web.face import FACE, form_field, redirect_to
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.teams.circles import confirm_or_raise
 from pknd.faces.web.teams.folders import BulkRun, begin_bulk_run
 from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
@@ -25,14 +26,14 @@ _QR_MODULE_PIXELS = 6
 _VALIDITY_MINUTES_BY_PERIOD = {"day": 24 * 60, "month": 30 * 24 * 60, "year": 365 * 24 * 60}
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.post("/invitations", _invite_or_connect),
-        web.get(r"/invitations/{number:\d{1,15}}", _show_invitation),
-        web.post(r"/invitations/{number:\d{1,15}}/file", _download_invitation),
-        web.post(r"/invitations/{number:\d{1,15}}/remove", _remove_invitation),
-        web.post("/connect", _invite_or_connect),
-        web.post(r"/joins/{number:\d{1,15}}/give-up", _give_up_join),
+        post("/invitations", _invite_or_connect),
+        get(r"/invitations/{number:\d{1,15}}", _show_invitation),
+        post(r"/invitations/{number:\d{1,15}}/file", _download_invitation),
+        post(r"/invitations/{number:\d{1,15}}/remove", _remove_invitation),
+        post("/connect", _invite_or_connect),
+        post(r"/joins/{number:\d{1,15}}/give-up", _give_up_join),
     ]
 
 

@@ -18,14 +18,15 @@ from pkn_protocol.invitations.text import read_invitation
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field, redirect_to
 from pknd.faces.web.notices.team import mailbox_form_notices
+from pknd.faces.web.routing import WebRoute, get, post
 
 _FIELDS_REFILLED_ON_ERROR = ("name", "link", "restores", "place", "user", "hint")
 """The fields that a refused form shows again. The password is not among them."""
 _URL_CREDENTIALS = re.compile(r"://[^/]*:.*@")
 
 
-def routes() -> list[web.RouteDef]:
-    return [web.get("/circle/mailbox", _show_mailbox), web.post("/circle/mailbox", _handle_action)]
+def routes() -> list[WebRoute]:
+    return [get("/circle/mailbox", _show_mailbox), post("/circle/mailbox", _handle_action)]
 
 
 def has_mailbox(link: str) -> bool:

@@ -14,6 +14,7 @@ from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.faces.web.common.words import Speaker
 from pknd.faces.web.face import FACE, Face, KnownPeople, redirect_to
 from pknd.faces.web.news.friends import newest_notes, recent_friends
+from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_change_lines
 from pknd.faces.web.teams.trusting import compare_fingerprints, trust_person
@@ -33,13 +34,13 @@ class _PersonRow(NamedTuple):
     """The number of items whose deletion the person has not confirmed."""
 
 
-def routes() -> list[web.RouteDef]:
+def routes() -> list[WebRoute]:
     return [
-        web.get("/people", _show_people),
-        web.get("/people/{person}", _show_person),
-        web.get("/people/{person}/meet", compare_fingerprints),
-        web.post("/people/{person}/trust", trust_person),
-        web.post("/people/{person}/{act:untrust|block|unblock|vouch|unvouch}", _handle_action),
+        get("/people", _show_people),
+        get("/people/{person}", _show_person, phone=True),
+        get("/people/{person}/meet", compare_fingerprints),
+        post("/people/{person}/trust", trust_person),
+        post("/people/{person}/{act:untrust|block|unblock|vouch|unvouch}", _handle_action),
     ]
 
 
