@@ -1,6 +1,6 @@
 """Rules for parcels, which carry what the user writes for one member alone (SPEC, Mailbox, Parcels).
 
-Each device keeps one parcel for each such member. The member's receipt confirms it.
+New records go into a new parcel, and small parcels are merged like packs. The member's receipt confirms each.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Collection, Mapping
-from dataclasses import field
+from dataclasses import field, replace
 from functools import cached_property
 from itertools import zip_longest
 
@@ -17,7 +17,7 @@ from pkn_protocol.mailbox.files import MAX_FILE_NAMES, Cover, FileKind, derive_k
 from pkn_protocol.mailbox.parcel_files import digest_prefix, label_in, payload_confirmation, recipient_label
 from pkn_protocol.mailbox.reading import may_store_pack, pack_state_hash
 from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxSnapshot, SignedFile, missing_records
-from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, slot_devices
+from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, group_by_size, groups_to_merge, slot_devices
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.values import value_class
 
@@ -148,7 +148,7 @@ class Outbox:
         self._snapshot = snapshot
         self._local_state = snapshot.local_state
         self._state = state
-        self._limit = limit or FULL_PACK_BYTES
+        self._limit = limit
 
     @cached_property
     def readers(self) -> frozenset[AuthorId]:
@@ -181,20 +181,19 @@ class Outbox:
         return None
 
     def recipients(self) -> list[AuthorId]:
-        """List the members for whom this device keeps an up-to-date parcel now."""
+        """List the members for whom this device keeps its parcels up to date now."""
         if not self._snapshot.may_write:
             return []
-        return sorted(person for person in self._chosen_records if person not in self._state.without_keys)
+        return sorted(person for person in self._due_records if person not in self._state.without_keys)
 
     def plans(self) -> list[ParcelPlan]:
-        """Plan a parcel for each recipient whose parcel is outdated, lost or damaged."""
+        """Plan parcels for the records that no usable parcel has, and the merges of small parcels."""
         plans = []
         for person in self.recipients():
-            if self._find_up_to_date(person) is None:
-                devices = tuple(slot_devices(self._local_state, person))
-                replaces = tuple(sorted(parcel.name for parcel in self._parcels_for(person)))[:MAX_FILE_NAMES]
-                records = self._chosen_records[person]
-                plans.append(ParcelPlan(person, devices, records, self._digest_prefix(person), replaces))
+            plans += self._plan_parcels(person, self._unposted_records(person), self._spare_parcels(person))
+            for group in groups_to_merge(self._usable_parcels[person], self._limit):
+                carried = {cid for parcel in group for cid in parcel.entry.contents.records}
+                plans += self._plan_parcels(person, carried & self._due_records[person], group)
         return plans
 
     def parts_to_post(self) -> list[Cid]:
@@ -254,18 +253,26 @@ class Outbox:
 
     @cached_property
     def _kept_parcels(self) -> dict[AuthorId, list[SignedFile]]:
-        """The parcels that stay, by recipient. An outdated one stays until it can be replaced."""
+        """The parcels that stay, by recipient. An outdated one stays until its due records lie in another."""
         kept = {}
-        for person in self._chosen_records:
-            up_to_date = self._find_up_to_date(person)
-            kept[person] = [up_to_date] if up_to_date else self._parcels_for(person)
+        for person, usable_parcels in self._usable_parcels.items():
+            unposted = self._unposted_records(person)
+            outdated_parcels = [
+                parcel for parcel in self._spare_parcels(person) if parcel.entry.contents.records & unposted
+            ]
+            kept[person] = usable_parcels + outdated_parcels
         return kept
 
     @cached_property
-    def _chosen_records(self) -> dict[AuthorId, tuple[Cid, ...]]:
-        """The records for each reader's parcel. A reader for whom nothing is due is left out."""
+    def _usable_parcels(self) -> dict[AuthorId, list[SignedFile]]:
+        """The up-to-date parcels that have a due record, by recipient, without those that repeat others."""
+        return {person: self._find_usable_parcels(person) for person in self._due_records}
+
+    @cached_property
+    def _due_records(self) -> dict[AuthorId, set[Cid]]:
+        """The records that each reader's parcels must have. A reader for whom nothing is due is left out."""
         people = self.readers.intersection(self._state.outgoing)
-        return {person: records for person in people if (records := self._choose_records(person))}
+        return {person: records for person in people if (records := self._find_due_records(person))}
 
     @cached_property
     def _own_parcels_by_label(self) -> dict[bytes, list[SignedFile]]:
@@ -285,10 +292,8 @@ class Outbox:
             confirmations[file.cover.author].update(receipt.confirmations)
         return confirmations
 
-    def _choose_records(self, person: AuthorId) -> tuple[Cid, ...]:
-        """Choose the records that a person's parcel must have: undelivered ones first, then the smallest."""
-        records = self._state.outgoing[person]
-        undelivered = self._state.undelivered
+    def _find_due_records(self, person: AuthorId) -> set[Cid]:
+        """Find the records that a person may still need. Delivered ones count, for their other devices."""
         confirmations = self._confirmations_by(person)
         # A status such as "solved" has no delivery mark, and must outlast a long absence too.
         unconfirmed = {
@@ -297,31 +302,63 @@ class Outbox:
             if parcel.entry.confirmation not in confirmations
             for cid in parcel.entry.contents.records
         }
-        due = [
-            cid for cid in records if cid in undelivered or cid in self._state.recent or cid in unconfirmed
-        ]
-        due.sort(key=lambda cid: (cid not in undelivered, records[cid].size, cid))
-        chosen = []
-        free_bytes = self._limit
-        for cid in due:
-            if records[cid].size <= free_bytes:
-                chosen.append(cid)
-                free_bytes -= records[cid].size
-        return tuple(chosen[:MAX_FILE_NAMES])
+        return {
+            cid
+            for cid, record in self._state.outgoing[person].items()
+            if cid in self._state.undelivered or cid in self._state.recent or cid in unconfirmed
+            if record.size <= (self._limit or FULL_PACK_BYTES)
+        }
 
-    def _find_up_to_date(self, person: AuthorId) -> SignedFile | None:
-        """Find a parcel that has all chosen records, and nothing that the store has deleted."""
-        chosen = self._chosen_records[person]
-        for parcel in self._parcels_for(person):
-            if parcel.name not in self._unreplaced_names or not self._has_present_keys(person, parcel):
-                continue
-            contents = parcel.entry.contents
-            stored = self._stored_records(person, parcel)
-            with_payload = {cid for cid, record in stored.items() if _has_inline_payload(record)}
-            is_unchanged = contents.records == stored.keys() and contents.with_payload == with_payload
-            if is_unchanged and contents.records.issuperset(chosen):
-                return parcel
-        return None
+    def _find_usable_parcels(self, person: AuthorId) -> list[SignedFile]:
+        usable = []
+        uncovered = set(self._due_records[person])
+        # The fullest go first, so a merged parcel wins over the small ones that a sync client brings back.
+        parcels = sorted(
+            self._parcels_for(person), key=lambda parcel: (-len(parcel.entry.contents.records), parcel.name)
+        )
+        for parcel in parcels:
+            records = parcel.entry.contents.records
+            if uncovered & records and self._is_up_to_date(person, parcel):
+                usable.append(parcel)
+                uncovered -= records
+        return usable
+
+    def _is_up_to_date(self, person: AuthorId, parcel: SignedFile) -> bool:
+        """Tell whether a parcel has the present keys, and its records just as the store has them."""
+        if parcel.name not in self._unreplaced_names or not self._has_present_keys(person, parcel):
+            return False
+        contents = parcel.entry.contents
+        stored = self._stored_records(person, parcel)
+        with_payload = {cid for cid, record in stored.items() if _has_inline_payload(record)}
+        return contents.records == stored.keys() and contents.with_payload == with_payload
+
+    def _spare_parcels(self, person: AuthorId) -> list[SignedFile]:
+        """List a person's parcels that are outdated, or that nobody needs."""
+        usable_names = {parcel.name for parcel in self._usable_parcels[person]}
+        return [parcel for parcel in self._parcels_for(person) if parcel.name not in usable_names]
+
+    def _unposted_records(self, person: AuthorId) -> set[Cid]:
+        """Find the due records that no usable parcel has."""
+        posted = (parcel.entry.contents.records for parcel in self._usable_parcels[person])
+        return self._due_records[person].difference(*posted)
+
+    def _plan_parcels(
+        self, person: AuthorId, records: Collection[Cid], old_parcels: Collection[SignedFile]
+    ) -> list[ParcelPlan]:
+        """Plan as many parcels as `records` need. The last one replaces `old_parcels`."""
+        outgoing = self._state.outgoing[person]
+        undelivered = self._state.undelivered
+        # If the storage fills up midway, the reader at least gets the short notes that she lacks.
+        in_order = sorted(records, key=lambda cid: (cid not in undelivered, outgoing[cid].size, cid))
+        devices = tuple(slot_devices(self._local_state, person))
+        plans = [
+            ParcelPlan(person, devices, tuple(group), self._digest_prefix(person), replaces=())
+            for group in group_by_size(in_order, lambda cid: outgoing[cid].size, self._limit)
+        ]
+        if plans:
+            old_names = sorted(parcel.name for parcel in old_parcels)
+            plans[-1] = replace(plans[-1], replaces=tuple(old_names[:MAX_FILE_NAMES]))
+        return plans
 
     def _has_present_keys(self, person: AuthorId, parcel: SignedFile) -> bool:
         """Tell whether all of a person's devices can read a parcel, and no removed one."""

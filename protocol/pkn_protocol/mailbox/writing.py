@@ -289,7 +289,7 @@ def plan_posting(snapshot: MailboxSnapshot, *, has_turn: bool, limit: int | None
     new_packs = [
         PackPlan(epoch, tuple(group))
         for epoch, records in record_ids_by_epoch.items()
-        for group in _group_by_size(records, lambda cid: stored_records[cid].size, limit)
+        for group in group_by_size(records, lambda cid: stored_records[cid].size, limit)
     ]
     return PostingPlan([*new_packs, *replacements], parts, has_deferred_work)
 
@@ -399,7 +399,7 @@ def _postable_records(snapshot: MailboxSnapshot) -> set[Cid]:
 
 def _plan_replacements(snapshot: MailboxSnapshot, limit: int | None) -> Iterator[PackPlan]:
     packs_to_rewrite = defaultdict(list)
-    small_packs = defaultdict(list)
+    sound_packs = defaultdict(list)
     packs = sorted(snapshot.packs, key=lambda pack: (pack.cover.time, pack.name))
     duplicates = set(
         _find_duplicate_packs(
@@ -422,18 +422,27 @@ def _plan_replacements(snapshot: MailboxSnapshot, limit: int | None) -> Iterator
             packs_to_rewrite[contents.epoch].append(pack)
         elif pack.name in duplicates:
             yield PackPlan(contents.epoch, (), (pack.name,), contents.named_erasures)
-        elif pack.is_sound and pack.entry.size < min(
-            _MERGE_SIZE_LIMITS[-1], limit // PACKS_PER_MERGE if limit else FULL_PACK_BYTES
-        ):
-            small_packs[contents.epoch, pack.entry.size < _MERGE_SIZE_LIMITS[0]].append(pack)
+        elif pack.is_sound:
+            sound_packs[contents.epoch].append(pack)
     for packs in packs_to_rewrite.values():
         yield from (
             _plan_replacement(snapshot, group)
-            for group in _group_by_size(packs, lambda pack: pack.entry.size, limit)
+            for group in group_by_size(packs, lambda pack: pack.entry.size, limit)
         )
-    for packs in small_packs.values():
-        for end in range(PACKS_PER_MERGE, len(packs) + 1, PACKS_PER_MERGE):
-            yield _plan_replacement(snapshot, packs[end - PACKS_PER_MERGE : end])
+    for packs in sound_packs.values():
+        yield from (_plan_replacement(snapshot, group) for group in groups_to_merge(packs, limit))
+
+
+def groups_to_merge(files: Iterable[SignedFile], limit: int | None) -> Iterator[list[SignedFile]]:
+    """Yield the groups of small packs or parcels that should each become one file of up to `limit` bytes."""
+    small_bytes = min(_MERGE_SIZE_LIMITS[-1], limit // PACKS_PER_MERGE if limit else FULL_PACK_BYTES)
+    files_by_class = defaultdict(list)
+    for file in files:
+        if file.entry.size < small_bytes:
+            files_by_class[file.entry.size < _MERGE_SIZE_LIMITS[0]].append(file)
+    for small_files in files_by_class.values():
+        for end in range(PACKS_PER_MERGE, len(small_files) + 1, PACKS_PER_MERGE):
+            yield small_files[end - PACKS_PER_MERGE : end]
 
 
 def _find_duplicate_packs(oldest_first: Iterable[SignedFile], now: int) -> Iterator[str]:
@@ -477,10 +486,8 @@ def _plan_replacement(snapshot: MailboxSnapshot, packs: Sequence[SignedFile]) ->
     )
 
 
-def _group_by_size(
-    elements: Iterable[T], size_of: Callable[[T], int], limit: int | None
-) -> Iterator[list[T]]:
-    """Split `elements` into groups that each fit into one pack."""
+def group_by_size(elements: Iterable[T], size_of: Callable[[T], int], limit: int | None) -> Iterator[list[T]]:
+    """Split `elements` into groups that each fit into one pack or parcel."""
     group: list[T] = []
     total = 0
     for element in elements:

@@ -88,15 +88,13 @@ class ParcelLife(Life):
         records = [
             record for record in sent.records if (record.writer, record.reader) == (writer.me, reader.me)
         ]
-        # What does not fit a parcel is delivered to one machine of its reader, and need not reach the others.
-        has_room = self.upload_bytes == writing.FULL_PACK_BYTES and not writer.post.has_lower_limit
         for record in records:
             if record.id in got.erased:
                 continue
             has_parts = sent.parts.issuperset(record.parts or ())
-            if has_room and record not in got.records:
+            if record not in got.records:
                 yield "a reader lacks a record of a parcel"
-            elif has_room and has_parts and not got.parts.issuperset(record.parts or ()):
+            elif has_parts and not got.parts.issuperset(record.parts or ()):
                 yield "a reader lacks a large file of a parcel"
             elif has_parts and record.id in sent.undelivered:
                 yield "a record stays undelivered"

@@ -60,10 +60,6 @@ class Post:
     def agent(self):
         return "pkn/0.8.0" if self.is_old else "pkn/0.9.0"
 
-    @property
-    def has_lower_limit(self):
-        return self._limit.pack_bytes is not None
-
     def change(self, **fields):
         self.machine.home.desk = replace(self.desk, **fields)
 

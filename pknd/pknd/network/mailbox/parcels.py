@@ -76,7 +76,6 @@ class Parcels:
     async def write(self, local_state: MailboxLocalState) -> list[Cid]:
         """Bring this device's parcels up to date. Return the records whose parts remain to be written."""
         state = await self._read_state(local_state)
-        # A confirmation makes room for the records that did not fit.
         delivered = self._outbox(local_state, state).delivered_records().intersection(state.undelivered)
         if delivered:
             await self._store.write(partial(record_receipts, sealed_ids=delivered))

@@ -15,6 +15,7 @@ from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
 from tests.support.harness import running, wait_for
 from tests.support.homes import back_up, go_back
 from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.machines import join
 from tests.support.page import browser_of
 from tests.support.released import ReleasedNode
 
@@ -90,7 +91,7 @@ def test_a_large_file_reaches_its_one_reader_and_leaves_the_folder_after_a_month
         bea.pkn("get", scan["item"], "-o", str(tmp_path / "got.bin"))
         assert (tmp_path / "got.bin").read_bytes() == content
     with awake(carla):
-        assert not marks(carla) and len(bridge.files("parcel")) == 1 and bridge.files("part")
+        assert not marks(carla) and bridge.files("parcel") and bridge.files("part")
     bridge.skip(31 * DAY_MS)
     visit(carla)
     assert not bridge.files("parcel") and not bridge.files("part")
@@ -200,21 +201,64 @@ def test_blocking_and_removal_end_parcels_and_their_marks(bridge) -> None:
         assert marks(bea) == {"Dora": "local"} and not bridge.files("parcel")
 
 
-@pytest.mark.long
-def test_more_than_a_parcel_holds_goes_in_turns_and_is_marked_truly(bridge, tmp_path) -> None:
+def send_scans(writer: InsideNode, reader: str, folder: Path, count: int) -> None:
+    for number in range(count):
+        (file := folder / f"scan{number}.bin").write_bytes(os.urandom(900_000))
+        writer.pkn("publish", str(file), "--to", reader)
+
+
+def test_a_line_writes_about_a_line_and_a_second_computer_gets_everything(bridge, tmp_path) -> None:
     carla, bea, _ = bridge.people
+    laptop = InsideNode("Laptop", tmp_path)
+    with running(bea):
+        laptop.inside.folder = laptop.home
+        Background.current().run(join(laptop.inside, bea.inside))
+        with awake(laptop):
+            laptop.pkn("team", "mailbox", "bridge", str(bridge.drive))
     with awake(carla):
-        for number in range(6):
-            (file := tmp_path / f"scan{number}.bin").write_bytes(os.urandom(900_000))
-            carla.pkn("publish", str(file), "--to", "Bea")
-        counts = {group["stage"]: group["files"] for group in carla.pkn("status")["undelivered"]}
-        assert counts == {"mailbox": 4, "local": 2}
-    visit(bea, carla, bea)
+        send_scans(carla, "Bea", tmp_path, 5)
+        assert marks(carla) == {"Bea": "mailbox"}
+    visit(bea)
+    scans = bridge.files("parcel")
+    written: dict[Path, bytes] = {}
     with awake(carla):
         assert not marks(carla)
+        for number in range(20):
+            carla.publish(f"# Line {number}", "--to", "Bea")
+            written |= bridge.files("parcel")
+    assert sum(len(data) for file, data in written.items() if file not in scans) < 150_000
+    assert len(bridge.files("parcel")) < len(scans) + 10
+    with awake(laptop):
+        assert [item["have_payload"] for item in laptop.pkn("list", "--limit", "50")["items"]] == [True] * 25
+    with awake(carla):
         carla.publish("# Last", "--to", "Bea")
         carla.pkn("team", "mailbox", "bridge", "--off")
         assert marks(carla) == {"Bea": "local"}
+
+
+@pytest.mark.needs("release")
+def test_a_member_on_0_9_reads_and_confirms_several_parcels(bridge, tmp_path) -> None:
+    carla, *_ = bridge.people
+    olga = ReleasedNode("Olga", tmp_path, "0.9.0")
+    with awake(carla), running(olga):
+        olga.pkn("join", carla.pkn("invite", "--team", "bridge")["invitation"])
+        olga.pkn("team", "mailbox", "bridge", str(bridge.drive))
+    with awake(carla):
+        send_scans(carla, "Olga", tmp_path, 1)
+        regretted = carla.publish("# Regretted", "--to", "Olga")
+        carla.publish("# Line", "--to", "Olga")
+        carla.pkn("retract", regretted, "--yes")
+        assert marks(carla) == {"Olga": "mailbox"}
+    assert len(bridge.files("parcel")) > 2
+    receipts = bridge.files("receipt")
+    with running(olga):
+        wait_for(
+            "both items", lambda: [item["have_payload"] for item in olga.pkn("list")["items"]] == [True] * 2
+        )
+        assert "Regretted" not in titles(olga)
+        wait_for("her receipt", lambda: bridge.files("receipt").keys() - receipts.keys())
+    with awake(carla):
+        assert not marks(carla)
 
 
 @pytest.mark.long
