@@ -83,7 +83,7 @@ from pknd.library.reading.read_marks import ReadMarks
 from pknd.library.reading.recordings import Playable, find_playables, with_recordings
 from pknd.library.reading.renderings import RenderingCache
 from pknd.library.reading.summaries import SourceDevices, summary_of
-from pknd.library.reading.trash import list_trash
+from pknd.library.reading.trash import find_trash, list_trash
 from pknd.library.references import exact_ref, find_item, find_record, is_old_id, resolve_trashed_title
 from pknd.library.remarks.comment_pages import find_page_number
 from pknd.library.remarks.note_warnings import warn_of_outdated_copies
@@ -109,7 +109,7 @@ from pknd.library.versions.successors import warn_of_concurrent_versions, warn_o
 from pknd.library.versions.suggestion_views import with_edit_rights
 from pknd.network.contents.fetcher import Fetcher
 from pknd.social.people.petnames import warn_of_lost_key
-from pknd.social.trust.audiences import audience_label, find_audience, find_circle
+from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.references import find_person
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -446,10 +446,9 @@ class Items:
 
         def read_page(db: sqlite3.Connection) -> ItemList:
             if list_filter.trash:
-                circle = None if list_filter.audience is None else find_circle(view, list_filter.audience).id
                 return list_trash(
                     db,
-                    circle,
+                    find_trash(view, list_filter.audience),
                     view,
                     source_devices,
                     limit=list_filter.limit,

@@ -32,7 +32,7 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
-from pknd.library.reading.trash import trash_condition, trashed_folder_of, who_trashed
+from pknd.library.reading.trash import find_trash, trash_condition, trashed_folder_of, who_trashed
 from pknd.library.remarks.note_warnings import warn_of_sent_copies
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import audience_label, find_circle
@@ -158,8 +158,7 @@ class Folders:
 
     async def list_trashed(self, circle: str | None) -> list[TrashedFolder]:
         """List the trashed folders of a circle, or of all trees if `circle` is None, the latest first."""
-        view = self._publisher.people
-        audience = None if circle is None else find_circle(view, circle).id
+        audience = find_trash(self._publisher.people, circle)
         return await self._env.store.read(
             lambda db: [
                 self._describe_trashed_folder(db, key, items)

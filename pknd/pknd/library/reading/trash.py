@@ -12,6 +12,7 @@ from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.places import read_placement
 from pknd.library.reading.summaries import SourceDevices, summary_of
 from pknd.library.versions.history import identify_person
+from pknd.social.trust.audiences import find_circle, match_circles
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folders.folder_settings import OWN_TREE, folder_setting_of
 from pknd.storage.store.records.folders.trees import AFTER_FRONT_PAGES, Folder
@@ -30,12 +31,19 @@ def trash_condition(view: PeopleView, circle: str | None) -> tuple[str, list[obj
     """Build an SQL condition on the table `item_state` that selects a circle's trashed items.
 
     Return the condition and its parameter values. If `circle` is None, the condition selects the trashed
-    items of all the user's circles, and the user's own trashed items.
+    items of all circles, also of those that the user is no longer in, and the user's own trashed items.
     """
     if circle is not None:
         return "trashed IS NOT NULL AND circle = ?", [circle]
-    trees: list[object] = [*view.circles, view.me]
-    return f"trashed IS NOT NULL AND coalesce(circle, owner) IN ({','.join('?' * len(trees))})", trees
+    return "trashed IS NOT NULL AND (circle IS NOT NULL OR owner = ?)", [view.me]
+
+
+def find_trash(view: PeopleView, name: str | None) -> str | None:
+    """Return the id of the circle whose trash the user names. A former member keeps their copies of it."""
+    if name is None:
+        return None
+    is_former = match_circles(view.left_circles, view, name) and not match_circles(view.circles, view, name)
+    return find_circle(view, name, view.left_circles if is_former else view.circles).id
 
 
 def trashed_folder_of(db: sqlite3.Connection, state: ItemState) -> Folder:

@@ -20,6 +20,8 @@ from pknd.faces.web.common.relationships import reader_words
 from pknd.faces.web.face import FACE, Face, digest, form_field
 from pknd.faces.web.routing import WebRoute, get, post
 from pknd.library.reading.folders import TrashedFolder
+from pknd.library.reading.trash import find_trash
+from pknd.social.trust.audiences import audience_label
 
 
 def routes() -> list[WebRoute]:
@@ -38,7 +40,9 @@ def routes() -> list[WebRoute]:
 async def _show_trash(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     name = request.query.get("circle", "")
-    name = name and (await face.social.circles.circle(name, count_copies=False)).name
+    view = face.social.people.view
+    if circle := find_trash(view, name or None):
+        name = audience_label(view, circle)
     list_filter = ListFilter(audience=name or None, cursor=request.query.get("after") or None, trash=True)
     return face.render(
         request,
