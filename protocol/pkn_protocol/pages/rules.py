@@ -36,6 +36,8 @@ ATTACHED_FIELD = "attached"
 
 The file's first version has this field.
 """
+RESCUED_FIELD = "rescued"
+"""The field that marks a private item's first version as words that were saved from a deletion."""
 MOVED_FIELD = "moved"
 """The field that marks the last version of a moved item as a redirect notice.
 

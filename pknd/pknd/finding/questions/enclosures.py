@@ -25,6 +25,7 @@ from pkn_protocol.records.referrals import (
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.finding.questions.public_names import public_name
+from pknd.finding.questions.rescue import needs_rescue
 from pknd.finding.questions.snapshots import find_local_links, rewrite_local_links
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN
@@ -40,11 +41,12 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.references import exact_ref
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.deleting.seen_versions import seen_fields
 from pknd.storage.store.records.discussion.conversations import has_ended, is_deleted, is_retracted
 from pknd.storage.store.records.discussion.remarks import remarks_by_author
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.settings import ENCLOSURE_ITEM
+from pknd.storage.store.settings import ENCLOSING_COMMENT, ENCLOSURE_ITEM
 
 MAX_TEXT_BYTES = 512 * 1024
 """Size limit of an enclosure's text. A person should be able to read it before it is sent."""
@@ -151,13 +153,19 @@ class Enclosures:
         return not _is_enclosed(db, note, Cid(commented_item), me), dependencies
 
     async def delete(self, note: Cid, *reports: UnsignedRecord) -> None:
-        """Retract a note together with its attached pictures. `reports` are stored in the same commit."""
+        """Retract a note together with its attached pictures. `reports` are stored in the same commit.
+
+        The user's devices keep the note's text privately, unless the retraction lists it as seen.
+        """
 
         def plan(db: sqlite3.Connection) -> list[UnsignedRecord]:
             version = current_version(db, note)
             if version is None:
                 return []
-            drafts = [*reports, retraction_draft(version.record.audience, note, extra=automatic_fields())]
+            fields = automatic_fields()
+            if is_enclosure(version.record) and not needs_rescue(db, self._store.files, version.record):
+                fields |= seen_fields(db, note, self._publisher.people.me)
+            drafts = [*reports, retraction_draft(version.record.audience, note, extra=fields)]
             for file in plan_attachments(db, [note], self._publisher.people):
                 if file.new_audience is None:
                     item = file.stored.record.item_id
@@ -168,6 +176,7 @@ class Enclosures:
 
         await self._publisher.commit_plan(plan)
         await self._store.write(ENCLOSURE_ITEM.of(note).remove)
+        await self._store.write(ENCLOSING_COMMENT.of(note).remove)
 
     async def _sign_copy(
         self, note: Cid, writer: AuthorId, audience: str, question: Cid, speaker: str | None

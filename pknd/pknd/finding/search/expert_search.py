@@ -44,6 +44,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.index.changes import index_change_count
 from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.records.deleting.kept_copies import is_rescued
 from pknd.storage.store.records.items.places import folder_moves, place_of
 from pknd.storage.store.records.items.states import owner_of
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, get_record
@@ -235,9 +236,7 @@ class ExpertSearch:
         def is_sendable(db: sqlite3.Connection, item: ItemSummary) -> bool:
             version = get_record(db, parse_cid(item.id))
             is_picture = (item.media_type or "").startswith("image/")
-            if version is None or is_picture or not shows_knowledge(version.record):
-                return False
-            return is_own_work(db, version.record.item_id, me)
+            return version is not None and not is_picture and _may_propose(db, version.record, me)
 
         return await self._env.store.read(lambda db: [item for item in items if is_sendable(db, item)])
 
@@ -339,11 +338,7 @@ class ExpertSearch:
 
         def is_sendable(note: StoredRecord) -> bool:
             record = note.record
-            return (
-                record.kind in ("note", "page")
-                and shows_knowledge(record)
-                and is_own_work(db, record.item_id, me)
-            )
+            return record.kind in ("note", "page") and _may_propose(db, record, me)
 
         item_filter = ItemFilter(now=self._env.now(), author=me, feeds=False, one_per_item=True)
         return tuple(hit.stored.record for hit in search.find_notes(item_filter, is_sendable))
@@ -449,6 +444,12 @@ def _solver_among(solution: Solution | None, people: Collection[AuthorId]) -> Kn
     if solution is None or solution.speaker or solution.person not in people:
         return None
     return KnowingPerson(solution.person, solution.question.record)
+
+
+def _may_propose(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
+    """Tell whether pkn may propose an item as an answer. Rescued words may be an erased secret."""
+    item = version.item_id
+    return shows_knowledge(version) and is_own_work(db, item, me) and not is_rescued(db, item)
 
 
 def _newest_record_id(db: sqlite3.Connection) -> Cid | None:

@@ -142,7 +142,7 @@ class MissedNotices:
         """
         copy = draft_copy(self._env.store, version, PRIVATE, self._publisher.people)
         parsed = replace(copy.parsed, title=private_copy_title(copy.parsed.title, version.record.item_id))
-        return replace(copy, parsed=parsed).with_fields(was=(), handle=None)
+        return replace(copy, parsed=parsed, is_rescued=True).with_fields(was=(), handle=None)
 
 
 def _do_notices_have_successors(db: sqlite3.Connection, notices: list[Cid]) -> bool:

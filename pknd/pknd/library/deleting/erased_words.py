@@ -20,7 +20,7 @@ from pkn_protocol.records.hidden import Insertion, about_of, inserted, read_inse
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Comment, Record, Share
 from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, text_without_quote
-from pkn_protocol.records.referrals import status_of
+from pkn_protocol.records.referrals import is_automatic, status_of
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_of
 from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.text.ancestry import run_merge
@@ -262,10 +262,11 @@ class ErasedWorkFinder:
 
     def _is_lost(self, backup: SavedRecord) -> bool:
         record = backup.record
-        is_automatic = record.is_item and (body_of(record).joined or is_move_notice(record))
-        if backup.cause not in self._backups or (is_automatic and not self._contains_my_erased_lines(record)):
+        is_generated = record.is_item and (body_of(record).joined or is_move_notice(record))
+        if backup.cause not in self._backups or (is_generated and not self._contains_my_erased_lines(record)):
             return False
-        if (cause := self.deletion_of(record)).author != self._me:
+        cause = self.deletion_of(record)
+        if cause.author != self._me or is_automatic(cause):
             return True
         # This machine may only lack a later version of another device, so each device keeps its own.
         seen = (self._history.versions.get(cid) for cid in read_seen(cause) or ())

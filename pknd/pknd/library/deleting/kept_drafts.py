@@ -59,7 +59,8 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
     # A machine that lacked the user's texts must not make a copy that passes for a complete one.
     section_presence_flags = bytes([bool(texts), bool(lines), bool(hidden)])
     dedup_key = _copy_dedup_key([section_presence_flags, *(record.id for record in finder.lost_records)])
-    return [UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(handle=dedup_key), *files]
+    note = UnsignedVersion(parsed, PRIVATE, is_by_others=True, is_rescued=True)
+    return [note.with_fields(handle=dedup_key), *files]
 
 
 def draft_typing_copy(item: Cid, title: str | None, passages: Sequence[str]) -> UnsignedVersion:
@@ -68,7 +69,7 @@ def draft_typing_copy(item: Cid, title: str | None, passages: Sequence[str]) -> 
     text = "\n\n".join((f"{origin} This copy is private.", *map(_wrap_in_code_fence, passages))) + "\n"
     title = private_copy_title(title, item)
     parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
-    return UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(
+    return UnsignedVersion(parsed, PRIVATE, is_by_others=True, is_rescued=True).with_fields(
         handle=_copy_dedup_key([item, text.encode()])
     )
 
@@ -93,7 +94,7 @@ def _draft_file_copy(finder: ErasedWorkFinder, version: Record) -> UnsignedVersi
     title = private_copy_title(finder.own_field(version, body.title), finder.item)
     kind, size = (body.payload.type, body.payload.size) if body.payload else ("", 0)
     parsed = ParsedContent(ItemKind.FILE, title, kind, size=size, name=finder.own_field(version, body.name))
-    return UnsignedVersion(parsed, PRIVATE, same_content_as=version).with_fields(
+    return UnsignedVersion(parsed, PRIVATE, same_content_as=version, is_rescued=True).with_fields(
         handle=_copy_dedup_key([version.id])
     )
 

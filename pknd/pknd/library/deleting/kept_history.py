@@ -80,7 +80,7 @@ def history_drafts(
     }
     parsed_texts = (replace(capture_markdown(text, fallback_title=title), title=title) for text in texts)
     return [
-        UnsignedVersion(parsed_text, PRIVATE)
+        UnsignedVersion(parsed_text, PRIVATE, is_rescued=True)
         for parsed_text in parsed_texts
         if parsed_text.text not in saved_texts
     ]

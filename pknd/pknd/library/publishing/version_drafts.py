@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Concatenate, ParamSpec
 
-from pkn_protocol.pages.rules import ATTACHED_FIELD, MOVED_FIELD
+from pkn_protocol.pages.rules import ATTACHED_FIELD, MOVED_FIELD, RESCUED_FIELD
 from pkn_protocol.records.batches import BATCH_FIELD
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.feed_entries import ENTRY_FIELD, FeedEntryInfo
@@ -73,6 +73,8 @@ class UnsignedVersion:
     """Whether it is a new item, published only because a note embeds it."""
     is_by_others: bool = False
     """Whether others wrote part of the text. If so, new links must not resolve to the user's local files."""
+    is_rescued: bool = False
+    """Whether it is a new private item with words that are being deleted elsewhere."""
     is_move_notice: bool = False
     """Whether it is the "This has moved" version that ends an old item after an audience change."""
     uses_legacy_hiding: bool = False
@@ -89,6 +91,8 @@ class UnsignedVersion:
         fields: dict[str, Value] = {}
         if self.is_attached:
             fields[ATTACHED_FIELD] = self.is_attached
+        if self.is_rescued:
+            fields[RESCUED_FIELD] = self.is_rescued
         if self.is_move_notice:
             fields[MOVED_FIELD] = self.is_move_notice
         if self.batch:

@@ -9,9 +9,11 @@ from __future__ import annotations
 import sqlite3
 from typing import NamedTuple
 
+from pkn_protocol.pages.rules import RESCUED_FIELD
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.targets import name_key
 from pknd.storage.store.records.items.item_names import NAMED_RECORDS
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.settings import OWNER_SQL
 
 
@@ -59,6 +61,15 @@ def kept_copy_of(db: sqlite3.Connection, item: Cid) -> KeptCopy | None:
     query = "SELECT handle, title, eraser, moved, withdrawn FROM kept_copy WHERE item = ?"
     row = db.execute(query, (item,)).fetchone()
     return None if row is None else KeptCopy(*row)
+
+
+def is_rescued(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether an item has words that were saved from a deletion, on this device or another."""
+    first_version = get_record(db, item)
+    if first_version and first_version.record.extra.get(RESCUED_FIELD) is True:
+        return True
+    # Releases up to 0.9 wrote no field.
+    return kept_copy_of(db, item) is not None
 
 
 def forget_copy(db: sqlite3.Connection, item: Cid) -> None:

@@ -17,13 +17,14 @@ from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.referrals import is_automatic, is_enclosure, is_kept_note
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.storage.store.contents.blocks import is_complete, set_complete
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.deleting.removal import drop_unused_blocks
-from pknd.storage.store.records.deleting.seen_versions import unseen_versions
+from pknd.storage.store.records.deleting.seen_versions import read_seen, unseen_versions
 from pknd.storage.store.records.discussion.recognised import NOT_RECOGNISED_PART
 from pknd.storage.store.records.discussion.sign_offs import sign_offs_on
 from pknd.storage.store.records.fields import (
@@ -68,7 +69,9 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
     if me != retraction.author and not is_by_owner:
         return
     own_records = _read_records(db, item, _TEXT_RECORD_KINDS_SQL, me)
-    if me == retraction.author:
+    if is_automatic(retraction) and _is_sent_or_kept_note(db, item):
+        lost = [stored for stored in own_records if _is_lost_with_note(stored.record, retraction)]
+    elif me == retraction.author:
         unseen_version_ids = unseen_versions(
             retraction, [stored.record for stored in own_records if stored.record.is_item]
         )
@@ -81,6 +84,19 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
         ]
     if lost:
         _save_copies(db, retraction, lost, with_versions=any(stored.record.is_item for stored in lost))
+
+
+def _is_sent_or_kept_note(db: sqlite3.Connection, item: Cid) -> bool:
+    note = get_record(db, item)
+    return note is not None and (is_enclosure(note.record) or is_kept_note(note.record))
+
+
+def _is_lost_with_note(own_record: Record, retraction: Record) -> bool:
+    """Tell whether a record has the user's own words, which go only because a rule deletes their note."""
+    if not own_record.is_item:
+        return True
+    is_copy_of_others = body_of(own_record).derived_from is not None
+    return not is_copy_of_others and own_record.id not in (read_seen(retraction) or ())
 
 
 def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]) -> None:

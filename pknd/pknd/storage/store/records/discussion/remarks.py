@@ -40,7 +40,7 @@ from pknd.storage.store.records.visibility import (
     no_hidden_comment_sql,
     no_hidden_lead_sql,
 )
-from pknd.storage.store.settings import COPY_NAME, ENCLOSURE_ITEM, OWNER
+from pknd.storage.store.settings import COPY_NAME, ENCLOSING_COMMENT, ENCLOSURE_ITEM, OWNER
 
 IS_REMARK = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
 """SQL condition for remarks. It must match the WHERE clause of the partial index on remarks."""
@@ -97,6 +97,8 @@ def remember_copy_or_enclosure(db: sqlite3.Connection, remark: Record) -> None:
         return
     if comment.encloses:
         ENCLOSURE_ITEM.of(comment.encloses).put(db, remark.item_id)
+    if comment.encloses and not comment.introduces:
+        ENCLOSING_COMMENT.of(comment.encloses).put(db, first_version_id(remark))
     if original:
         COPY_NAME.of(remark.item_id, original).put(db, first_version_id(remark))
 
