@@ -61,9 +61,11 @@ def main() -> int:
     manual = runpy.run_path(str(Path(__file__).with_name("manual.py")))["manual_page"]
     openapi = runpy.run_path(str(Path(__file__).with_name("openapi.py")))["document"]
     schema = runpy.run_path(str(Path(__file__).with_name("schema.py")))["schema_file"]
+    alerts = runpy.run_path(str(Path(__file__).with_name("alerts.py")))["alerts_page"]
     for path, written in (
         (PAGE, page()),
         (FOLDER / "pkn.1", manual()),
+        (FOLDER / "reference" / "alerts.md", alerts()),
         (FOLDER / "openapi.json", openapi()),
         (FOLDER / "spec" / "schema.sql", schema()),
     ):

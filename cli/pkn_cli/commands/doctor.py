@@ -14,6 +14,7 @@ from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
+from pkn_protocol.alerts import urgency_of
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import INVITATIONS, JOINS
 from pkn_protocol.control.people import NETWORK, PEERS, Peers
@@ -47,10 +48,9 @@ def doctor(app: App) -> None:
         notes = [finding for finding in findings if not finding.next_step and (finding.hint or finding.since)]
         passed_findings = [finding for finding in findings if finding not in notes + faults]
         print_fields([(finding.check, sanitized(finding.message)) for finding in passed_findings])
-        for note in notes:
-            print_alert(app, f"{note.check} (no fault)", note.message, note.hint, note.since)
-        for fault in faults:
-            print_alert(app, fault.check, fault.message, fault.next_step, fault.since)
+        for finding in sorted(notes + faults, key=lambda finding: not finding.is_danger):
+            label = finding.check if finding.next_step else f"{finding.check} (no fault)"
+            print_alert(app, label, finding.message, finding.next_step or finding.hint, finding.since)
         if not faults:
             app.say()
             app.say("No fault found.")
@@ -67,7 +67,9 @@ def _run_checks(app: App) -> Iterator[Finding]:
         yield Finding("daemon", f"runs as process {status.pid}")
         yield from daemon.check_state(status)
         for alert in _fetch_alerts(app):
-            yield Finding(alert.code, alert.text, alert.next, alert.hint, alert.since)
+            yield Finding(
+                alert.code, alert.text, alert.next, alert.hint, alert.since, urgency_of(alert).is_danger
+            )
         if status.clock_off_s is None:
             yield machine.check_clock(app.home)
         if status.removed:

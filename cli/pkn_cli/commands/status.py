@@ -33,7 +33,8 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_cli.output.terminal import is_piped
 from pkn_cli.service.manager import installed_service, system_unit_of
-from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, NightlyBackup, Recovered, Status
+from pkn_protocol.alerts import urgency_of
+from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, Alert, NightlyBackup, Recovered, Status
 
 _LOOPBACK_PREFIXES = ("127.", "[::1]:")
 
@@ -62,6 +63,10 @@ def status(app: App, review: bool, yes: bool) -> None:
         return
     state = app.call_for_result(STATUS)
     print_fields(_piped_fields(app, state) if is_piped() else _terminal_fields(app, state))
+    dangers = [alert for alert in state.alerts if urgency_of(alert).is_danger]
+    _print_alerts(app, dangers)
+    if dangers:
+        app.say()
     for line in failure_lines(state.recognition):
         app.note(line)
     note_waiting_joins(app)
@@ -77,10 +82,7 @@ def status(app: App, review: bool, yes: bool) -> None:
         note_defaults(app, state)
         if state.leads and state.leads.gives is None:
             show_leads_notice(app, state, may_ask=not yes)
-    for alert in state.alerts:
-        print_alert(app, alert.code, alert.text, alert.next or alert.hint, alert.since)
-        if alert.code == NEWER_RELEASE:
-            app.say(f"  to hide this: {typed('config set skip_releases NUMBER')}")
+    _print_alerts(app, [alert for alert in state.alerts if alert not in dangers])
     if (
         state.author_secret_on_disk
         and state.recovered is None
@@ -91,6 +93,13 @@ def status(app: App, review: bool, yes: bool) -> None:
             "You have not written down your recovery words. If this disk is lost, they are the only way back "
             f"to your identity: {typed('identity recovery-words')}"
         )
+
+
+def _print_alerts(app: App, alerts: list[Alert]) -> None:
+    for alert in alerts:
+        print_alert(app, alert.code, alert.text, alert.next or alert.hint, alert.since)
+        if alert.code == NEWER_RELEASE:
+            app.say(f"  to hide this: {typed('config set skip_releases NUMBER')}")
 
 
 def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:

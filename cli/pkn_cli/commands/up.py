@@ -21,6 +21,7 @@ from pkn_cli.service.offer import offer_start_at_login
 from pkn_cli.service.ownership import take_over_command
 from pkn_cli.sharing_review import print_sharing_paused
 from pkn_cli.starting import is_new_home, start_daemon
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.invitations import INVITATIONS
 from pkn_protocol.control.status import IDENTITY, OPEN_BROWSER, SET_SETTING, STATUS, SettingRequest, Status
 
@@ -255,7 +256,7 @@ def _print_status(app: App, status: JsonObject, *, started: bool, joined: bool =
     if not started:
         note_old_daemon(app, state)
     for alert in state.alerts:
-        if alert.code in ("version", "network-drive"):
+        if alert.code in (AlertKind.VERSION.code, AlertKind.NETWORK_DRIVE.code):
             app.note(f"{alert.text}; {alert.next}")
     if started and (unit := system_unit_of(app.home)):
         app.note(f"systemd does not watch this run; use: {take_over_command(unit)}")

@@ -19,3 +19,5 @@ class Finding:
     """Any other advice."""
     since: int | None = None
     """When the daemon's alert began, if the finding comes from an alert."""
+    is_danger: bool = False
+    """Whether writing is at stake, so that the finding is printed before the others."""

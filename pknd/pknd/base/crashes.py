@@ -14,6 +14,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert, LogLevel
 from pkn_system.home import shows_unexpected_end
 from pknd.base import log
@@ -55,10 +56,9 @@ def _report_crash(stacks: str) -> None:
         log.event("daemon.ended_unexpectedly", LogLevel.WARNING, traceback=part or None)
     # Some systems end all programs at logout, so without stacks it is no fault.
     cause = "it crashed" if stacks else "it was killed, or the computer was turned off"
-    advice = "the log shows where; add those lines to a report of the fault" if stacks else ""
-    _crash_alerts.append(
-        Alert("ended-unexpectedly", f"pkn ended unexpectedly before this start: {cause}", advice)
-    )
+    text = f"pkn ended unexpectedly before this start: {cause}"
+    kind = AlertKind.ENDED_UNEXPECTEDLY
+    _crash_alerts.append(kind.fault(text) if stacks else kind.note(text, advice=""))
 
 
 async def crash_alerts(uptime_s: float, now: int) -> list[Alert]:

@@ -27,6 +27,7 @@ from io import TextIOWrapper
 from pathlib import Path
 from typing import IO
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert, LogEntry, LogLevel
 from pkn_system import system
 from pknd.base.advice import with_advice
@@ -136,7 +137,7 @@ class LogHistory:
             if entry.level is LogLevel.ERROR
         ]
         text = f"the log has unexpected errors ({', '.join(sorted(set(names)))}), so some work may be undone"
-        return [Alert("errors-in-log", text)] if names else []
+        return [AlertKind.ERRORS_IN_LOG.note(text)] if names else []
 
     async def entries(self, *, lines: int, follow: bool) -> AsyncGenerator[LogEntry, None]:
         """Yield the newest `lines` events, oldest first. With `follow`, go on to yield each new event.

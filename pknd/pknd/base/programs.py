@@ -15,6 +15,7 @@ from pathlib import Path
 from subprocess import DEVNULL, PIPE, STDOUT, Popen, TimeoutExpired
 from typing import IO
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
 from pkn_system import system
 
@@ -90,19 +91,18 @@ def sandbox_alerts() -> list[Alert]:
     alerts = []
     if "calls" in gaps:
         text = "seccomp is not available, so a malicious file could change your files through its reader"
-        alerts.append(Alert("sandbox", text, hint="it needs a 64-bit Python on x86-64 or arm64"))
+        alerts.append(AlertKind.SANDBOX.note(text))
     if programs and "writes" in gaps:
         text = f"Landlock is not available, so a malicious file could change your files through {names}"
-        hint = "it needs Linux 5.13 on x86-64 or arm64, with Landlock turned on"
-        alerts.append(Alert("sandbox-programs", text, hint=hint))
+        alerts.append(AlertKind.SANDBOX_PROGRAMS.note(text))
     if programs and "truncation" in gaps:
         text = f"this Landlock is old, so a malicious file could empty your files through {names}"
-        alerts.append(Alert("sandbox-programs", text, hint="Linux 6.2 prevents that"))
+        alerts.append(AlertKind.SANDBOX_PROGRAMS.note(text, "Linux 6.2 prevents that"))
     for name, path in programs.items():
         if system.can_start_read_only() and _needs_full_rights(path):
             text = f"{path} does not start in the sandbox, so a malicious file could use it to change yours"
             hint = f"install {name} from your system's own packages"
-            alerts.append(Alert("sandbox-packaging", text, hint=hint))
+            alerts.append(AlertKind.SANDBOX_PACKAGING.note(text, hint))
     return alerts
 
 

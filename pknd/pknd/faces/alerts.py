@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
 
+from pkn_protocol.alerts import AlertKind, urgency_of
 from pkn_protocol.control.status import Alert
 from pknd.base import log
 from pknd.base.errors import summarise_error
@@ -42,12 +43,13 @@ class AlertList:
         self._checks.append((check, slow))
 
     async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]:
-        """Run the checks, and return the current alerts. `thorough` includes the slow checks."""
+        """Return the current alerts, the most urgent first. `thorough` includes the slow checks."""
         # Damage to the store is reported separately, and a check could fail on it.
         if self._env.store.is_damaged:
             return ()
         checks = [check for check, is_slow_check in self._checks if thorough or not is_slow_check]
-        return tuple(dict.fromkeys([alert for check in checks for alert in await self._run_check(check)]))
+        alerts = [alert for check in checks for alert in await self._run_check(check)]
+        return tuple(sorted(dict.fromkeys(alerts), key=urgency_of))
 
     async def run(self) -> None:
         """Run the checks at intervals, so that each alert has a start time."""
@@ -63,7 +65,9 @@ class AlertList:
             # The other alerts may name the cause.
             log.failure("alerts.check_failed", error)
             summary = summarise_error(error)
-            alerts = [Alert("check-failed", f"pkn could not check everything: {summary}", summary.hint)]
+            alerts = [
+                AlertKind.CHECK_FAILED.fault(f"pkn could not check everything: {summary}", summary.hint)
+            ]
         previous = self._alert_first_seen_times.get(check, {})
         now = self._env.now()
         # An alert keeps its start time when only a number in its message changes.
@@ -77,8 +81,7 @@ class AlertList:
     async def _check_background_failures(self) -> list[Alert]:
         now = asyncio.get_running_loop().time()
         return [
-            Alert(
-                "work-failing",
+            AlertKind.WORK_FAILING.fault(
                 f"background work keeps failing ({streak.name}): {streak.error}",
                 streak.error.hint,
                 since=self._env.now() - round((now - streak.began_at) * 1000),
@@ -90,4 +93,4 @@ class AlertList:
 
 async def _check_program_replaced() -> list[Alert]:
     error = await asyncio.to_thread(program_replaced_error)
-    return [Alert("version", error.message, error.hint)] if error else []
+    return [AlertKind.VERSION.fault(error.message)] if error else []

@@ -5,6 +5,7 @@ This module also has the alert that asks the user for a mailbox's location.
 
 from __future__ import annotations
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import Joining, JoinRequest
 from pkn_protocol.control.mailboxes import GuestDecision, Mailbox, MailboxPlace, MailboxRequest
@@ -71,12 +72,11 @@ class MailboxApi:
             await self._describe_state(state) for state in await self.mailboxes.states() if not state.address
         ]
         return [
-            Alert(
-                "mailbox-unnamed",
+            AlertKind.MAILBOX_UNNAMED.fault(
                 f"the mailbox of {mailbox.circle} has moved: {mailbox.hint}"
                 if mailbox.moved
                 else f"{mailbox.circle} has a mailbox that this computer does not use yet: {mailbox.hint}",
-                _enter_location_hint(mailbox.circle),
+                circle=mailbox.circle,
             )
             for mailbox in mailboxes_without_location
             if not mailbox.off

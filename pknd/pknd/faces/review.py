@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from hashlib import blake2b
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import InvitationState, JoinState
@@ -64,7 +65,7 @@ class SharingReview:
             "feeds, invitations "
             "and keys for the people you trust wait until you have checked them"
         )
-        return [Alert("paused", text, Notice("", NextStep(Step.REVIEW)))]
+        return [AlertKind.PAUSED.fault(text)]
 
     async def review(self) -> Review:
         """List everything that waits to be shared, with a digest of the list for `resume`."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import shutil
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.amounts import size
 from pkn_protocol.control.status import Alert
 from pkn_system.home import MIN_FREE_BYTES, MOVE_HOME_HINT, network_drive_warning
@@ -47,8 +48,8 @@ class StorageWing:
         if usage.free < MIN_FREE_BYTES:
             free = size(usage.free)
             text = f"only {free} are free in {folder}; on a full disk nothing is saved or received"
-            alerts.append(Alert("disk", text, "delete something on this volume"))
+            alerts.append(AlertKind.DISK.fault(text))
         warning = await asyncio.to_thread(network_drive_warning, folder)
         if warning:
-            alerts.append(Alert("network-drive", warning, MOVE_HOME_HINT))
+            alerts.append(AlertKind.NETWORK_DRIVE.fault(warning, MOVE_HOME_HINT))
         return alerts

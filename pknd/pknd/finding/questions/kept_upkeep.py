@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from typing import NamedTuple
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.pages.history import body_of
@@ -126,7 +127,7 @@ class _KeptNotePlanner:
         )
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(self._item)})
         if is_admin:
-            return Alert("kept-note-stays", problem, Notice("erase it", step))
+            return AlertKind.KEPT_NOTE_STAYS.fault(problem, item=cid_text(self._item))
         if self._keeper == self._view.me:
-            return Alert("kept-note-stays", problem, Notice("ask an admin to erase it", step))
+            return AlertKind.KEPT_NOTE_STAYS.fault(problem, Notice("ask an admin to erase it", step))
         return None

@@ -13,6 +13,7 @@ from urllib.request import getproxies, proxy_bypass
 from cachetools import LRUCache
 from yarl import URL
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
 from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.reach.onions import is_onion
@@ -172,7 +173,7 @@ class RouteChooser:
         host, reason = reasons.popitem()
         others = f" and {len(reasons)} more" if reasons else ""
         text = f"pkn went around the proxy to reach {host}{others}, because {reason}"
-        return [Alert("proxy-bypassed", text, hint="to forbid that, turn on the setting proxy_only")]
+        return [AlertKind.PROXY_BYPASSED.note(text)]
 
 
 async def _route_through_proxy(host: str, port: int, scheme: str, setting: str) -> RouteChoice | None:

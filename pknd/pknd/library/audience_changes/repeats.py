@@ -11,6 +11,7 @@ import sqlite3
 from collections.abc import Awaitable, Callable
 from functools import partial
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.status import Alert, LogLevel
@@ -74,5 +75,4 @@ class RepeatedAudienceChanges:
             # The retraction goes ahead, since the item must not keep its readers.
             log.event("items.not_kept_private", LogLevel.WARNING, item=cid_text(item), error=error.code)
             text = f"{title!r} was made private after the backup, and could not be kept: {error.message}"
-            advice = "to get the backup's text, restore it again and start without a network"
-            self._failures.append(Alert("not-kept", text, advice))
+            self._failures.append(AlertKind.NOT_KEPT.fault(text))

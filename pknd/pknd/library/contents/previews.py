@@ -9,6 +9,7 @@ from dataclasses import replace
 from itertools import starmap
 from typing import TypeVar
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.items import ItemDetail, TimedParagraph
 from pkn_protocol.control.recognition import NO_WORDS, READ, UNREADABLE, RecognitionOutcome
 from pkn_protocol.control.status import Alert
@@ -140,7 +141,7 @@ class Media:
                         row
                     )
             return [
-                Alert("missing-text", f"{_describe_documents(db, rows)}: {reason}")
+                AlertKind.MISSING_TEXT.note(f"{_describe_documents(db, rows)}: {reason}", advice="")
                 for reason, rows in rows_by_reason.items()
             ]
 

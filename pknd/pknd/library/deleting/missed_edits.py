@@ -13,8 +13,8 @@ from contextlib import suppress
 from dataclasses import replace
 from urllib.parse import quote
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
-from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.pages.history import VersionHistory, body_of, mergeable_type
 from pkn_protocol.pages.missed import MissedEdit, find_missed_edits
@@ -250,4 +250,4 @@ def missed_edit_alerts(db: sqlite3.Connection) -> list[Alert]:
         return []
     more = f" and of {len(missed) - 1} more" if len(missed) > 1 else ""
     text = f"your edit of {missed[0].content.title!r}{more} missed an erasure or a move, and is now a draft"
-    return [Alert("missed-edit", text, Notice("", NextStep(Step.LIST_DRAFTS)))]
+    return [AlertKind.MISSED_EDIT.fault(text)]

@@ -6,12 +6,13 @@ import sqlite3
 from collections import defaultdict
 from functools import partial
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.pages import Dropped, DropPlan
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.status import Alert
-from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import name_hashes_of
 from pkn_protocol.records.ids import Cid, cid_text
@@ -50,9 +51,8 @@ _COPIES_REMAIN_WARNING = (
 
 
 def shared_comments_alert(item: Cid, title: str) -> Alert:
-    step = NextStep(Step.DROP_VERSIONS, {"item": cid_text(item)})
-    return Alert(
-        "hidden-comments", f"{title!r} was shared with its hidden comments", Notice("take them back", step)
+    return AlertKind.HIDDEN_COMMENTS.fault(
+        f"{title!r} was shared with its hidden comments", item=cid_text(item)
     )
 
 
@@ -192,7 +192,11 @@ class OldVersions:
             shared_comments_alert(item, title) for item, title in list(titles_by_item.items())[:_MAX_ALERTS]
         ]
         if more := len(titles_by_item) - len(alerts):
-            alerts.append(Alert("hidden-comments", f"{more} more texts were shared with hidden comments"))
+            alerts.append(
+                AlertKind.HIDDEN_COMMENTS.note(
+                    f"{more} more texts were shared with hidden comments", advice=""
+                )
+            )
         return alerts
 
     def _plan_drop(

@@ -17,6 +17,7 @@ from functools import partial
 from itertools import islice
 from pathlib import Path
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
@@ -58,7 +59,6 @@ from pknd.storage.store.sources.imports import import_roots_of
 from pknd.storage.store.sources.source_files import Source, all_sources, is_published_from_file
 from pknd.storage.store.sources.standalone import is_standalone
 
-_ALERT_CODE = "shared-by-mistake"
 _BATCH_SIZE = 200
 _MAX_STATUS_ALERTS = 5
 _MAX_LINKING_NOTES = 1000
@@ -117,7 +117,9 @@ class MisreadItemAlerts:
         )
         if len(alerts) > _MAX_STATUS_ALERTS:
             advice = Notice("", NextStep(Step.LIST_ALERTS))
-            alerts[-1] = Alert(_ALERT_CODE, "an earlier pkn shared more pages or files by mistake", advice)
+            alerts[-1] = AlertKind.SHARED_BY_MISTAKE.fault(
+                "an earlier pkn shared more pages or files by mistake", advice
+            )
         return alerts
 
     async def all_alerts(self) -> list[Alert]:
@@ -155,10 +157,8 @@ class MisreadItemAlerts:
                 next_step = NextStep(
                     Step.MAKE_PRIVATE if can_move else Step.RETRACT_ITEM, {"item": cid_text(item)}
                 )
-                yield Alert(
-                    _ALERT_CODE,
-                    f"an earlier pkn shared {title!r} with {readers}, though {reason}",
-                    Notice("", next_step),
+                yield AlertKind.SHARED_BY_MISTAKE.fault(
+                    f"an earlier pkn shared {title!r} with {readers}, though {reason}", Notice("", next_step)
                 )
 
     def _is_shared_on_purpose(self, db: sqlite3.Connection, tagged: StoredRecord) -> bool:

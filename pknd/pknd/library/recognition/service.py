@@ -8,6 +8,7 @@ from itertools import compress
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.amounts import count, summarise_names
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.recognition import (
@@ -228,15 +229,14 @@ class RecognitionService:
         return self._config.config.recognise != OFF and await self._env.store.read(read)
 
     async def alerts(self) -> list[Alert]:
-        retry_advice = "pkn tries again later, and at once when you change recognise, speech_model or proxy"
         missing_language_pack = self._session and self._session.missing_pack
         alerts = []
         for obstacle in self._list_recognition_obstacles():
-            advice = f"run `{obstacle.command}`" if obstacle.command else retry_advice
+            advice = f"run `{obstacle.command}`" if obstacle.command else None
             # Recognition continues without a language pack, so a missing one is no fault.
             alerts.append(
-                Alert("recognition", obstacle.problem, hint=advice)
+                AlertKind.RECOGNITION.note(obstacle.problem, advice)
                 if obstacle is missing_language_pack
-                else Alert("recognition", obstacle.problem, advice)
+                else AlertKind.RECOGNITION.fault(obstacle.problem, advice)
             )
         return alerts

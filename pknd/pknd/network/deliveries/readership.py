@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import TypeVar
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.items import ItemDetail, Retracted
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.readership import Holder, Holders, Reader, Readership
@@ -73,8 +74,7 @@ class ReadershipReports:
         view = self._people.view
         has_trusted = await self._store.read(lambda db: trust_shown(db, view.me))
         names = sorted(view.label(friend) for friend in view.trusted if has_trusted.get(friend) is False)
-        hint = "ask them to trust you too; until then you cannot read their notes for friends"
-        return [Alert("not-trusted-back", not_trusted_yet(names), hint=hint)] if names else []
+        return [AlertKind.NOT_TRUSTED_BACK.note(not_trusted_yet(names))] if names else []
 
     async def _recent_deletions(self) -> list[OwnDeletion]:
         since = self._now() - _DELETION_MEMORY_MS

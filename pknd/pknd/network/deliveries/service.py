@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple, Protocol
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.channel.messages import MAX_IDS_PER_REQUEST
 from pkn_protocol.control.deliveries import (
     LOCAL,
@@ -162,8 +163,7 @@ class Deliveries:
         if not any(group.audience == TRUSTED and group.pages for group in groups):
             return []
         text = f"your newest notes were not fetched by {view.join_names(stalled)}, though you are connected"
-        hint = "ask whether they trust you too and have free space; if not, they get a text when they open it"
-        return [Alert("not-fetched", text, hint=hint, since=min(stalled.values()))]
+        return [AlertKind.NOT_FETCHED.note(text, since=min(stalled.values()))]
 
     async def stage_in_teams(self) -> str | None:
         """Return the delivery stage of the user's records for teams, SAFE, FAILING, or None if unknown.

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.control.status import Alert
-from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.mailbox.bodies import Knock, Refusal
 from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
 from pkn_protocol.mailbox.moving import has_move_notice
@@ -43,15 +43,14 @@ def mailbox_alerts(
     silence_ms = now - max(state.last_receipt or 0, box.saved.since)
     saved = box.saved
     team = box.team
-    details = Notice("", NextStep(Step.SHOW_MAILBOX, {"circle": state.name}))
     if guests := list(box.guests.values())[:MAX_LISTED]:
         names = ", ".join(f"“{guest.name}”" for guest in guests)
-        yield Alert(
-            "mailbox-guests", f"{names} asked to join {state.name}, by a link that has expired", details
+        yield AlertKind.MAILBOX_GUESTS.fault(
+            f"{names} asked to join {state.name}, by a link that has expired", circle=state.name
         )
     if team and view.me in team.admins and (names := ", ".join(_refused_guest_names(box, team, now))):
         text = f"{names} asked to join {state.name}, by a link that ended when a member left or was removed"
-        yield Alert("mailbox-refused", text, "send a new link if they are welcome")
+        yield AlertKind.MAILBOX_REFUSED.fault(text)
     yield from _leftover_work_alerts(box.status, label, view, now)
     is_failing = saved.problem and (
         saved.failure != PlaceFailure.UNREACHABLE or now - saved.failing_since >= _OFFLINE_GRACE_MS
@@ -63,17 +62,15 @@ def mailbox_alerts(
         and (has_unread_work or may_have_unread_work)
         and any(view.me in mailbox_team.admins for mailbox_team in box.teams)
     ):
-        yield Alert(
-            "mailbox-old-place-lost",
+        yield AlertKind.MAILBOX_OLD_PLACE_LOST.fault(
             f"the old place of {label} {'has' if has_unread_work else 'may have'} unread work, "
-            f"but {saved.problem}",
-            "bring that place back, or ask former members for their last pages",
+            f"but {saved.problem}"
         )
     if team and team.last_mailbox_move and view.me in team.admins:
         age = now - team.log[team.last_mailbox_move].time
         if state.not_followed and age < RETENTION_MS:
             text = f"{label} has moved, and still waits for {view.join_names(state.not_followed)} to follow"
-            yield Alert("mailbox-moving", text, details)
+            yield AlertKind.MAILBOX_MOVING.fault(text, circle=state.name)
         if (
             saved.left_at
             and saved.problem
@@ -81,66 +78,50 @@ def mailbox_alerts(
             and not has_move_notice(team, box.entries)
         ):
             text = f"the old place of {label} has no notice of the move: {saved.problem}"
-            yield Alert("mailbox-move-untold", text, "tell the members of the new place yourself")
+            yield AlertKind.MAILBOX_MOVE_UNTOLD.fault(text)
     if saved.left_at:
         return
     if state.left_behind:
         text = f'the members of {state.name} may still use "{state.left_behind}" as their mailbox'
-        yield Alert(
-            "mailbox-left-behind", text, "give a new hint to move it for all, or name that place again"
-        )
+        yield AlertKind.MAILBOX_LEFT_BEHIND.fault(text)
     if state.held_back:
         more = ", like others" if state.held_back[1:] else ""
-        yield Alert("mailbox-too-large", f"{state.held_back[0]}{more}, and needs a connection", details)
-    if is_failing:
-        yield Alert(
-            "mailbox-failing",
-            f"{label} {box.trouble}",
-            saved.advice or "check the storage and your network",
+        yield AlertKind.MAILBOX_TOO_LARGE.fault(
+            f"{state.held_back[0]}{more}, and needs a connection", circle=state.name
         )
+    if is_failing:
+        yield AlertKind.MAILBOX_FAILING.fault(f"{label} {box.trouble}", saved.advice or None)
     elif state.halted_by:
-        yield Alert(
-            "mailbox-halted",
+        yield AlertKind.MAILBOX_HALTED.fault(
             f"{view.label(state.halted_by[0])}'s computer does not count this one as a member,"
-            f" so no page goes into {label}",
-            "ask an admin whether you were removed; a new computer is counted once theirs has been on",
+            f" so no page goes into {label}"
         )
     elif state.unconfirmed:
-        yield Alert(
-            "mailbox-unconfirmed",
+        yield AlertKind.MAILBOX_UNCONFIRMED.fault(
             f"an admin has changed {label} ({state.hint}), and their newer files are not in"
             f' "{state.address}"; ask them, then confirm that place or name the new one',
-            Notice("", NextStep(Step.NAME_MAILBOX, {"circle": state.name})),
+            circle=state.name,
         )
     elif state.unreadable and not saved.problem:
-        yield Alert(
-            "mailbox-damaged",
-            f"{label} {box.trouble}",
-            "pages may be missing until a member posts them again; "
-            "restore or delete a file that stays for days",
-        )
+        yield AlertKind.MAILBOX_DAMAGED.fault(f"{label} {box.trouble}")
     elif (
         silence_ms >= SILENCE_ALERT_MS
         and (state.last_round or saved.problem)
         and not state.waits_until
         and view.readers(state.circle or "")
     ):
-        yield Alert(
-            "mailbox-silent",
+        yield AlertKind.MAILBOX_SILENT.fault(
             f"no other member has answered in {label} for {silence_ms // DAY_MS} days",
             f'check that "{state.address}" is shared and in sync, and that they have named it too',
         )
     people = view.join_names(state.pending_removals)
     if state.removal_vanished:
-        yield Alert(
-            "mailbox-removal-vanished",
-            f"your removal of {people} vanished from {label} before any member confirmed it",
-            "take away their access to the storage, and tell the members; pkn posts it again",
+        yield AlertKind.MAILBOX_REMOVAL_VANISHED.fault(
+            f"your removal of {people} vanished from {label} before any member confirmed it"
         )
     elif people:
-        yield Alert(
-            "mailbox-removal-pending",
-            f"your removal of {people} is pending: no other member of {state.name} has confirmed it",
+        yield AlertKind.MAILBOX_REMOVAL_PENDING.note(
+            f"your removal of {people} is pending: no other member of {state.name} has confirmed it"
         )
 
 
@@ -148,10 +129,10 @@ def _leftover_work_alerts(status: MailboxStatus, label: str, view: PeopleView, n
     """Yield the alerts about work that former members or removed devices left in the mailbox."""
     if people := status.locked_by - view.blocked:
         text = f"{view.join_names(people)} left work in {label} under a key that this computer lacks"
-        yield Alert("mailbox-locked", text, "unless a member brings the key, ask them for their last pages")
+        yield AlertKind.MAILBOX_LOCKED.fault(text)
     if people := status.erased_with:
         text = f"erased text is still in {label}, in a file with unread work of {view.join_names(people)}"
-        yield Alert("mailbox-keeps-erased", text, "accept that work, or both go 30 days after they left")
+        yield AlertKind.MAILBOX_KEEPS_ERASED.fault(text)
     if (
         people := {
             author for author, since in status.vanished.values() if now - since < _LOSS_ALERT_DURATION_MS
@@ -159,7 +140,7 @@ def _leftover_work_alerts(status: MailboxStatus, label: str, view: PeopleView, n
         - view.blocked
     ):
         text = f"work of {view.join_names(people)} was deleted from {label} before an admin accepted it"
-        yield Alert("mailbox-work-vanished", text, "if you want it, restore the files or ask them for it")
+        yield AlertKind.MAILBOX_WORK_VANISHED.fault(text)
     if (
         people := {
             author for author, since in status.dropped.items() if now - since < _LOSS_ALERT_DURATION_MS
@@ -168,7 +149,7 @@ def _leftover_work_alerts(status: MailboxStatus, label: str, view: PeopleView, n
     ):
         owner_phrase = "yours" if people == {view.me} else view.join_names(people)
         text = f"a removed computer of {owner_phrase} left changes in {label}, which do not count"
-        yield Alert("mailbox-dropped", text, "its owner has to publish missing pages again")
+        yield AlertKind.MAILBOX_DROPPED.fault(text)
 
 
 def _refused_guest_names(box: Mailbox, team: Team, now: int) -> list[str]:

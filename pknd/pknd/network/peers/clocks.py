@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.amounts import summarise_names
-from pkn_protocol.control.status import CLOCK, Alert
+from pkn_protocol.control.status import Alert
 from pkn_protocol.reconciliation.sums import HOUR_MS, MAX_AHEAD_MS, REFUSED_AHEAD_MS, comparison_instant
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.network.channel.network import Network
@@ -137,15 +138,12 @@ class ClockMonitor:
                 f"this computer's clock is {_describe_offset(own_offset)} "
                 f"{summarise_names(names, _MAX_NAMED_DEVICES)}"
             )
-            return [Alert(CLOCK, text, "set the date and time of this computer")]
+            return [AlertKind.CLOCK.fault(text, "set the date and time of this computer")]
         advice_text = (
-            "correct the clock that is wrong"
-            if own_offset
-            else "have the date and time of that computer corrected"
+            AlertKind.CLOCK.next_step if own_offset else "have the date and time of that computer corrected"
         )
         return [
-            Alert(
-                CLOCK,
+            AlertKind.CLOCK.fault(
                 f"the clock of {self._device_label(device)} is {_describe_offset(-offset)} this one",
                 advice_text,
             )

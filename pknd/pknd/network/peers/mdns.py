@@ -27,9 +27,9 @@ from zeroconf import (  # type: ignore[attr-defined]
 from zeroconf import Error as ZeroconfError
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.control.status import Alert, LogLevel
-from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.reach.addresses import is_ipv6, is_loopback
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import value_class
@@ -162,13 +162,16 @@ class LocalDiscovery(RecordUpdateListener):
 
     def alerts(self) -> list[Alert]:
         if self._is_offline:
-            return [Alert("no-network", "this computer is in no network", hint="connect it to meet others")]
+            return [AlertKind.NO_NETWORK.note("this computer is in no network")]
         if self.is_denied():
-            return [Alert("local-network", "this system denies pkn the local network", ALLOW_NETWORK_ADVICE)]
+            return [
+                AlertKind.LOCAL_NETWORK.fault(
+                    "this system denies pkn the local network", ALLOW_NETWORK_ADVICE
+                )
+            ]
         if clone := next(filter(self._is_clone, self._instances.values()), None):
             text = f"a copy of this computer's pkn runs at {clone.addresses[0]}, so their notes drift apart"
-            remedy = Notice("stop one of them; the copy needs a key of its own", NextStep(Step.JOIN_DEVICE))
-            return [Alert("copied-home", text, remedy)]
+            return [AlertKind.COPIED_HOME.fault(text)]
         return []
 
     def _is_clone(self, instance: FoundInstance) -> bool:

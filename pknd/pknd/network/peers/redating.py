@@ -10,6 +10,7 @@ import sqlite3
 from collections.abc import Callable, Mapping
 from functools import partial
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
 from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
 from pkn_protocol.records.cbor import BadEncoding
@@ -106,12 +107,10 @@ class DateRepairer:
             elif agreeing_devices and not _is_clock_confirmed(db, agreeing_devices, now):
                 advice = "if today's date is right here, connect to a friend whose clock was never wrong"
             else:
-                advice = "check this computer's clock; pkn sends them again once somebody is online"
+                advice = AlertKind.DATED_AHEAD.next_step
             return [
-                Alert(
-                    "dated-ahead",
-                    f"others do not see your changes that are dated over a day ahead: {listing}",
-                    advice,
+                AlertKind.DATED_AHEAD.fault(
+                    f"others do not see your changes that are dated over a day ahead: {listing}", advice
                 )
             ]
 
@@ -135,7 +134,7 @@ class DateRepairer:
             people_without_ability(db, view.neighbours, Ability.DEVICES_OF_ANY_DATE)
         )
         text = f"the older pkn of {outdated_people} ignores {subject} under a wrong date"
-        return [Alert("dated-ahead", text, "ask them to update pkn")] if outdated_people else []
+        return [AlertKind.DATED_AHEAD.fault(text, "ask them to update pkn")] if outdated_people else []
 
     async def _may_repair(self) -> bool:
         """Tell whether a peer's clock agrees with this machine's clock, and the store is not paused.

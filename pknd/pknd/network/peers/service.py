@@ -9,6 +9,7 @@ import sqlite3
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.amounts import summarise_names
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.errors import Candidate, ErrorCode
@@ -156,17 +157,16 @@ class PeerDirectory:
             for peer in blocked_peers or unreached_peers
         ]
         text = f"seen on this network, but not reached: {summarise_names(names, _MAX_NAMED_PEERS)}"
-        remedy = "let pkn through the firewall of either computer, or leave a guest Wi-Fi"
         return [
-            Alert("blocked-neighbour", text, remedy)
+            AlertKind.BLOCKED_NEIGHBOUR.fault(text)
             if blocked_peers
-            else Alert("unreached-neighbour", text, hint=remedy)
+            else AlertKind.UNREACHED_NEIGHBOUR.note(text)
         ]
 
     def _own_alerts(self) -> list[Alert]:
         if missing_address := self._network.pending_address:
             text = f"pkn waits for the address {missing_address.host}, which this computer does not have"
-            return [Alert("listen-absent", text, "connect that network or VPN, or change the setting listen")]
+            return [AlertKind.LISTEN_ABSENT.fault(text)]
         return self._discovery.alerts()
 
     def _unreached_peers(self, *, only_faults: bool = False) -> tuple[UnreachedPeer, ...]:

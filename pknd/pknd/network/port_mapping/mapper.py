@@ -9,6 +9,7 @@ import sqlite3
 from collections.abc import AsyncIterator, Awaitable, Callable
 from ipaddress import ip_address
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert, LogLevel, SettingSource
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pknd.base import log
@@ -115,7 +116,7 @@ class PortMapper:
     async def alerts(self) -> list[Alert]:
         """Return an alert if a port is open that the user has not asked for."""
         is_set_by_user = await self._is_set_by_user()
-        return [] if self.notice is None or is_set_by_user else [Alert("port-open", self.notice)]
+        return [] if self.notice is None or is_set_by_user else [AlertKind.PORT_OPEN.note(self.notice)]
 
     async def recheck_need(self) -> None:
         """Check whether the port is needed, after people, circles or invitations have changed."""

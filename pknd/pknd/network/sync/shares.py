@@ -11,9 +11,9 @@ from collections.abc import Callable, Collection
 
 from cachetools import FIFOCache, LRUCache
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.status import Alert, LogLevel
-from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.trust.quotas import (
     Caps,
@@ -164,13 +164,10 @@ class DiskShares:
     async def alerts(self) -> list[Alert]:
         """Return an alert for each paused author who is trusted or a writer in one of the user's circles."""
         view = self._people.view
-        raise_limit_step = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
         return [
-            Alert(
-                "share-full",
+            AlertKind.SHARE_FULL.fault(
                 f"{view.label(author)} has filled their share of your disk,"
-                " so their pages come late or not at all",
-                Notice("block them, or allow more room", raise_limit_step),
+                " so their pages come late or not at all"
             )
             for author in self._pauses
             if view.trust(author) is Trust.TRUSTED or self._is_member(author)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert, Setting, Settings
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
@@ -49,7 +50,7 @@ class UserSettings:
         if (name := name_in(audience)) is None or audience in self.people.view.circles:
             return []
         text = f"your default audience is the team {name}, and you are no longer in it"
-        return [Alert("default-audience", text, f"change the setting {_AUDIENCE_SETTING_KEY}")]
+        return [AlertKind.DEFAULT_AUDIENCE.fault(text)]
 
     def _with_audience_label(self, setting: Setting) -> Setting:
         if setting.key != _AUDIENCE_SETTING_KEY:

@@ -8,10 +8,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from itertools import chain, count
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.devices import OwnDevice, OwnDevices
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.status import Alert
-from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import DeviceId
 from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
@@ -84,12 +85,9 @@ class Devices:
         return await self._env.store.write(rename)
 
     def _unseen_alerts(self, devices: Sequence[OwnDevice]) -> list[Alert]:
-        step = Notice(
-            "turn both on at the same time, or remove it if it is gone", NextStep(Step.LIST_DEVICES)
-        )
         text = "your computer {!r} has not connected for over a month, so private notes may differ there"
         return [
-            Alert("device-unseen", text.format(device.name), hint=step, since=device.last_seen)
+            AlertKind.DEVICE_UNSEEN.note(text.format(device.name), since=device.last_seen)
             for device in devices
             if not (device.this or device.connected or device.removed)
             and self._env.now() - (device.last_seen or device.added) > _ALERT_AFTER_OFFLINE_MS
@@ -98,13 +96,8 @@ class Devices:
     def _earlier_key_alerts(self, db: sqlite3.Connection, devices: Sequence[OwnDevice]) -> list[Alert]:
         """Warn of writing that others refuse, because this home signed it with a key that was removed."""
         text = "others refuse some changes that you have here, since the removed computer {!r} signed them"
-        advice = "if all are yours and none a thief's, make them valid"
         return [
-            Alert(
-                "earlier-key",
-                text.format(device.name),
-                Notice(advice, NextStep(Step.KEEP_MORE, {"device": device.id})),
-            )
+            AlertKind.EARLIER_KEY.fault(text.format(device.name), device=device.id)
             for device in devices
             if not device.this and self._is_own_key_with_void_writing(db, DeviceId(bytes.fromhex(device.id)))
         ]

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import sqlite3
 
-from pkn_protocol.control.status import NEWER_RELEASE, Alert
+from pkn_protocol.alerts import AlertKind
+from pkn_protocol.control.status import Alert
 from pkn_protocol.records.ids import AuthorId
 from pknd.base.version import VERSION, release_numbers
 from pknd.social.circles.legacy.abilities import known_peer_versions
@@ -40,8 +41,8 @@ class NewerReleases:
         else:
             holder = min(view.label(person) for person in people_by_release[newest])
             advice = f"ask {holder} or your IT department where to get it, and install it over this one"
-        # Without `next`, since an older release is no fault.
-        return [Alert(NEWER_RELEASE, f"{holder} has pkn {newest}, newer than {VERSION} here; {advice}")]
+        text = f"{holder} has pkn {newest}, newer than {VERSION} here; {advice}"
+        return [AlertKind.NEWER_RELEASE.note(text, advice="")]
 
     async def dismiss(self) -> None:
         """Stop alerting about the newer releases that are known now.

@@ -6,6 +6,7 @@ import json
 from collections.abc import Sequence
 from pathlib import Path
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
 from pkn_protocol.records.ids import AuthorId
 from pknd.base.disk import (
@@ -68,4 +69,4 @@ def incomplete_backup_alerts(home: Path) -> list[Alert]:
         names = ", ".join(summary["names"]) + (f" and {unlisted_count} more" if unlisted_count else "")
         text = f"the last backup, {summary['file']}, lacks {names}"
     advice = "connect the drive, import changed files again, or delete them in pkn; then make a new backup"
-    return [Alert("backup", text, advice)]
+    return [AlertKind.BACKUP.fault(text, advice)]

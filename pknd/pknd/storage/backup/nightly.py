@@ -7,6 +7,7 @@ import sqlite3
 from datetime import datetime, timedelta
 from typing import Any
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert, LogLevel, NightlyBackup
 from pknd.base import log
 from pknd.base.errors import DomainError, summarise_error
@@ -60,7 +61,9 @@ class NightlyBackups:
         """
         alerts = await asyncio.to_thread(incomplete_backup_alerts, self._env.home)
         if (error := self._last_backup_error) is not None:
-            alerts.append(Alert("backup", f"the nightly backup failed: {error}", error.hint or "see the log"))
+            alerts.append(
+                AlertKind.BACKUP.fault(f"the nightly backup failed: {error}", error.hint or "see the log")
+            )
         return [*alerts, *await self._config.backup_alerts()]
 
     async def run(self) -> None:

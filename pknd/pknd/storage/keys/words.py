@@ -10,8 +10,8 @@ from pathlib import Path
 
 from mnemonic import Mnemonic
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
-from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.disk import replace_file
@@ -145,4 +145,4 @@ def locked_backup_alerts(home: Path, keys: Path) -> list[Alert]:
     if has_backup_passphrase(keys) or not are_words_unseen(home, keys):
         return []
     text = "only your recovery words open your backups, and they were not shown on this computer"
-    return [Alert("backup-words", text, Notice("write them down", NextStep(Step.SHOW_WORDS)))]
+    return [AlertKind.BACKUP_WORDS.fault(text)]

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
-from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import GoneFile
 from pkn_protocol.records.ids import parse_cid
 from pknd.formats.capture.files.reading import format_path
@@ -35,5 +35,4 @@ async def deleted_file_alerts(env: Environment) -> list[Alert]:
     text = f"{path} was deleted from a followed folder, and is still shared"
     if len(files) > 1:
         text = f"{path} and {len(files) - 1} more were deleted from a followed folder, and are still shared"
-    hint = Notice("retract what nobody should read any more", NextStep(Step.LIST_FOLDERS))
-    return [Alert("folder-deleted-file", text, hint=hint, since=min(file.noticed for file in files))]
+    return [AlertKind.FOLDER_DELETED_FILE.note(text, since=min(file.noticed for file in files))]

@@ -11,6 +11,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control import folders as shapes
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.folders import (
@@ -169,61 +170,53 @@ class FollowedFolderService:
                 follower.folder = replace(follower.folder, audience=audience)
 
     async def list_alerts(self) -> list[Alert]:
-        remedy = (
-            "check its permissions; "
-            "on macOS allow Python in System Settings > Privacy & Security > Files & Folders"
-        )
         alerts = [
-            Alert(
-                "folder-denied", f"pkn is not allowed to read the followed folder {format_path(path)}", remedy
+            AlertKind.FOLDER_DENIED.fault(
+                f"pkn is not allowed to read the followed folder {format_path(path)}"
             )
             for path, follower in self._followers.items()
             if NoticeCode.FOLDER_DENIED.matches(follower.state_note)
         ]
-        list_folders_hint = Notice("", NextStep(Step.LIST_FOLDERS))
         for path, follower in list(self._followers.items()):
             if follower.state == shapes.AWAY and not NoticeCode.FOLDER_DENIED.matches(follower.state_note):
                 text = (
                     f"the followed folder {format_path(path)} is missing or empty, so no changes come from it"
                 )
-                step = Notice("bring it back, or stop following it", NextStep(Step.LIST_FOLDERS))
-                fault, hint = (step, "") if follower.is_moved else ("", step)
-                alerts.append(Alert("folder-away", text, fault, hint, follower.away_since))
+                kind = AlertKind.FOLDER_AWAY
+                make_alert = kind.fault if follower.is_moved else kind.note
+                alerts.append(make_alert(text, since=follower.away_since))
             if cause := next((file.cause for file in follower.skipped_files if file.cause), None):
                 text = (
                     f"a followed folder waits for {format_path(cause.filename or path)}, which cannot be read"
                 )
-                alerts.append(Alert("folder-unread", text, list_folders_hint))
+                alerts.append(AlertKind.FOLDER_UNREAD.fault(text))
             if kept_back := await follower.list_kept_back():
                 and_more_text = f" and {len(kept_back) - 1} more" if len(kept_back) > 1 else ""
                 text = f"a followed folder keeps back {kept_back[0].path}{and_more_text} until you say yes"
-                alerts.append(Alert("folder-kept-back", text, list_folders_hint))
+                alerts.append(AlertKind.FOLDER_KEPT_BACK.fault(text))
             if conflicted_paths := [
                 file.path for file in follower.failed_files if NoticeCode.MERGE_CONFLICT.matches(file.error)
             ]:
                 text = f"a followed folder waits for the merge conflict in {conflicted_paths[0]}"
-                alerts.append(Alert("folder-conflict", text, list_folders_hint))
+                alerts.append(AlertKind.FOLDER_CONFLICT.fault(text))
             if await self._find_unreported_items(follower):
                 text = f"some files in {format_path(path)} are left out now, but were shared earlier"
-                alerts.append(Alert("folder-left-out", text, list_folders_hint))
+                alerts.append(AlertKind.FOLDER_LEFT_OUT.fault(text))
             if early_paths := await self._find_shared_early(follower):
                 text = f"{early_paths[0]} was shared before pkn could tell that it belongs to an export"
-                alerts.append(Alert("folder-export-shared", text, list_folders_hint))
+                alerts.append(AlertKind.FOLDER_EXPORT_SHARED.fault(text))
             if covered_paths := follower.unreported_picture_paths.intersection(follower.picture_warnings):
                 text = f"{min(covered_paths)} was shared, and shows a picture that a shape may have covered"
-                alerts.append(Alert("folder-covered-picture", text, list_folders_hint))
+                alerts.append(AlertKind.FOLDER_COVERED_PICTURE.fault(text))
             notes = [
                 (file.path, file.error)
                 for file in follower.failed_files
                 if NoticeCode.CREDENTIAL_IN_CHANGE.matches(file.error)
             ]
             if path_and_note := min((*notes, *follower.unreported_notes.items()), default=None):
-                code = (
-                    "folder-new-rule"
-                    if NoticeCode.NEW_RULE.matches(path_and_note[1])
-                    else "folder-credential"
-                )
-                alerts.append(Alert(code, ": ".join(path_and_note), list_folders_hint))
+                is_still_shared = NoticeCode.NEW_RULE.matches(path_and_note[1])
+                kind = AlertKind.FOLDER_NEW_RULE if is_still_shared else AlertKind.FOLDER_CREDENTIAL
+                alerts.append(kind.fault(": ".join(path_and_note)))
         return alerts
 
     async def _find_shared_early(self, follower: FolderFollower) -> list[str]:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from pkn_protocol.alerts import AlertKind, Urgency
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.status import Alert
-from pknd.faces.web.notices.board import NoticeBoard, PageNotice, Urgency
+from pknd.faces.web.notices.board import NoticeBoard, PageNotice
 from pknd.faces.web.notices.computer import fault_notices
 from tests.support.inside import Inside
 from tests.support.machines import befriend
@@ -35,6 +36,28 @@ def test_a_failed_backup_hides_no_leak_and_a_dispute_stays(code: str) -> None:
     ]
     board = NoticeBoard(fault_notices([], alerts, back="/"), "/notices")
     assert [notice.code for notice in board.shown] == [code, "circle-disputed"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", [AlertKind.MAILBOX_WORK_VANISHED, AlertKind.MAILBOX_REMOVAL_VANISHED])
+async def test_home_shows_a_possible_loss_before_the_notice_on_privacy(
+    anna, browser: Browser, tmp_path, kind: AlertKind
+) -> None:
+    async def check() -> list[Alert]:
+        return [AlertKind.PHONES.fault("phones are cut off"), kind.fault("it vanished")]
+
+    ben = Inside("Ben", tmp_path)
+    async with ben.running():
+        await befriend(anna, ben)
+    anna.daemon.faces.report.add_check(check)
+    [notice] = part_of((await browser.get("/"))[1], "live-notices")
+    assert notice.get("data-alert") == kind.code
+    _, listing = await browser.get(notice.xpath(".//a[contains(., 'more notice')]/@href")[0])
+    assert (
+        listing.index("It vanished")
+        < listing.index('data-alert="leads"')
+        < listing.index("Phones are cut off")
+    )
 
 
 def test_a_lasting_leak_does_not_hide_a_full_disk() -> None:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from aiohttp import web
 
+from pkn_protocol.alerts import Urgency
 from pkn_protocol.amounts import join_with_and
 from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.errors import ErrorCode
@@ -20,7 +21,7 @@ from pknd.faces.web.common.words import format_relative_time
 from pknd.faces.web.face import FACE, ON_PHONE, Face, KnownPeople, digest, form_field, redirect_to
 from pknd.faces.web.news.friends import newest_notes, recent_friends, top_folders
 from pknd.faces.web.news.rows import news_rows, people_rows, shown_feed_entries
-from pknd.faces.web.notices.board import NoticeBoard, PageNotice, Urgency
+from pknd.faces.web.notices.board import NoticeBoard, PageNotice
 from pknd.faces.web.notices.computer import delivery_notice, start_page_notices
 from pknd.faces.web.questions.listing import questions_digest, urgent_questions
 from pknd.faces.web.routing import WebRoute, get, post

@@ -3,30 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from enum import IntEnum, auto
 from typing import NamedTuple
 
 from pkn_protocol import amounts
+from pkn_protocol.alerts import Urgency
 from pkn_protocol.values import value_class
 from pknd.faces.web.common.advice import StepLink
 
 SHARING_PAUSED = "Your teams and the people who can read your pages may be out of date on this computer."
-
-
-class Urgency(IntEnum):
-    """The ranks of notices, the most urgent first."""
-
-    BROKEN = auto()
-    """pkn cannot do its work at all."""
-    LEAK = auto()
-    """Writing may reach the wrong readers."""
-    LOSS = auto()
-    """Writing may be lost."""
-    DISCLOSURE = auto()
-    """pkn shares something by default, and the user has not yet been told."""
-    FAULT = auto()
-    DECISION = auto()
-    INFORMATION = auto()
 
 
 class Answer(NamedTuple):

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from aiohttp import web
 
+from pkn_protocol.alerts import AlertKind, Urgency, urgency_of
 from pkn_protocol.control.deliveries import Undelivered, undelivered_words
 from pkn_protocol.control.status import GIVE_LEADS_WARNING, NEWER_RELEASE, Alert, LeadsState, OpenDefault
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -13,26 +14,9 @@ from pknd.base.advice import with_advice
 from pknd.faces.web.common.advice import StepLink, link_for_hint
 from pknd.faces.web.common.words import as_sentence
 from pknd.faces.web.face import FACE, ON_PHONE
-from pknd.faces.web.notices.board import Answer, PageNotice, Urgency
+from pknd.faces.web.notices.board import Answer, PageNotice
 
-_URGENCY_BY_CODE = {
-    "disk": Urgency.BROKEN,
-    "paused": Urgency.LEAK,
-    "hidden-comments": Urgency.LEAK,
-    "proxy-bypassed": Urgency.LEAK,
-    "circle-blocked": Urgency.LEAK,
-    "circle-disputed": Urgency.LEAK,
-    "folder-export-shared": Urgency.LEAK,
-    "folder-covered-picture": Urgency.LEAK,
-    "folder-left-out": Urgency.LEAK,
-    "kept-note-stays": Urgency.LEAK,
-    "circle-refused": Urgency.LOSS,
-    "network-drive": Urgency.LOSS,
-    "earlier-key": Urgency.LOSS,
-    "copied-home": Urgency.LOSS,
-    "backup": Urgency.LOSS,
-}
-_ALWAYS_SHOWN_ALERTS = ("paused", "circle-disputed", "earlier-key")
+_ALWAYS_SHOWN_ALERTS = (AlertKind.PAUSED.code, AlertKind.CIRCLE_DISPUTED.code, AlertKind.EARLIER_KEY.code)
 _SETTING_LABELS = {"hidden": "Hide from strangers", "open_port": "Ask the router to open a port"}
 
 
@@ -45,7 +29,7 @@ async def start_page_notices(request: web.Request) -> list[PageNotice]:
     alerts = [
         alert
         for alert in await services.status.alerts()
-        if _urgency_of(alert) is not Urgency.INFORMATION or alert.code == NEWER_RELEASE
+        if urgency_of(alert) is not Urgency.INFORMATION or alert.code == NEWER_RELEASE
     ]
     is_removed = face.social.people.is_this_device_removed
     notices = fault_notices(services.problems(), alerts, back="/", is_removed=is_removed)
@@ -75,12 +59,6 @@ def delivery_notice(
     return PageNotice("undelivered", Urgency.INFORMATION, text, advice, link)
 
 
-def _urgency_of(alert: Alert) -> Urgency:
-    urgency = _URGENCY_BY_CODE.get(alert.code, Urgency.FAULT)
-    # A leak is urgent even if the alert names no next step.
-    return urgency if urgency is Urgency.LEAK or with_advice(alert.next) else Urgency.INFORMATION
-
-
 def _alert_notice(alert: Alert, back: str) -> PageNotice:
     step = alert.next if with_advice(alert.next) else alert.hint
     link = link_for_hint(step)
@@ -89,7 +67,7 @@ def _alert_notice(alert: Alert, back: str) -> PageNotice:
     dismissal = Answer("Dismiss", "back", back)
     return PageNotice(
         alert.code,
-        _urgency_of(alert),
+        urgency_of(alert),
         as_sentence(alert.text),
         as_sentence(advice),
         link,

@@ -9,18 +9,19 @@ from urllib.parse import urlencode
 from aiohttp import web
 
 from pkn_protocol import amounts
+from pkn_protocol.alerts import AlertKind, Urgency
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.mailboxes import Mailbox
 from pknd.faces.web.common.advice import StepLink
 from pknd.faces.web.common.words import as_sentence, format_relative_time
 from pknd.faces.web.face import FACE, ON_PHONE, Face, KnownPeople
-from pknd.faces.web.notices.board import SHARING_PAUSED, NoticeBoard, PageNotice, Urgency
+from pknd.faces.web.notices.board import SHARING_PAUSED, NoticeBoard, PageNotice
 from pknd.faces.web.notices.computer import delivery_notice, start_page_notices
 
 _MAX_LAST_HEARD = 3
 _PAUSED = PageNotice(
-    "paused",
-    Urgency.LEAK,
+    AlertKind.PAUSED.code,
+    AlertKind.PAUSED.urgency,
     SHARING_PAUSED,
     link=StepLink("Check them", "/review"),
     always_shown=True,
@@ -38,9 +39,8 @@ async def team_notices(
     is_start_page = is_home and face.only_team() == circle.name
     notices = []
     if circle.waiting:
-        notices.append(
-            PageNotice("circle-waiting", Urgency.FAULT, as_sentence(circle.waiting), always_shown=True)
-        )
+        kind = AlertKind.CIRCLE_WAITING
+        notices.append(PageNotice(kind.code, kind.urgency, as_sentence(circle.waiting), always_shown=True))
     # These name paths, or lead to views that a phone cannot open.
     if ON_PHONE not in request.app:
         if not is_start_page and face.services.status.stale_readers_warning():
@@ -62,61 +62,82 @@ async def team_notices(
 
 def mailbox_form_notices(mailbox: Mailbox) -> list[PageNotice]:
     """List the warnings for the mailbox's own view, without those that its form has."""
-    in_form = {"mailbox-damaged", "mailbox-guests"}
+    in_form = {AlertKind.MAILBOX_DAMAGED.code, AlertKind.MAILBOX_GUESTS.code}
     if not mailbox.moved:
-        in_form.add("mailbox-unnamed")
+        in_form.add(AlertKind.MAILBOX_UNNAMED.code)
     return [replace(notice, link=None) for notice in _mailbox_notices(mailbox) if notice.code not in in_form]
 
 
 def _mailbox_notices(mailbox: Mailbox) -> Iterator[PageNotice]:
-    def notice(code: str, text: str, advice: str, label: str, *, always_shown: bool = False) -> PageNotice:
+    def notice(
+        kind: AlertKind, text: str, advice: str, label: str, *, always_shown: bool = False
+    ) -> PageNotice:
         link = StepLink(label, _team_address("mailbox", mailbox.circle))
-        return PageNotice(f"mailbox-{code}", Urgency.FAULT, text, advice, link, always_shown=always_shown)
+        return PageNotice(kind.code, kind.urgency, text, advice, link, always_shown=always_shown)
 
     if mailbox.hint and not (mailbox.address or mailbox.off):
         text = "The mailbox has moved:" if mailbox.moved else "This team has a mailbox:"
-        yield notice("unnamed", text, mailbox.hint, "Name its place")
+        yield notice(AlertKind.MAILBOX_UNNAMED, text, mailbox.hint, "Name its place")
     if mailbox.unconfirmed:
         advice = (
             "Their newer files are not in your place. Let it finish syncing, or ask them where it is now."
             f" The hint says: {mailbox.hint}"
         )
-        yield notice("unconfirmed", "An admin has changed the mailbox.", advice, "Confirm its place")
+        yield notice(
+            AlertKind.MAILBOX_UNCONFIRMED, "An admin has changed the mailbox.", advice, "Confirm its place"
+        )
     if mailbox.left_behind:
         advice = f"It is {mailbox.left_behind}. A new hint moves the mailbox for all."
-        yield notice("left-behind", "The members may still use the old place.", advice, "Give a new hint")
+        yield notice(
+            AlertKind.MAILBOX_LEFT_BEHIND,
+            "The members may still use the old place.",
+            advice,
+            "Give a new hint",
+        )
     if mailbox.problem:
         problem = as_sentence(mailbox.problem)
-        yield notice("failing", "The mailbox does not work.", problem, "Check it", always_shown=True)
+        yield notice(
+            AlertKind.MAILBOX_FAILING, "The mailbox does not work.", problem, "Check it", always_shown=True
+        )
     elif mailbox.unreadable:
         text = f"{amounts.count(mailbox.unreadable, 'file')} in the mailbox cannot be read."
-        yield notice("damaged", text, "Pages may be missing here.", "Check it", always_shown=True)
+        yield notice(
+            AlertKind.MAILBOX_DAMAGED, text, "Pages may be missing here.", "Check it", always_shown=True
+        )
     if mailbox.waits_until:
         advice = "pkn waits five minutes for the other files."
-        yield notice("waiting", "A file in the mailbox removes an admin.", advice, "Mailbox")
+        link = StepLink("Mailbox", _team_address("mailbox", mailbox.circle))
+        yield PageNotice(
+            "mailbox-waiting", Urgency.FAULT, "A file in the mailbox removes an admin.", advice, link
+        )
     if mailbox.pending_removals:
         text = f"The removal of {amounts.join_with_and(list(mailbox.pending_removals))} is pending."
-        code = "removal-pending"
+        kind = AlertKind.MAILBOX_REMOVAL_PENDING
         advice = "No other member has confirmed it yet."
         if mailbox.removal_vanished:
-            code = "removal-vanished"
+            kind = AlertKind.MAILBOX_REMOVAL_VANISHED
             advice = (
                 "It vanished from the mailbox, so take away their access to the storage,"
                 " and tell the members."
             )
-        yield notice(code, text, advice, "Mailbox", always_shown=True)
+        yield notice(kind, text, advice, "Mailbox", always_shown=True)
     if mailbox.guests:
-        yield notice("guests", "A request to join waits for you.", "Its link has expired.", "Decide")
+        yield notice(
+            AlertKind.MAILBOX_GUESTS, "A request to join waits for you.", "Its link has expired.", "Decide"
+        )
 
 
 def _decision_notices(circle: Circle) -> Iterator[PageNotice]:
-    link = StepLink("Decide", _team_address("people", circle.name))
+    def notice(kind: AlertKind, text: str) -> PageNotice:
+        link = StepLink("Decide", _team_address("people", circle.name))
+        return PageNotice(kind.code, kind.urgency, text, link=link)
+
     if circle.returning:
-        yield PageNotice("circle-return", Urgency.DECISION, "A former member asks to come back.", link=link)
+        yield notice(AlertKind.CIRCLE_RETURN, "A former member asks to come back.")
     if circle.voided:
-        yield PageNotice("circle-voided", Urgency.DECISION, "Some people are out.", link=link)
+        yield notice(AlertKind.CIRCLE_VOIDED, "Some people are out.")
     if circle.work and circle.work.withheld:
-        yield PageNotice("circle-withheld", Urgency.DECISION, "Late changes wait.", link=link)
+        yield notice(AlertKind.CIRCLE_WITHHELD, "Late changes wait.")
 
 
 async def _delivery_notices(

@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 import ifaddr
 from aiohttp import web
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.phones import Pairing, Phone, Phones
 from pkn_protocol.control.references import PAGE_PORT
@@ -71,9 +72,7 @@ class PhoneAccess:
     async def alerts(self) -> list[Alert]:
         if not (self._error_message and self.paired.phones):
             return []
-        return [
-            Alert("phones", f"your phones are cut off: {self._error_message}", "pair them again in Settings")
-        ]
+        return [AlertKind.PHONES.fault(f"your phones are cut off: {self._error_message}")]
 
     async def pair(self) -> Pairing:
         """Make a pairing code for one browser, in place of any earlier code.

@@ -9,6 +9,7 @@ from urllib.parse import urlencode
 
 from aiohttp import web
 
+from pkn_protocol.alerts import Urgency
 from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.people import Found, Peers, Trust
@@ -21,7 +22,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.advice import StepLink
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
-from pknd.faces.web.notices.board import NoticeBoard, PageNotice, Urgency
+from pknd.faces.web.notices.board import NoticeBoard, PageNotice
 from pknd.faces.web.notices.computer import fault_notices
 from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.settings.login import run_service_command

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.meaning import OFF, MeaningState
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -188,6 +189,5 @@ class MeaningSearch:
             return []
         if session.model is not None:
             next_step = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
-            return [Alert("meaning", session.problem, Notice("", next_step))]
-        advice = "pkn tries again later, and at once when you set meaning or proxy"
-        return [Alert("meaning", f"search is by words only: {session.problem}", advice)]
+            return [AlertKind.MEANING.fault(session.problem, Notice("", next_step))]
+        return [AlertKind.MEANING.fault(f"search is by words only: {session.problem}")]

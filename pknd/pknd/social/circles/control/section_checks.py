@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from dataclasses import replace
 from sqlite3 import Connection
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
-from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.teams.sections import followed_team
@@ -111,13 +110,10 @@ def stale_member_alerts(view: PeopleView) -> list[Alert]:
     """Build an alert for each of the user's sections that still lists people who are not in its team."""
 
     def alert(section: AnyCircle, stale_members: frozenset[AuthorId]) -> Alert:
-        base_alert = Alert("circle-waiting", stale_members_message(view, section, stale_members))
-        step = NextStep(Step.CONTINUE_CIRCLE, {"circle": circle_label(view, section)})
-        return (
-            base_alert
-            if section.admins - stale_members
-            else replace(base_alert, next=Notice("agree on who does it", step))
-        )
+        text = stale_members_message(view, section, stale_members)
+        if section.admins - stale_members:
+            return AlertKind.CIRCLE_WAITING.note(text, advice="")
+        return AlertKind.CIRCLE_WAITING.fault(text, circle=circle_label(view, section))
 
     return [
         alert(view.circles[section_id], stale_members)

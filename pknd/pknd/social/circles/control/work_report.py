@@ -7,10 +7,10 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 from itertools import chain
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.amounts import count
 from pkn_protocol.control.circle_work import CircleWork, Contribution
 from pkn_protocol.control.status import Alert
-from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Comment, Item, Record
 from pkn_protocol.records.places import KIND as PLACE
@@ -113,23 +113,16 @@ def count_waiting_changes(db: sqlite3.Connection, view: PeopleView, circle: str)
 
 def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Collection[str]) -> list[Alert]:
     """Build the alerts about circles for the user's status report."""
-    disk_hint = Notice(
-        "the rest comes when there is room",
-        NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"}),
-    )
     alerts = refusal_alerts(db, view) + rejoin_alerts(db, view) + stale_member_alerts(view)
     for audience, circle in view.circles.items():
         name = circle_label(view, circle)
         truncated = _list_partly_kept_authors(db, view, audience)
-        late_work_hint = Notice("", NextStep(Step.LIST_LATE_WORK, {"circle": name}))
         # `full_circles` names the circles whose texts did not fit on disk.
         if truncated or audience in full_circles:
             subject = view.label(truncated[0]) if len(truncated) == 1 else f"{len(truncated)} people"
             missing = f"older pages of {subject}" if truncated else "some texts"
             alerts.append(
-                Alert(
-                    "circle-full", f"{name} does not fit into max_disk, so {missing} are missing", disk_hint
-                )
+                AlertKind.CIRCLE_FULL.fault(f"{name} does not fit into max_disk, so {missing} are missing")
             )
         if view.me in circle.admins and (
             (withheld := _all_withheld_work(db, view, audience)) or unread_mailbox_work(db, view, audience)
@@ -139,13 +132,13 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Col
                 "changes by readers or former members" if by_readers else "late changes by former members"
             )
             text = f"{name} has {subject}, which count only if you accept them"
-            alerts.append(Alert("circle-withheld", text, late_work_hint))
+            alerts.append(AlertKind.CIRCLE_WITHHELD.fault(text, circle=name))
         if view.me in readers_of(circle) and (own_withheld_changes := withheld_work(db, audience, [view.me])):
             text = (
                 f"you are a reader in {name}, so an admin must accept "
                 f"{count(len(own_withheld_changes), 'change')} of yours"
             )
-            alerts.append(Alert("circle-withheld", text, late_work_hint))
+            alerts.append(AlertKind.CIRCLE_WITHHELD.fault(text, circle=name))
         if view.me in circle.admins and not membership(circle).removes_blocked:
             alerts += _member_alerts(view, circle, name)
     for offer in continuation_offers(db, view.me, view.blocked):
@@ -154,7 +147,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, full_circles: Col
             name, is_self_chosen_name = view.name(offer.owner)
             owner_label = f"“{name}” (as they call themselves)" if is_self_chosen_name else name
             text = f"{owner_label} continues {offer.name} as its admin, and asks you to come along"
-            alerts.append(Alert("circle-continued", text, Notice("", NextStep(Step.LIST_CIRCLES))))
+            alerts.append(AlertKind.CIRCLE_CONTINUED.fault(text))
     return alerts
 
 
@@ -163,17 +156,21 @@ def _member_alerts(view: PeopleView, circle: AnyCircle, name: str) -> Iterator[A
 
     A person drops out if the admin or device that added the person was removed meanwhile.
     """
-    for code, people, text in (
-        ("circle-blocked", view.blocked & circle.people, f"blocked people read {name} until you remove them"),
+    for kind, people, text in (
         (
-            "circle-voided",
+            AlertKind.CIRCLE_BLOCKED,
+            view.blocked & circle.people,
+            f"blocked people read {name} until you remove them",
+        ),
+        (
+            AlertKind.CIRCLE_VOIDED,
             circle.voided,
             f"{name} lost people whom a removed admin or computer added; add or remove them",
         ),
     ):
         if people:
             names = sorted(view.label(person) for person in people)[:MAX_LISTED_ENTRIES]
-            yield Alert(code, f"{text}: {', '.join(names)}")
+            yield kind.note(f"{text}: {', '.join(names)}", advice="")
 
 
 def _list_partly_kept_authors(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
@@ -75,7 +76,7 @@ def refusal_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
         f"the older pkn of {view.join_names(people)} keeps up to {max(counts.values()):,} records"
         f" that admins erased, and cannot stay connected above {MAX_REFUSED_RECORDS:,}"
     )
-    return [Alert("older-members", text, "ask them to update pkn")]
+    return [AlertKind.OLDER_MEMBERS.fault(text)]
 
 
 def count_refused_records(

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import sqlite3
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
-from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.membership import mark
 from pkn_protocol.teams.team import AnyCircle, Team
@@ -47,10 +47,8 @@ def people_asking_to_rejoin(db: sqlite3.Connection, view: PeopleView, circle: An
 
 def rejoin_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
     return [
-        Alert(
-            "circle-return",
-            f"{view.label(person)}, a former member of {name}, asks to come back",
-            Notice("", NextStep(Step.ANSWER_RETURN, {"circle": name})),
+        AlertKind.CIRCLE_RETURN.fault(
+            f"{view.label(person)}, a former member of {name}, asks to come back", circle=name
         )
         for circle in view.circles.values()
         for name in [circle_label(view, circle)]

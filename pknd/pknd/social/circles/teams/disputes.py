@@ -9,6 +9,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable
 
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -114,9 +115,6 @@ def _dispute_alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: in
     if not is_member and team.id not in recorded_circles(db, me):
         return None
 
-    def notice_with_step(text: str, kind: Step) -> Notice:
-        return Notice(text, NextStep(kind, {"circle": name}))
-
     def is_recent(change_ids: list[Cid]) -> bool:
         arrivals = change_arrival_times(db, team.id) if change_ids else {}
         return any(abs(now - arrivals.get(change_id, 0)) <= WITNESS_PERIOD_MS for change_id in change_ids)
@@ -127,7 +125,7 @@ def _dispute_alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: in
     ):
         text = f"{name} has no admin left, and {name_in_team(view, team, team_offers[-1].owner)} continues it"
         join_step = NextStep(Step.JOIN_CIRCLE, {"circle": full_circle_name(view, team_offers[-1])})
-        return Alert("circle-no-admin", text, Notice("come along if you agree", join_step))
+        return AlertKind.CIRCLE_NO_ADMIN.fault(text, Notice("come along if you agree", join_step))
     if refused_changes := refused_removals(db, me, team):
         people = _format_people(view, team, (act.person for _, act in refused_changes))
         text = (
@@ -136,8 +134,7 @@ def _dispute_alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: in
         text += (
             "; they do not get what you write there" if is_member else "; even an admin cannot add you now"
         )
-        advice = "withdraw that removal, and you are in whenever the members list you"
-        return Alert("circle-refused", text, notice_with_step(advice, Step.JOIN_CIRCLE))
+        return AlertKind.CIRCLE_REFUSED.fault(text, circle=name)
     dispute = find_unsettled_removals(log)
     summary = "; ".join(
         f"{_format_people(view, team, [remover])} removed "
@@ -147,20 +144,18 @@ def _dispute_alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: in
     is_recent_dispute = is_recent([change.id for change, _ in dispute])
     if not team.admins and (is_member or is_recent_dispute):
         text = f"{name} has no admin left" + (f": {summary}" if summary else "")
-        return Alert(
-            "circle-no-admin", text, notice_with_step("agree on who continues it", Step.CONTINUE_CIRCLE)
-        )
+        return AlertKind.CIRCLE_NO_ADMIN.fault(text, circle=name)
     if is_recent_dispute and (is_member or disputed_removals_of(log, me)):
         text = f"removals in {name} crossed, and all of them count: {summary}"
         if me in team.admins:
-            return Alert("circle-disputed", text, notice_with_step("decide who comes back", Step.ADD_MEMBER))
-        return Alert("circle-disputed", text, f"ask {admins} to decide who comes back")
+            return AlertKind.CIRCLE_DISPUTED.fault(text, circle=name)
+        return AlertKind.CIRCLE_DISPUTED.fault(text, f"ask {admins} to decide who comes back")
     if (inviter := find_removed_inviter(log, me)) and is_recent(list(log.heads_for(me))):
         text = (
             f"you are not in {name}: {_format_people(view, team, [inviter])} added you, but was "
             "no longer an admin"
         )
-        return Alert("circle-void", text, f"ask {admins or 'a member'} to add you")
+        return AlertKind.CIRCLE_VOID.fault(text, f"ask {admins or 'a member'} to add you")
     return None
 
 
