@@ -67,6 +67,7 @@ class LibraryWing:
         self._create_editing()
         self._create_audience_changes()
         # Upward: a new name in the settings is published before the change is confirmed.
+        self._applied_name = storage.config.config.name
         storage.config_changed.add(self._sync_profile_name)
         self.loops = self._background_loops()
 
@@ -180,6 +181,9 @@ class LibraryWing:
             await asyncio.to_thread(service.close)
 
     async def _sync_profile_name(self, config: Config) -> None:
+        """Publish the name if its setting has changed. A change of another setting publishes nothing."""
         if config.name is not None:
-            await self.identity.rename(config.name)
+            if config.name != self._applied_name:
+                await self.identity.rename(config.name)
             await self._people.refresh()
+        self._applied_name = config.name

@@ -48,7 +48,10 @@ class ConfigFile:
         self._lock = asyncio.Lock()
         self.config = self._build_config()
         self.on_change: OnChange | None = None
-        """Callback that the daemon sets. It is called after each change of a setting is on disk."""
+        """Callback that the daemon sets. It is called after each change of a setting is on disk.
+
+        If it raises, the change is undone, and it is called again with the earlier settings.
+        """
         self.computed_default: Callable[[str], str | None] = lambda key: None
         """Callback that returns the effective value of an unset setting, if another service knows it."""
 
@@ -121,12 +124,27 @@ class ConfigFile:
 
     async def _change(self, key: str, value: object) -> Setting:
         async with self._lock:
-            self._file_values = await asyncio.to_thread(_write_setting, self._path, key, value)
-            self._command_line.pop(key, None)
-            self.config = self._build_config()
-            if self.on_change is not None:
-                await self.on_change(self.config)
+            old_value = parse_value(key, self._file_values[key]) if key in self._file_values else None
+            old_command_line = self._command_line
+            command_line = {name: text for name, text in old_command_line.items() if name != key}
+            await self._save(key, value, command_line)
+            try:
+                await self._apply()
+            except Exception:
+                # The user is told that the change has failed, so it must not stay.
+                await self._save(key, old_value, old_command_line)
+                await self._apply()
+                raise
         return self._describe_setting(key)
+
+    async def _save(self, key: str, value: object, command_line: dict[str, str]) -> None:
+        self._file_values = await asyncio.to_thread(_write_setting, self._path, key, value)
+        self._command_line = command_line
+        self.config = self._build_config()
+
+    async def _apply(self) -> None:
+        if self.on_change is not None:
+            await self.on_change(self.config)
 
 
 def _write_setting(path: Path, key: str, value: object) -> dict[str, str]:
