@@ -41,6 +41,8 @@ class MailboxLocalState:
     stored_records: Mapping[Cid, LocalRecord] = field(default_factory=dict)
     devices: Mapping[AuthorId, Collection[DeviceId]] = field(default_factory=dict)
     removed_devices: Collection[tuple[AuthorId, DeviceId]] = ()
+    device_retractions: Mapping[tuple[AuthorId, DeviceId], Cid] = field(default_factory=dict)
+    """A retraction of each removed device, which proves the removal to that device."""
     due_for_removal: Collection[AuthorId] = ()
     """The members of a section who must be removed from it, as after leaving its team."""
     change_arrivals: Mapping[Cid, int] = field(default_factory=dict)

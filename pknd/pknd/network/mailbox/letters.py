@@ -218,6 +218,9 @@ class LetterReader:
         if blocks := list({block: None for opened in member_letters for block in opened.letter.records}):
             await self._deps.sync.ingest_filtered(blocks, team.people | team.former, _is_about_a_person)
         for opened in letters:
+            # A removed device does not know later members. The signature of its author is proof enough.
+            if opened not in member_letters and len(opened.letter.records) == 1:
+                await self._deps.sync.ingest_own_removal(opened.letter.records[0])
             opened.entry = replace(
                 opened.entry, is_taken=is_letter_applied(local_state, opened.cover, opened.secrets)
             )

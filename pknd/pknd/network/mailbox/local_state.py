@@ -22,7 +22,7 @@ from pknd.network.mailbox.state import MailboxDependencies
 from pknd.social.circles.teams.sections import read_stale_members
 from pknd.social.circles.teams.team_membership import TeamMembership
 from pknd.social.trust.view import PeopleView, is_participant
-from pknd.storage.store.records.admission.removed_devices import removed_devices
+from pknd.storage.store.records.admission.removed_devices import removal_notice_ids, removed_devices
 from pknd.storage.store.records.lookup import current_record, decode_stored
 from pknd.storage.store.records.sync.deliveries import pending_deliveries
 from pknd.storage.store.social.circles import circle_choices, epoch_of, latest_grants
@@ -89,6 +89,7 @@ def read_local_state(
         local_state,
         stored_records=dict(_read_stored_records(db, local_state, team.id, team.epochs, unreadable)),
         devices={person: devices_of(db, person) for person in everybody},
+        device_retractions=removal_notice_ids(db, everybody),
         change_arrivals=change_arrival_times(db, team.id),
         letter_records=tuple(cid for person in everybody for cid in _identity_record_ids(db, person)),
         refused_removers=tuple(

@@ -23,6 +23,7 @@ from pkn_protocol.mailbox.reading import (
     unread_packs,
 )
 from pkn_protocol.mailbox.receipts import last_heard_times, other_members_files, plan_receipt
+from pkn_protocol.mailbox.removal_notices import plan_removal_notices
 from pkn_protocol.mailbox.snapshot import MailboxLocalState, MailboxSnapshot
 from pkn_protocol.mailbox.writing import (
     LetterPlan,
@@ -105,6 +106,7 @@ class RoundRunner:
             await self._wind_down_former_place(local_states, plan_letters)
         else:
             await self._post_all_team_files(local_states, packs, saved, began=began, has_turn=is_turn_due)
+        await self._tell_removed_devices(local_states[0], is_former_place=is_former_place)
 
     async def accept_unread_work(self, team: Team, people: Collection[AuthorId]) -> None:
         """Store the records of these former members that wait in a team's packs."""
@@ -186,6 +188,14 @@ class RoundRunner:
         }
         self._status.erased_with = _find_authors_with_erased_work(managed)
         self._status.dropped = _find_dropped_packs(snapshots, me)
+
+    async def _tell_removed_devices(self, local_state: MailboxLocalState, *, is_former_place: bool) -> None:
+        """Leave notices for removed devices. They hear of no move, so admins tell them at a former place."""
+        may_write_here = not is_former_place or local_state.me in local_state.team.admins
+        if local_state.device_retractions and may_write_here:
+            await write_letters(
+                self._deps, self._storage, self._take_snapshot(local_state), plan_removal_notices
+            )
 
     async def _wind_down_former_place(
         self,

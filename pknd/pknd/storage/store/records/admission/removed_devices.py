@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection, Iterator
 
-from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Record
 
 
@@ -68,6 +68,17 @@ def ids_listed_as_valid(db: sqlite3.Connection, author: AuthorId, device: Device
 def removal_notices(db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[bytes]:
     """Return one encoded retraction record for each device that one of `authors` has removed."""
     return [block for author, _, block in _smallest_retractions(db) if author in authors]
+
+
+def removal_notice_ids(
+    db: sqlite3.Connection, authors: Collection[AuthorId]
+) -> dict[tuple[AuthorId, DeviceId], Cid]:
+    """Map each device that one of `authors` has removed to the id of one retraction of it."""
+    return {
+        (author, device): dag_cbor_cid(block)
+        for author, device, block in _smallest_retractions(db)
+        if author in authors
+    }
 
 
 def removals_by_device(
