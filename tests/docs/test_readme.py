@@ -1,4 +1,4 @@
-"""README and the tour show the commands' real output."""
+"""README shows the commands' real output."""
 
 from __future__ import annotations
 
@@ -16,23 +16,14 @@ from tests.support.wheel import wheel
 __all__ = ["wheel"]
 
 ROOT = Path(__file__).resolve().parents[2]
+README = (ROOT / "README.md").read_text("utf-8")
 
-# What is another at every run: keys, ids, fingerprints, ports, times, sizes of a database.
+# What differs from run to run: fingerprints, ids, times and ports.
 _VARYING = (
-    (r"did:key:z6Mk\w+", "KEY"),
     (r"\((?:[a-z]+ ){5}[a-z]+\)", "(WORDS)"),
-    (r"(fingerprint +)(?:[a-z]+ ){5}[a-z]+", r"\1WORDS"),
-    (r"bafyrei\w+", "CID"),
-    (r"\b[0-9a-f]{12}(?:[0-9a-f]{52})?\b", "DEVICE"),
     (r"\b[0-9A-Za-z]{10}\b", "REF"),
-    (r"\d{4}-\d\d-\d\d \d\d:\d\d", "DATE"),
     (r"\b\d+(?:\.\d+)? (?:ms|s|min|minutes? ago)\b|just now", "TIME"),
     (r"127\.0\.0\.1:\d+", "ADDRESS"),
-    (r"process \d+", "PROCESS"),
-    (r"in \d+ records", "in RECORDS"),
-    (r"[\d.]+ [kM]?B (of yours|for others)", r"SIZE \1"),
-    (r"at most \d+ [GM]B", "AT MOST"),
-    (r"home +/\S+", "home HOME"),
 )
 
 
@@ -43,15 +34,15 @@ def lines_of(text: str) -> list[list[str]]:
     return [sorted(line.replace(",", " ").split()) for line in text.splitlines()]
 
 
-def taken_again(page: str, python: str = sys.executable) -> str:
+def taken_again(python: str = sys.executable) -> str:
     """What the tour prints now; on a loopback of its own where that can be had, for mDNS finds everybody."""
-    program = "import runpy, sys; sys.stdout.write(runpy.run_path(sys.argv[1])['page_part'](sys.argv[2]))"
+    program = "import runpy, sys; sys.stdout.write(runpy.run_path(sys.argv[1])['page_part']())"
     alone = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
     there = all(map(shutil.which, ("unshare", "ip")))
     if not there or subprocess.run([*alone, "true"], capture_output=True, timeout=20, check=False).returncode:
         alone = []
     done = subprocess.run(
-        [*alone, python, "-c", program, str(ROOT / "tools/docs/tour.py"), page],
+        [*alone, python, "-c", program, str(ROOT / "tools/docs/tour.py")],
         stdout=subprocess.PIPE,
         text=True,
         timeout=110,
@@ -60,14 +51,21 @@ def taken_again(page: str, python: str = sys.executable) -> str:
     return done.stdout
 
 
-def shown_in(page: str) -> str:
+def tutorial() -> str:
     tour = runpy.run_path(str(ROOT / "tools/docs/tour.py"))
-    return (ROOT / page).read_text("utf-8").partition(tour["BEGIN"])[2].partition(tour["END"])[0].strip()
+    return README.partition(tour["BEGIN"])[2].partition(tour["END"])[0].strip()
 
 
-@pytest.mark.parametrize("page", ["README.md", pytest.param("docs/terminal.md", marks=pytest.mark.slow)])
-def test_the_tour_prints_what_its_page_shows(page: str) -> None:
-    assert lines_of(shown_in(page)) == lines_of(taken_again(page).strip())
+def test_the_tour_prints_what_the_tutorial_shows() -> None:
+    assert lines_of(tutorial()) == lines_of(taken_again().strip())
+
+
+def test_the_search_on_the_first_screen_is_that_of_the_tutorial() -> None:
+    search = lines_of(README.partition("```console\n")[2].partition("```")[0])
+    transcript = lines_of(tutorial())
+    start = transcript.index(search[0])
+    assert "query" in search[0]
+    assert transcript[start : start + len(search)] == search
 
 
 @pytest.mark.long
@@ -81,4 +79,4 @@ def test_an_installation_outside_the_checkout_plays_the_tour(source, request, tm
     uv, python = Path(sys.executable).with_name("uv"), str(tmp_path / ".venv/bin/python")
     subprocess.run([uv, "venv", "--python", sys.executable], check=True)
     subprocess.run([uv, "pip", "install", "--compile-bytecode", "--python", python, package], check=True)
-    assert lines_of(shown_in("README.md")) == lines_of(taken_again("README.md", python).strip())
+    assert lines_of(tutorial()) == lines_of(taken_again(python).strip())

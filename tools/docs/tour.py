@@ -1,6 +1,6 @@
-"""The tours in README.md and docs/terminal.md: real commands on real daemons, and what a terminal shows.
+"""The tutorial in README.md: real commands on real daemons, and what a terminal shows.
 
-`python tools/docs/tour.py` runs them, and writes the pages. A test runs them too and
+`python tools/docs/tour.py` runs them, and writes the page. A test runs them too and
 compares what stays the same from run to run. All daemons listen on 127.0.0.1.
 """
 
@@ -25,27 +25,20 @@ from pathlib import Path
 import click
 
 from pkn_cli.demo import story
-from pkn_cli.demo.people import SAMPLE_NOTES_FOLDER
 
 ROOT = Path(__file__).resolve().parents[2]
+README = ROOT / "README.md"
 PKN = Path(sys.executable).with_name("pkn")
 BEGIN = "<!-- tour: written by tools/docs/tour.py -->\n"
 END = "<!-- end of the tour -->\n"
 COLUMNS = 96
 WIDTH = 110
-PEOPLE = ("anna", "bruno", "carla", "bea")
+PEOPLE = ("anna", "carla", "bea")
 _DEADLINE_SECONDS = 30.0
 _HOME = r"/home/\1/.local/share/pkn"
 _COMMAND_SECONDS = 60
 _ERASE_LINES = re.compile(r"\x1b\[(\d+)A")
 _END_MARK = b"\0"
-_PROBES = {"pkn news": "pkn news --peek", "pkn peers": "pkn peers | cat"}
-"""Commands to poll with. News are shown once, and only the piped table counts a peer's items."""
-
-PAGE_OF_ANNA = """# Sourdough
-
-Feed the starter 1:5:5 the evening before. It doubles in four hours at 24 degrees.
-"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,16 +55,26 @@ class Step:
     text: str = ""
 
 
-FIRST_STEPS = (
-    Step("anna", "pkn up --name Anna"),
+STEPS = (
+    Step(
+        "anna",
+        "pkn up --name Anna",
+        text="Anna and Carla start their daemons, which find each other on the local network.",
+    ),
     Step("carla", "pkn up --name Carla"),
-    Step("carla", "pkn peers", shows="Anna.*{anna}.*online"),
-    Step("carla", "pkn trust {anna} --yes"),
+    Step("carla", "pkn peers", shows="Anna.*online.*{anna}"),
+    Step(
+        "carla",
+        "pkn trust {anna} --yes",
+        text="They become friends by trusting each other. Each names the other by the `id` from `pkn peers`, "
+        "which is the start of a public key.",
+    ),
     Step("anna", "pkn trust {carla} --yes"),
     Step(
         "bea",
         "pkn up --name Bea --no-mdns",
-        text="Bea works elsewhere, and knows only Carla. She connects to Carla's address.",
+        text="Bea works elsewhere and knows only Carla, so she connects to Carla's address. Then she "
+        "publishes a note for everybody.",
     ),
     Step("bea", "pkn connect {address}", shows="Carla"),
     Step("bea", "pkn trust {carla} Carla --yes"),
@@ -82,67 +85,10 @@ FIRST_STEPS = (
         f"pkn {shlex.join(story.QUERY)}",
         # The short text of a friend's friend comes a moment after its summary.
         shows=r"through Carla · [^·\n]*\n.*starter",
-        text="Anna has never heard of Bea, and reads her note.",
+        text="Anna has never heard of Bea, but she finds and reads the note.",
     ),
     Step("anna", f"pkn {shlex.join(story.SHOW)}", shows="starter"),
 )
-STEPS = (
-    Step(
-        "anna",
-        "pkn up --name Anna",
-        text="Anna starts her daemon and imports a folder of notes. Then she publishes a page, a text that "
-        "others may edit.",
-    ),
-    Step("anna", "pkn import cli/pkn_cli/demo/gardens/flying --yes"),
-    Step("anna", "cat sourdough.md"),
-    Step("anna", "pkn publish sourdough.md --kind page --to public"),
-    Step(
-        "bruno", "pkn up --name Bruno", text="Bruno starts his. On a local network the two find each other."
-    ),
-    Step("bruno", "pkn peers", shows="{anna}.*online.* ms +20 +mdns"),
-    Step(
-        "bruno",
-        "pkn query golf ball dimples --limit 1",
-        shows="flies half as far",
-        text="Summaries of her public notes have already come, so Bruno's own disk answers. He does not know "
-        "Anna yet, and strangers rank last.",
-    ),
-    Step(
-        "anna",
-        "pkn id",
-        text="They compare the six words of their fingerprints, by telephone for example, and trust each "
-        "other. On a terminal `pkn trust` asks for this.",
-    ),
-    Step("bruno", "pkn trust {anna} anna --yes"),
-    Step("anna", "pkn trust {bruno} bruno --yes"),
-    Step(
-        "bruno",
-        "pkn ask Does a starter rise in a cold kitchen?",
-        text="Bruno asks a question. Like everything published without `--to`, it goes to the people he "
-        "trusts. Anna has written about starters, so she finds it in her news.",
-    ),
-    Step("anna", "pkn news", shows="asks"),
-    Step("anna", "pkn answer {question} 'Yes, but it takes eight hours at 18 degrees.'"),
-    Step("bruno", "pkn news", shows="(?s)answered.*published 6 items"),
-    Step(
-        "bruno",
-        "(pkn get {page}; echo 'At 18 degrees it takes eight hours.') | pkn edit {page} -",
-        text="Bruno adds the answer to Anna's page, and rates it. A cutting is his own variant of it. "
-        "Without `-` these commands open an editor.",
-    ),
-    Step("bruno", "pkn rate {page} 5"),
-    Step("bruno", "pkn get {page} | sed s/1:5:5/1:2:2/ | pkn cut {page} - --title 'Sourdough with rye'"),
-    Step(
-        "anna",
-        "pkn diff {page}",
-        shows="(?s)bruno.*eight hours",
-        text="Anna sees what he changed, and the whole page.",
-    ),
-    Step("anna", "pkn show {page}", shows="(?s)eight hours.*rye"),
-)
-TOURS = {"README.md": FIRST_STEPS, "docs/terminal.md": STEPS}
-QUERIES = {"page": "sourdough kind:page", "question": "starter kind:question"}
-"""Words that find the items which steps name in braces."""
 
 
 class TourFailed(AssertionError):
@@ -157,8 +103,6 @@ class Tour:
         self.names: dict[str, str] = {}
         # One terminal for all steps, since it remembers the numbers of the last list.
         self._screen, self._terminal = os.openpty()
-        (folder / "sourdough.md").write_text(PAGE_OF_ANNA, encoding="utf-8")
-        shutil.copytree(SAMPLE_NOTES_FOLDER, folder / "cli" / "pkn_cli" / "demo" / "gardens")
         for who in PEOPLE:
             (folder / f"home-{who}").mkdir(mode=0o700)
             (folder / f"home-{who}" / "config.toml").write_text('listen = "127.0.0.1:0"\n', encoding="utf-8")
@@ -177,11 +121,10 @@ class Tour:
 
     def _until_shown(self, step: Step, command: str) -> str:
         deadline = time.monotonic() + _DEADLINE_SECONDS
-        asked = _PROBES.get(command, command)
         while True:
-            shown = self._type(step.who, asked)
+            shown = self._type(step.who, command)
             if re.search(self._filled(step.shows), shown):
-                return shown if asked == command else self._type(step.who, command)
+                return shown
             if time.monotonic() > deadline:
                 raise TourFailed(f"{command} did not show {step.shows!r}: {shown}")
 
@@ -214,10 +157,7 @@ class Tour:
 
     def _reference(self, name: str) -> str:
         if name not in self.names:
-            if name in QUERIES:
-                listed = self._shell("anna", f"pkn query --limit 1 {QUERIES[name]}").stdout
-                self.names[name] = listed.split()[1]
-            elif name == "address":
+            if name == "address":
                 self.names[name] = json.loads(self._shell("carla", "pkn status --json").stdout)["listen"][0]
             else:
                 shown = self._shell(name, "pkn id").stdout
@@ -234,8 +174,6 @@ class Tour:
             **os.environ,
             "PATH": f"{PKN.parent}{os.pathsep}{os.environ.get('PATH', '')}",
             "PKN_HOME": str(self.folder / f"home-{who}"),
-            # A page has no colours, so a diff needs its signs.
-            "NO_COLOR": "1" if command.startswith("pkn diff") else "",
             "TERM": "xterm",
             "PAGER": "cat",
             "COLUMNS": str(COLUMNS),
@@ -275,19 +213,19 @@ def touring() -> Iterator[Tour]:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def page_part(page: str) -> str:
-    """Run the tour of a page, and return it as Markdown."""
+def page_part() -> str:
+    """Run the tour, and return it as Markdown."""
     lines: list[str] = []
     inside = False
     with touring() as tour:
-        for step, command, printed in tour.run(TOURS[page]):
+        for step, command, printed in tour.run(STEPS):
             if step.text:
                 lines += [*(["```", ""] if inside else []), textwrap.fill(step.text, WIDTH), "", "```console"]
             elif not inside:
                 lines.append("```console")
             inside = True
-            if page == "README.md" and command.startswith("pkn trust"):
-                # Its table would push the search off the first screens.
+            if command.startswith("pkn trust"):
+                # Its table would distract from the search.
                 printed = ""
             shown = re.sub(rf"{re.escape(str(tour.folder))}/home-(\w+)", _HOME, printed).rstrip("\n")
             lines += [f"{step.who}$ {command}", *([shown] if shown else [])]
@@ -295,10 +233,9 @@ def page_part(page: str) -> str:
 
 
 def main() -> int:
-    for page in sys.argv[1:] or TOURS:
-        before, rest = (ROOT / page).read_text("utf-8").split(BEGIN)
-        _, after = rest.split(END)
-        (ROOT / page).write_text(f"{before}{BEGIN}\n{page_part(page)}\n{END}{after}", "utf-8")
+    before, rest = README.read_text("utf-8").split(BEGIN)
+    _, after = rest.split(END)
+    README.write_text(f"{before}{BEGIN}\n{page_part()}\n{END}{after}", "utf-8")
     return 0
 
 
