@@ -24,7 +24,7 @@ def mcp(app: App, private: bool, ask_people: bool, write: bool) -> None:
     The assistant starts this command, and talks to it over standard input and output. It can search and read,
     find people who know about a subject, and list collections, similar items and news.
 
-    Without options it sees no private items, asks no peers, and writes nothing. docs/finding.md says how
+    Without options it sees no private items, asks no peers, and writes nothing. docs/assistants.md says how
     to set it up.
     """
     try:

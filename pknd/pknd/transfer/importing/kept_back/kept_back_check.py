@@ -1,4 +1,4 @@
-"""Check for kept-back files, which are shared only with the user's consent (docs/importing.md).
+"""Check for kept-back files, which are shared only with the user's consent (docs/following.md).
 
 A file is kept back if it matches a file that was ignored before, held a secret, or had fewer readers. A
 database table remembers those earlier files.

@@ -1,4 +1,4 @@
-"""Files of the user's own export that come back into an import (docs/exporting.md).
+"""Files of the user's own export that come back into an import (docs/reference/exporting.md).
 
 A file that a manifest lists for an item is that item. A file that merely states the item's id changes no
 item, and stays private. Teams' exports have their own rules, in `team_files.py`.
