@@ -124,7 +124,7 @@ def query(
     else:
         result = app.read_result(QueryResult, _wait_for_final_result(app, request))
     has_nobody_to_ask = scope is Scope.HORIZON and filters.circle is None and not result.peers_asked
-    trust_advice = _fetch_advice_on_strangers(app) if has_nobody_to_ask else ""
+    trust_advice = _fetch_advice_on_strangers(app) if has_nobody_to_ask and result.peers_known else ""
     report = report_lines(result, app.home, local=local, timeout=timeout, trust_advice=trust_advice)
     report += describe_beginning(search) if search else offer_looking(result)
     _print_result(app, result, report, fits_screen=not _is_given("limit"))

@@ -47,18 +47,28 @@ def terminal_width(stream: TextIO | None = None) -> int | None:
     """Return the width of the terminal in columns; None when `stream` (default: stdout) is no terminal."""
     if not is_terminal(sys.stdout if stream is None else stream):
         return None
-    import shutil
-
-    return max(shutil.get_terminal_size().columns, _MIN_COLUMNS)
+    return max(_terminal_size().columns, _MIN_COLUMNS)
 
 
 def terminal_height() -> int | None:
     """Return the number of the terminal's rows; None when stdout is no terminal."""
     if not is_terminal(sys.stdout):
         return None
-    import shutil
+    return _terminal_size().lines
 
-    return shutil.get_terminal_size().lines
+
+def _terminal_size() -> os.terminal_size:
+    """Do what `shutil.get_terminal_size` does. Loading shutil would slow each search down by a twentieth."""
+    try:
+        columns, lines = os.get_terminal_size()
+    except OSError:
+        columns = lines = 0
+    return os.terminal_size((_size_from("COLUMNS") or columns or 80, _size_from("LINES") or lines or 24))
+
+
+def _size_from(variable: str) -> int:
+    text = os.environ.get(variable, "")
+    return int(text) if text.isdecimal() else 0
 
 
 def prose_width() -> int:
