@@ -19,7 +19,6 @@ from pknd.social.circles.teams.disputes import dispute_alerts
 from pknd.social.trust.leads import gives_leads
 from pknd.social.wiring import SocialWing
 from pknd.storage.keys.words import fingerprint
-from pknd.storage.store.news.unread import count_unseen
 from pknd.storage.store.records.lookup import lead_counts, store_counts
 from pknd.storage.store.records.quotas.retention import disk_usage, index_bytes
 from pknd.storage.store.settings import DEFAULTS_NOTICE_READ, LEADS_NOTICE_READ
@@ -125,11 +124,11 @@ class StatusReport(AlertList):
     async def status(self) -> Status:
         await self._env.store.wait_for_initial_check()
         me = self._env.keys.author
-        now = self._env.now()
         clock_offset_ms = self._network.clocks.offset_ms()
-        totals, used_bytes, index_size, unseen_news = await self._env.store.read(
-            lambda db: (store_counts(db), disk_usage(db, me), index_bytes(db), count_unseen(db, now=now))
+        totals, used_bytes, index_size = await self._env.store.read(
+            lambda db: (store_counts(db), disk_usage(db, me), index_bytes(db))
         )
+        unseen_news = await self._finding.news.count_unseen()
         read_requests = (
             () if self._env.store.is_damaged else (await self._library.sign_offs.inbox_requests()).requests
         )

@@ -62,7 +62,6 @@ from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.news.ongoing_searches import is_unread_result, mark_result_seen, mark_searches_seen
 from pknd.storage.store.news.unread import (
     NewsEntry,
-    count_unseen,
     has_news,
     last_seen_time,
     mark_items_seen,
@@ -193,6 +192,14 @@ class NewsFeed:
 
         return await self._env.store.read(count_entries)
 
+    async def count_unseen(self) -> int:
+        """Count all unseen news, in the inbox or not."""
+
+        def count(db: sqlite3.Connection) -> int:
+            return self._unread_cache.read(db, self._env.now()).count(counted=ENTRIES_COUNTED.get(db) or 0)
+
+        return await self._env.store.read(count)
+
     async def mark_item_seen(self, item: str) -> bool:
         """Mark the news about an item as seen; return whether there were any."""
         cid = parse_cid(item)
@@ -257,12 +264,12 @@ class NewsFeed:
         except BadId as error:
             raise DomainError(ErrorCode.BAD_REQUEST, "an entry is not named by its id") from error
 
-        def mark_and_count(db: sqlite3.Connection) -> Seen:
+        def mark(db: sqlite3.Connection) -> None:
             mark_seen(db, last_seq=upto, now=now, audience=audience, entries=entry_ids)
             mark_searches_seen(db, searches_upto, now)
-            return Seen(count_unseen(db, now=now), now)
 
-        return await self._env.store.write(mark_and_count)
+        await self._env.store.write(mark)
+        return Seen(await self.count_unseen(), now)
 
     async def list_watches(self, *, with_pages: bool = True) -> Watches:
         """List the saved searches, and the watched pages and folders."""

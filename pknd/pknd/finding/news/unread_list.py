@@ -6,6 +6,7 @@ Every web page shows the number of unread news, so the cache reloads only the ne
 from __future__ import annotations
 
 import sqlite3
+from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, lru_cache
@@ -60,6 +61,21 @@ class UnreadNews:
     def watch_names(self) -> list[str]:
         """The names of the saved searches that have unread matches. A name occurs once per match."""
         return [name for entry in self.by_seq.values() for name in entry.piece.watches]
+
+    def count(self, *, counted: int) -> int:
+        """Count the entries, except the feed entries up to the sequence number `counted`.
+
+        The user has already been shown the number of those.
+        """
+        return len(self.by_seq) - bisect_right(self._feed_seqs, counted)
+
+    @cached_property
+    def _feed_seqs(self) -> list[int]:
+        return sorted(
+            seq
+            for seq, entry in self.by_seq.items()
+            if entry.piece.feed and entry.piece.reason in (Reason.FEED, Reason.MATCH)
+        )
 
     def _arrange_lines(
         self,

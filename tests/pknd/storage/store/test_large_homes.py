@@ -10,7 +10,7 @@ import pytest
 from pknd.finding.search.matching.local import filter_documents
 from pknd.storage.store.contents.missing import missing_content_rows
 from pknd.storage.store.index import index, recent
-from pknd.storage.store.news.unread import count_unseen
+from pknd.storage.store.news.unread import unseen_news
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.lookup import (
     ItemFilter,
@@ -36,7 +36,7 @@ def test_frequent_reads_do_not_go_through_all_records(db: sqlite3.Connection, an
         "strangers": lambda: strangers_to_evict(db, {anna.author}, {}),
         "room": lambda: disk_usage(db, anna.author),
         "counts": lambda: store_counts(db),
-        "news": lambda: count_unseen(db, now=NOW),
+        "news": lambda: unseen_news(db, now=NOW),
     }
     steps: list[None] = []
     db.set_progress_handler(lambda: steps.append(None), 1)

@@ -390,20 +390,6 @@ def was_seen(db: sqlite3.Connection, records: Sequence[StoredRecord]) -> bool:
     )
 
 
-def count_unseen(db: sqlite3.Connection, *, now: int) -> int:
-    """Count the unseen news at `now` (ms).
-
-    Unread feed entries are left out if the user was already shown their number (see `mark_seen`).
-    """
-    clause, values = _visibility_clause(now)
-    [count] = db.execute(
-        "SELECT count(*) FROM news JOIN record ON record.rowid = news.record"  # noqa: S608
-        f" WHERE {clause} AND {_SHOULD_REPORT_NEWS_SQL} AND (reason IS NOT 'feed' OR seq > ?)",
-        (*values, ENTRIES_COUNTED.get(db) or 0),
-    ).fetchone()
-    return int(count)
-
-
 def _visibility_clause(now: int) -> tuple[str, list[object]]:
     """Build the SQL condition, with its parameters, for news about visible items and remarks on them."""
     item_clause, values = filter_clauses(ItemFilter(now=now, leads=True))
