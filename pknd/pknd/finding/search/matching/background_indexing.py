@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Awaitable, Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
 
@@ -18,7 +19,6 @@ from pkn_protocol.search.believed import document_of
 from pkn_protocol.search.comments import comment_terms
 from pkn_protocol.values import value_class
 from pknd.base import log
-from pknd.base.threads import background_threads
 from pknd.finding.search.matching.unread_documents import (
     IndexChange,
     PendingDocument,
@@ -118,7 +118,8 @@ class TextIndexer:
         store = self._env.store
         loop = asyncio.get_running_loop()
         wakeup = store.changes.wakeup(Topic.UNINDEXED)
-        threads = background_threads(1, "pkn-index")
+        # A low priority would hold up a newcomer's searches while other programs keep the cores busy.
+        threads = ThreadPoolExecutor(1, "pkn-index")
         try:
             # Retry failed extractions, so that a busy moment does not leave a text truncated for good.
             if truncated_docs := await store.read(
