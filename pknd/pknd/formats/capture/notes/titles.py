@@ -39,9 +39,12 @@ def is_derived_title(title: str, text: str) -> bool:
     Both the current rules and those of releases up to 0.7 count.
     """
     visible_text = without_comments(text)
+    # The usual case comes first, since the other candidates strip the markup of the whole text.
+    if title == normalise_title(title_heading(visible_text)):
+        return True
     raw_line_title = _truncate_title(first_line(visible_text, strip="#") or _UNTITLED)
     browser_title = first_line(plain_prose(visible_text)) or first_line(plain_markdown(visible_text))
-    titles = (title_heading(visible_text), derive_title(text), raw_line_title, browser_title)
+    titles = (derive_title(text), raw_line_title, browser_title)
     return title in map(normalise_title, titles) or _has_heading(visible_text, title)
 
 
