@@ -23,7 +23,7 @@ def steps_of(guide: str, heading: str) -> list[tuple[str, str]]:
     return TYPED.findall(text.split(f"\n## {heading}\n")[1].partition("\n## ")[0])
 
 
-STEPS = steps_of("team.md", "In a terminal") + steps_of("network.md", "An always-on helper")
+STEPS = steps_of("team.md", "In a terminal") + steps_of("server.md", "An always-on helper")
 
 
 def test_the_guide_sets_up_a_team_that_outlives_its_founder(tmp_path: Path) -> None:

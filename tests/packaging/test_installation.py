@@ -37,7 +37,7 @@ NOT_SERVED = {
     ("x86_64-apple-darwin", "3.15"),
     *(("aarch64-pc-windows-msvc", one) for one in VERSIONS if one != "3.14"),
 }
-"""As docs/installing.md says."""
+"""As docs/reference/installing.md says."""
 _TOOLS = (
     "pytest",
     "pytest-asyncio",

@@ -41,7 +41,7 @@ VIAddVersionKey LegalCopyright "Apache License 2.0"
 !define LISTED "Software\Microsoft\Windows\CurrentVersion\Uninstall\pkn"
 !define UNCHANGED "Nothing was changed."
 
-; Exit codes, as in docs/windows-setup.md. NSIS itself gives 2 if it cannot unpack.
+; Exit codes, as in docs/reference/installing.md. NSIS itself gives 2 if it cannot unpack.
 !define NEWER 3
 !define IN_USE 4
 !define DOES_NOT_RUN 5

@@ -12,7 +12,13 @@ from tools.docs.website.navigation import Entry, targets
 from tools.docs.website.pages import Page, plain_text
 
 # Users look for a guide first. The keys are groups of README's table, or single pages.
-_WEIGHTS = {"Look-up": 0.6, "Programs": 0.3, "Internals": 0.3, "docs/upgrading.md": 0.3}
+_WEIGHTS = {
+    "Reference": 0.6,
+    "Programs": 0.3,
+    "Internals": 0.3,
+    "docs/upgrading.md": 0.3,
+    "docs/reference/compatibility.md": 0.3,
+}
 
 
 @dataclass
