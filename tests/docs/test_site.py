@@ -148,7 +148,7 @@ def test_all_that_the_pages_link_or_load_is_in_the_folder(site):
 @pytest.mark.parametrize(
     ("question", "guide", "anchor"),
     [
-        ("How do I import from Confluence?", "importing.html", "confluence"),
+        ("How do I import from Confluence?", "migrating.html", "confluence"),
         ("starts automatically at login", "terminal.html", "starting-at-login"),
     ],
 )
