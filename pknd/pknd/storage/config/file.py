@@ -8,7 +8,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from pkn_protocol.control.reach import TOR_ADVICE, TOR_WARNING
+from pkn_protocol.alerts import AlertKind
+from pkn_protocol.control.reach import TOR_WARNING
 from pkn_protocol.control.status import Alert, Setting, Settings, SettingSource
 from pknd.base.disk import (
     replace_file,
@@ -104,7 +105,7 @@ class ConfigFile:
     async def _turn_on_tor(self) -> Setting:
         await asyncio.to_thread(record_consent, Home(self._path.parent).tor)
         changed = await self._change("tor", True)
-        return replace(changed, alerts=(Alert("tor-warning", TOR_WARNING, TOR_ADVICE),))
+        return replace(changed, alerts=(AlertKind.TOR_WARNING.fault(TOR_WARNING),))
 
     def _build_config(self) -> Config:
         return build_config(self._file_values | self._command_line)
