@@ -19,6 +19,7 @@ class Proxy:
         self.names = []
         """The hosts that clients asked for."""
         self.is_down = False
+        self.socks_login = ("ada", "s@cret")
         self.port_for = lambda port: port
 
     def url(self, scheme="http"):
@@ -50,7 +51,8 @@ class Proxy:
         await counted()
         writer.write(b"\x05\x02")
         await reader.readexactly(1)
-        if (await counted(), await counted()) != (b"ada", b"s@cret") or self.is_down:
+        login = ((await counted()).decode(), (await counted()).decode())
+        if login != self.socks_login or self.is_down:
             writer.write(b"\x01\x01")
             return None
         writer.write(b"\x01\x00")

@@ -43,6 +43,11 @@ class FetchError(DomainError):
 class SocksFailed(aiohttp.ClientConnectionError):
     """Failure to connect through a SOCKS proxy. The message continues "the proxy …", and has no password."""
 
+    def __init__(self, message: str, reply_code: int | None = None) -> None:
+        super().__init__(message)
+        self.reply_code = reply_code
+        """The code with which the proxy refused the connection, if it got that far."""
+
 
 def status_error(host: str, status: int, retry_after: int | None = None) -> FetchError:
     """Build the error for a response with an unsuccessful HTTP status, such as 404."""

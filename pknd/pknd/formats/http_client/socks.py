@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 import ssl
 from typing import Any
@@ -19,6 +20,20 @@ _UNREACHABLE_ERRORS = (python_socks.ProxyConnectionError, aiohttp_socks.ProxyCon
 _TIMEOUT_ERRORS = (python_socks.ProxyTimeoutError, aiohttp_socks.ProxyTimeoutError)
 _REFUSALS = (python_socks.ProxyError, aiohttp_socks.ProxyError)
 _ERRORS = (*_REFUSALS, *_UNREACHABLE_ERRORS, *_TIMEOUT_ERRORS, OSError, ValueError)
+_UNKNOWN_REPLY_PATTERN = re.compile(r"Invalid reply code: (0X[0-9A-F]+)")
+"""The library names a code beyond RFC 1928, such as one of tor's extended errors, only in its message."""
+
+
+class _Utf8Text(str):
+    """A user name or password that the library sends as UTF-8. It would refuse all but ASCII."""
+
+    __slots__ = ()
+
+    def encode(self, encoding: str = "", errors: str = "strict") -> bytes:
+        return super().encode("utf-8", errors)
+
+    def __len__(self) -> int:
+        return len(self.encode())
 
 
 async def open_socks_socket(proxy: URL, host: str, port: int, *, seconds: float) -> socket.socket:
@@ -26,7 +41,7 @@ async def open_socks_socket(proxy: URL, host: str, port: int, *, seconds: float)
     try:
         return await Proxy(**_arguments_for(proxy)).connect(host, port, timeout=seconds)
     except _ERRORS as error:
-        raise SocksFailed(_describe(proxy, error)) from None
+        raise SocksFailed(_describe(proxy, error), _reply_code_of(error)) from None
 
 
 class SocksConnector(aiohttp_socks.ProxyConnector):
@@ -52,10 +67,17 @@ def _arguments_for(proxy: URL) -> dict[str, Any]:
         "proxy_type": python_socks.ProxyType.SOCKS5,
         "host": proxy.raw_host,
         "port": proxy.port,
-        "username": proxy.user,
-        "password": proxy.password,
+        "username": _Utf8Text(proxy.user or ""),
+        "password": _Utf8Text(proxy.password or ""),
         "rdns": True,
     }
+
+
+def _reply_code_of(error: Exception) -> int | None:
+    if not isinstance(error, python_socks.ProxyError):
+        return None
+    unknown_reply = _UNKNOWN_REPLY_PATTERN.search(str(error))
+    return int(unknown_reply[1], 16) if unknown_reply else error.error_code
 
 
 def _describe(proxy: URL, error: Exception) -> str:

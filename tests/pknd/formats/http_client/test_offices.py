@@ -12,12 +12,14 @@ from pathlib import Path
 
 import pytest
 from aiohttp.abc import ResolveResult
+from yarl import URL
 
 from pknd.base.network_scopes import NetworkScope
 from pknd.formats.http_client.authorities import verifying_tls_context
 from pknd.formats.http_client.client import HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.routes import RouteChooser, RouteSettings
+from pknd.formats.http_client.socks import open_socks_socket
 from tests.support.harness import Node, running
 from tests.support.proxy import running_proxy
 from tests.support.site import Loopback, Site, certificate, redirect, serving, told
@@ -99,6 +101,16 @@ async def test_no_fetch_goes_around_all_proxy(
         with monkeypatch.context() as patch:
             patch.setenv(name, f"http://{address}")
             assert (await office("system").fetch("http://news.example/")).data == b"news"
+
+
+async def test_a_socks_login_is_sent_as_utf_8(site: Site) -> None:
+    async with running_proxy() as socks:
+        socks.port_for = lambda _: site.port
+        socks.socks_login = ("jürgen", "grün€")
+        address = f"socks5://jürgen:gr%C3%BCn€@{socks.address}"
+        assert (await office(address).fetch("http://news.example/page")).data == b"page"
+        (await open_socks_socket(URL(address), "peer.example", 7867, seconds=10)).close()
+        assert socks.names == ["news.example", "peer.example"]
 
 
 async def test_socks_carries_fetches_and_nothing_goes_around_it(
