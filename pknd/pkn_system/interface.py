@@ -179,11 +179,16 @@ class Processes(ABC):
 
     @abstractmethod
     def start_detached(
-        self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
+        self,
+        command: Sequence[str],
+        *,
+        environment: Mapping[str, str] | None = None,
+        folder: Path | None = None,
+        **streams: Any,
     ) -> Popen[bytes]:
         """Start a process that is not ended by Ctrl-C or by closing the terminal.
 
-        Its working folder is the root folder.
+        Its working folder is `folder`, or else the root folder.
         """
 
     def start_read_only(
@@ -353,6 +358,13 @@ class Network(ABC):
     @abstractmethod
     def gateway(self) -> str | None:
         """Return the IPv4 address of the default route's router."""
+
+    @abstractmethod
+    def has_desktop_proxy(self) -> bool:
+        """Tell whether the desktop's settings name a proxy that `getproxies` misses, as by a PAC file.
+
+        Settings that cannot be read count as none.
+        """
 
     @abstractmethod
     def firewalls(self, root: Path) -> Iterator[str]:

@@ -239,6 +239,20 @@ class Linux(Posix):
             return netlink_socket.dup()
         return None
 
+    def has_desktop_proxy(self) -> bool:
+        from pkn_system.gateways import command_output
+        from pkn_system.proxies import gnome_has_proxy, kde_has_proxy
+
+        if os.environ.get("auto_proxy"):  # noqa: SIM112
+            return True
+        kde_file = Path(os.environ.get("XDG_CONFIG_HOME") or "~/.config", "kioslaverc")
+        with suppress(OSError, RuntimeError):
+            if kde_has_proxy(kde_file.expanduser().read_text("utf-8", "replace")):
+                return True
+        with suppress(OSError):
+            return gnome_has_proxy(command_output("gsettings", "get", "org.gnome.system.proxy", "mode"))
+        return False
+
     def firewalls(self, root: Path) -> Iterator[str]:
         ufw = root / "etc" / "ufw" / "ufw.conf"
         if ufw.exists() and "ENABLED=yes" in ufw.read_text("utf-8", "replace").split():

@@ -137,6 +137,14 @@ class MacOS(Posix):
 
         return gateway_of_bsd(command_output("/sbin/route", "-n", "get", "default"))
 
+    def has_desktop_proxy(self) -> bool:
+        from pkn_system.gateways import command_output
+        from pkn_system.proxies import macos_has_pac_file
+
+        with suppress(OSError):
+            return macos_has_pac_file(command_output("/usr/sbin/scutil", "--proxy"))
+        return False
+
     def firewalls(self, root: Path) -> Iterator[str]:
         import subprocess
 

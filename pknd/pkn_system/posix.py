@@ -76,11 +76,18 @@ class Posix(System):
         os.close(descriptor)
 
     def start_detached(
-        self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
+        self,
+        command: Sequence[str],
+        *,
+        environment: Mapping[str, str] | None = None,
+        folder: Path | None = None,
+        **streams: Any,
     ) -> Popen[bytes]:
         from subprocess import Popen
 
-        return Popen(command, cwd="/", env=environment, start_new_session=True, text=False, **streams)
+        return Popen(
+            command, cwd=folder or "/", env=environment, start_new_session=True, text=False, **streams
+        )
 
     def is_running(self, pid: int) -> bool:
         try:

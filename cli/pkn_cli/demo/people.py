@@ -161,9 +161,14 @@ class Person:
         return "\n".join([f"--- {self.name}'s log", *lines[-_LOG_TAIL_LINES:]])
 
     def _run(self, words: Sequence[str], text: str) -> tuple[int, str, str]:
-        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
         # Start it detached, so that Ctrl-C reaches only the demo, which decides when a command may end.
-        process = system.start_detached([*self.program, *words], environment=self.environment, **pipes)
+        process = system.start_detached(
+            [*self.program, *words],
+            environment=self.environment,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        )
         return self._finish(process, words, text)
 
     def _finish(

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
 
 _FIREWALL_KEY = r"SYSTEM\CurrentControlSet\Services\SharedAccess\Parameters\FirewallPolicy"
+_INTERNET_SETTINGS_KEY = r"SOFTWARE\Microsoft\Windows\CurrentVersion\Internet Settings"
 _MACHINE_ID_KEY = r"SOFTWARE\Microsoft\Cryptography"
 
 
@@ -59,6 +60,14 @@ class WindowsNetwork(Files, Privacy, Processes, Network):
         return gateway_of_windows(
             command_output(f"{win32api.GetSystemDirectory()}\\route.exe", "print", "-4")
         )
+
+    def has_desktop_proxy(self) -> bool:
+        # "Automatically detect settings" tells nothing, since every Windows has it turned on.
+        for root in (winreg.HKEY_CURRENT_USER, winreg.HKEY_LOCAL_MACHINE):
+            with suppress(OSError), winreg.OpenKey(root, _INTERNET_SETTINGS_KEY) as key:
+                if winreg.QueryValueEx(key, "AutoConfigURL")[0]:
+                    return True
+        return False
 
     def firewalls(self, root: Path) -> Iterator[str]:
         for profile in ("StandardProfile", "DomainProfile", "PublicProfile"):

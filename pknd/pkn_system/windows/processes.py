@@ -9,6 +9,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 assert sys.platform == "win32"
@@ -39,7 +40,12 @@ class WindowsProcesses(Processes):
     announces_logout = False
 
     def start_detached(
-        self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
+        self,
+        command: Sequence[str],
+        *,
+        environment: Mapping[str, str] | None = None,
+        folder: Path | None = None,
+        **streams: Any,
     ) -> Popen[bytes]:
         import subprocess
 
@@ -54,7 +60,7 @@ class WindowsProcesses(Processes):
             environment = {**(environment or os.environ), "__PYVENV_LAUNCHER__": sys.executable}
         drive_root = f"{os.environ.get('SYSTEMDRIVE', 'C:')}\\"
         start_process: Callable[..., Popen[Any]] = partial(
-            subprocess.Popen, command, cwd=drive_root, env=environment, **streams
+            subprocess.Popen, command, cwd=folder or drive_root, env=environment, **streams
         )
         # An unseen console, not none: each child would open a window for one.
         flags = subprocess.CREATE_NO_WINDOW | subprocess.CREATE_NEW_PROCESS_GROUP
