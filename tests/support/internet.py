@@ -74,6 +74,14 @@ class Site:
         )
         self.namespace.run("nft", "-f", "-", text=rules)
 
+    @contextlib.contextmanager
+    def outage(self) -> Iterator[None]:
+        """Let the router drop all packets without a word. No address changes."""
+        rules = "table inet outage { chain dead { type filter hook forward priority -1; policy drop; }; }\n"
+        self.namespace.run("nft", "-f", "-", text=rules)
+        yield
+        self.namespace.run("nft", "delete", "table", "inet", "outage")
+
 
 class Machine(Node):
     """A daemon in a namespace. It is told things over the control API, which costs no process."""

@@ -40,6 +40,8 @@ class TorNetwork:
         self._empty_file = folder / "empty"
         self._options = ["TestingTorNetwork 1", "UseDefaultFallbackDirs 0", "PathsNeededToBuildCircuits 0.5"]
         self._options += _VOTING
+        # As in the public network. Else pkn's own questions would count as bytes from the line.
+        self._options.append("CountPrivateBandwidth 0")
 
     def start(self, ends: contextlib.ExitStack) -> None:
         self._folder.mkdir()

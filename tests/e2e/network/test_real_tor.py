@@ -16,13 +16,15 @@ pytestmark = [pytest.mark.long, pytest.mark.needs("routers"), pytest.mark.needs(
 
 MEETING_SECONDS = 420
 """It covers the dials at once, after a minute and five minutes later."""
+RETURN_SECONDS = 300
+"""The time within which friends meet again after an outage."""
 
 
-def wait_for_tor_between(first, second):
+def wait_for_tor_between(first, second, seconds=MEETING_SECONDS):
     def is_connected():
         return first.peer(second).get("through") == second.peer(first).get("through") == "Tor"
 
-    wait_for(f"{first.name} and {second.name} to meet through Tor", is_connected, seconds=MEETING_SECONDS)
+    wait_for(f"{first.name} and {second.name} to meet through Tor", is_connected, seconds=seconds)
 
 
 def send_note(author, reader, word):
@@ -67,3 +69,36 @@ def test_homes_meet_search_and_fetch_also_after_a_restart_and_a_move(tmp_path):
             net.move(anna, net.home(random_ports=True))
             send_note(anna, carla, "Otter")
             wait_for_tor_between(anna, carla)
+
+
+def tor_state(machine):
+    return machine.get("status")["reach"]["tor"]["state"]
+
+
+def test_an_outage_is_named_and_friends_meet_again_after_it(tmp_path):
+    with internet(tmp_path) as net, tor_network(tmp_path / "tor", net) as tor:
+        annas_home = net.home(random_ports=True)
+        people = anna, carla = (
+            net.laptop("Anna", annas_home),
+            net.laptop("Carla", net.home(random_ports=True)),
+        )
+        for person in people:
+            tor.install(person)
+        with running(*people):
+            tor.wait_for_consensus()
+            for person in people:
+                person.set("tor", "true")
+            anna.control.call(JOIN, JoinRequest(carla.pkn("invite")["invitation"]))
+            wait_for_tor_between(anna, carla)
+
+            with annas_home.outage():
+                wait_for("Anna to notice", lambda: tor_state(anna) == "connecting", seconds=180)
+                wait_for(
+                    "Carla's dial to fail",
+                    lambda: "no answer" in str(carla.peer(anna)["problem"]),
+                    seconds=180,
+                )
+                assert anna.peer(carla)["problem"] == "this computer has lost its connection to Tor"
+                assert tor_state(carla) == "ready"
+            wait_for_tor_between(anna, carla, RETURN_SECONDS)
+            assert not carla.events("tor.line_down")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import socket
+import sys
 from dataclasses import replace
 from functools import partial
 
@@ -33,7 +34,20 @@ def tor_network(tmp_path, monkeypatch):
     folder = tmp_path / "tor-network"
     folder.mkdir()
     monkeypatch.setenv(stand_in_tor.NETWORK_VARIABLE, str(folder))
+    # The desktop of the user who runs the tests may have a proxy.
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     return folder
+
+
+@pytest.fixture
+def short_times(monkeypatch):
+    """Shorten the watch on the line. The clock cannot skip time while the stand-in works."""
+    for name, seconds in (
+        ("streams._POLL_SECONDS", 0.1),
+        ("streams._FIRST_SILENCE_SECONDS", 0.5),
+        ("supervisor._RECHECK_SECONDS", 0.2),
+    ):
+        monkeypatch.setattr(f"pknd.network.reach.tor.{name}", seconds)
 
 
 def person(name, folder):
@@ -58,14 +72,18 @@ def turn_on(*nodes):
 
 
 def tor_processes(node):
-    return [child for child in psutil.Process().children() if f"{node.home}/tor/data" in _words_of(child)]
+    return [child for child in psutil.Process().children() if _is_tor_of(node, child)]
 
 
-def _words_of(process):
+def _is_tor_of(node, process):
     try:
-        return process.cmdline()
-    except psutil.Error:
-        return []
+        return "--DataDirectory" in process.cmdline() and (node.home / "tor").samefile(process.cwd())
+    except (psutil.Error, OSError):
+        return False
+
+
+def onion_of(node):
+    return onion_name(node.inside.daemon.network.reach.tor.onion)
 
 
 def listening_ports():
@@ -140,6 +158,114 @@ def test_two_homes_meet_exchange_and_meet_again(tmp_path):
 
         anna.pkn("block", bruno.id, "--yes")
         wait_for("the onion to go", lambda: not saved_onions(anna))
+
+
+def meet_through_tor(inviter, guest):
+    turn_on(inviter, guest)
+    guest.pkn("join", from_afar(inviter.pkn("invite")))
+    wait_for_tor_between(inviter, guest)
+    wait_for("the onions", lambda: saved_onions(inviter) and saved_onions(guest))
+
+
+def test_an_outage_is_told_from_a_friends_absence(tmp_path, tor_network, short_times):
+    anna, bruno = person("Anna", tmp_path), person("Bruno", tmp_path)
+    with running(anna, bruno):
+        meet_through_tor(anna, bruno)
+        cut = tor_network / f"{onion_of(anna)}.cut"
+        cut.touch()
+        wait_for("Anna to notice", lambda: tor_of(anna).state == "connecting")
+        assert "Tor does not work: it has lost its connection" in anna.run("status").stdout
+        assert anna.pkn("status")["reach"]["summary"] != "reachable through Tor"
+        assert peer(anna, bruno).problem == "this computer has lost its connection to Tor"
+        assert "it has lost its connection" in anna.run("connect", onion_of(bruno)).stderr
+
+        assert "either computer" in bruno.run("connect", onion_of(anna)).stderr
+        wait_for("Bruno's probe", lambda: bruno.inside.daemon.network.reach.tor.own_problem is None)
+        assert is_ready(bruno)
+
+        cut.unlink()
+        wait_for_tor_between(anna, bruno)
+        assert is_ready(anna)
+
+        annas_onion = onion_of(anna)
+        anna.stop()
+        assert "that computer or its Tor may be off" in bruno.run("connect", annas_onion).stderr
+        assert is_ready(bruno)
+
+
+def test_a_silent_tor_is_restarted_until_the_line_returns(tmp_path, tor_network, short_times, monkeypatch):
+    monkeypatch.setattr("pknd.network.reach.tor.supervisor._RESTART_AFTER_SILENCE_SECONDS", 1.5)
+    anna = person("Anna", tmp_path)
+    with running(anna):
+        turn_on(anna)
+        [first_tor] = tor_processes(anna)
+        onion = onion_of(anna)
+        cut = tor_network / f"{onion}.cut"
+        cut.touch()
+        wait_for("another tor", lambda: tor_processes(anna) not in ([], [first_tor]))
+        assert tor_of(anna).summary == "it has lost its connection"
+        assert anna.pkn("invite")["onion"] == onion
+        cut.unlink()
+        wait_for("Tor", partial(is_ready, anna))
+
+
+def test_an_onion_that_only_the_second_directory_knows_is_reached(tmp_path, tor_network):
+    anna, bruno = person("Anna", tmp_path), person("Bruno", tmp_path)
+    with running(anna, bruno):
+        turn_on(anna, bruno)
+        (tor_network / f"{onion_of(anna)}.late").touch()
+        assert bruno.pkn("connect", onion_of(anna))["through"] == "Tor"
+
+
+def test_tor_gets_no_letter_of_the_homes_path(tmp_path):
+    (tmp_path / "Жанна").mkdir()
+    anna = person("Anna", tmp_path / "Жанна")
+    with running(anna):
+        turn_on(anna)
+        assert (anna.home / "tor" / "onion" / "hostname").read_text().strip() == anna.pkn("invite")["onion"]
+
+
+def test_a_control_port_must_prove_that_it_knows_the_cookie(tmp_path, tor_network):
+    (tor_network / "impostor").touch()
+    anna = person("Anna", tmp_path)
+    with running(anna):
+        assert "another program answered" in anna.run("config", "set", "tor", "true").stderr
+
+
+def test_an_obsolete_tor_is_named_and_not_started(tmp_path, tor_network, short_times):
+    (tor_network / "version").write_text("0.4.8.17")
+    anna = person("Anna", tmp_path)
+    with running(anna):
+        for command in (("config", "set", "tor", "true"), ("status",), ("doctor",)):
+            answer = anna.run(*command)
+            words = " ".join((answer.stdout + answer.stderr).split())
+            assert "version 0.4.8.17 of the program tor is too old" in words
+            assert "install tor 0.4.9 or newer" in words
+        assert not tor_processes(anna)
+        (tor_network / "version").write_text("0.4.10.1-alpha")
+        wait_for("the new tor", partial(is_ready, anna))
+
+
+async def test_the_browser_names_an_obsolete_tor(tmp_path, tor_network):
+    (tor_network / "version").write_text("0.4.8.17")
+    anna = Inside("Anna", tmp_path)
+    anna.settings["reach"] = "relayed"
+    async with anna.running() as daemon, browser_of(daemon) as browser:
+        _, page = await browser.send("/tor", tor="true")
+        assert "0.4.8.17" in page
+        assert "Install tor 0.4.9 or newer" in page
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the settings are those of KDE")
+def test_a_pac_file_keeps_tor_off_unless_the_user_wants_no_proxy(tmp_path):
+    settings = "[Proxy Settings]\nProxy Config Script=http://wpad.example/proxy.pac\nProxyType=2\n"
+    (tmp_path / "kioslaverc").write_text(settings)
+    anna = person("Anna", tmp_path)
+    with running(anna):
+        assert "a proxy applies here" in anna.run("config", "set", "tor", "true").stderr
+        assert not tor_processes(anna)
+        anna.pkn("config", "set", "proxy", "off")
+        wait_for("Tor", partial(is_ready, anna))
 
 
 def test_colleagues_meet_through_tor_without_the_inviter(tmp_path):

@@ -145,6 +145,8 @@ class Reach:
 
     def last_problem(self, device: DeviceId) -> str | None:
         """Return why the last attempt to reach a device through a friend or Tor failed, or None."""
+        if (own_problem := self.tor.own_problem) and self.onion_dialer.has_onion(device):
+            return own_problem
         onion_problem = self.onion_dialer.last_problem(device) if self.tor.is_ready else None
         return self.meetings.last_problem(device) or onion_problem
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from itertools import pairwise
 from types import SimpleNamespace
 from typing import Any
 
@@ -10,6 +10,7 @@ from pkn_protocol.channel.messages import Contact
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.base.tasks import Tasks
 from pknd.network.reach.tor.dialer import OnionDialer
+from pknd.network.reach.tor.streams import NoAnswer
 
 BYTES_OF_A_FAILED_DIAL = 66_000
 """Measured with tor 0.4.9 in a private network, with the traffic in the background."""
@@ -17,16 +18,17 @@ DAY_SECONDS = 24 * 3600
 stub: Any = SimpleNamespace
 
 
-async def test_thirty_absent_friends_cost_under_50_mb_a_day():
-    keys = [bytes([number]) * 32 for number in range(30)]
+async def dial_for_a_day(friend_count: int, error: OSError) -> dict[bytes, list[float]]:
+    """Return the times at which each onion is dialled, if every dial fails."""
+    keys = [bytes([number]) * 32 for number in range(friend_count)]
     onions = {Contact(DeviceId(key), AuthorId(key)): key for key in keys}
     friends = {contact.author for contact in onions}
     now = 0.0
-    dials = Counter[bytes]()
+    dials = {key: list[float]() for key in keys}
 
     async def dial_in_vain(onion, **_):
-        dials[onion] += 1
-        raise ConnectionError("no answer")
+        dials[onion].append(now)
+        raise error
 
     tasks = Tasks()
     dialer = OnionDialer(
@@ -43,7 +45,17 @@ async def test_thirty_absent_friends_cost_under_50_mb_a_day():
         if not tasks:
             now += delay or DAY_SECONDS
         await tasks.stop(grace=10)
+    return dials
 
-    assert len(dials) == 30
-    assert min(dials.values()) >= 12
-    assert dials.total() * BYTES_OF_A_FAILED_DIAL < 50_000_000
+
+async def test_thirty_absent_friends_cost_under_50_mb_a_day():
+    counts = [len(times) for times in (await dial_for_a_day(30, ConnectionError("absent"))).values()]
+    assert min(counts) >= 12
+    assert sum(counts) * BYTES_OF_A_FAILED_DIAL < 50_000_000
+
+
+async def test_an_onion_that_may_be_online_is_dialled_often_but_not_for_ever():
+    [times] = (await dial_for_a_day(1, NoAnswer("timed out"))).values()
+    pauses = [later - earlier for earlier, later in pairwise(times) if earlier < 45 * 60]
+    assert max(pauses) <= 180
+    assert len(times) <= 30

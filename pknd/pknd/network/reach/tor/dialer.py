@@ -17,6 +17,7 @@ from pknd.network.channel.route import contact_of
 from pknd.network.peers.dial_outcome import explain_failure, is_refusal
 from pknd.network.peers.dial_plan import SHORT_CONNECTION_SECONDS
 from pknd.network.reach.memory import ReachMemory
+from pknd.network.reach.tor.streams import NoAnswer
 from pknd.social.trust.view import CurrentView
 
 _BACKOFF_SECONDS = (60.0, 300.0, 3600.0, 7200.0)
@@ -24,6 +25,8 @@ _BACKOFF_SECONDS = (60.0, 300.0, 3600.0, 7200.0)
 
 A dial to an absent onion costs up to 66 kB. Long pauses lose little, since a computer that returns dials too.
 """
+_NO_ANSWER_BACKOFF_SECONDS = (60.0, *[180.0] * 15, 3600.0, 7200.0)
+"""The same, where nothing shows that the onion is absent. They stay short for about an hour."""
 _MAX_CONCURRENT_DIALS = 4
 """These are apart from the slots of ordinary dials, which a minute-long dial would hold up."""
 
@@ -37,8 +40,8 @@ class _OnionPlan:
     failures: int = 0
     problem: str | None = None
 
-    def back_off(self, now: float) -> None:
-        self.due_at = now + _BACKOFF_SECONDS[min(self.failures, len(_BACKOFF_SECONDS) - 1)]
+    def back_off(self, now: float, pauses: tuple[float, ...] = _BACKOFF_SECONDS) -> None:
+        self.due_at = now + pauses[min(self.failures, len(pauses) - 1)]
         self.failures += 1
 
 
@@ -90,7 +93,12 @@ class OnionDialer:
         else:
             plan.failures = 0
             plan.due_at = now
-        plan.problem = None
+        # Else the list of peers would show the failure of some old address, and so blame the device.
+        plan.problem = "the connection through Tor has ended" if connection.route.is_tor else None
+
+    def has_onion(self, device: DeviceId) -> bool:
+        """Tell whether a device is dialled through Tor. Any thread may call this."""
+        return any(contact.device == device for contact in self._plans)
 
     def last_problem(self, device: DeviceId) -> str | None:
         """Return why the last dial to a device's onion failed, or None. Any thread may call this."""
@@ -127,7 +135,8 @@ class OnionDialer:
         except (OSError, ChannelError) as error:
             if not self.network.is_connected(contact.device):
                 plan.problem = explain_failure(error).problem
-                plan.back_off(self.clock())
+                pauses = _NO_ANSWER_BACKOFF_SECONDS if isinstance(error, NoAnswer) else _BACKOFF_SECONDS
+                plan.back_off(self.clock(), pauses)
         except Exception:
             plan.back_off(self.clock())
             raise

@@ -1,4 +1,4 @@
-"""One run of the program tor, and its control connection (Tor's control-spec)."""
+"""One run of the program tor."""
 
 from __future__ import annotations
 
@@ -10,9 +10,11 @@ from contextlib import suppress
 from pathlib import Path
 from subprocess import DEVNULL, STDOUT, Popen, TimeoutExpired
 
-from pkn_protocol.reach.onions import ONION_PORT, onion_key
+from pkn_protocol.reach.onions import ONION_PORT, onion_key, onion_name
 from pkn_system import system
 from pknd.base.tasks import Tasks
+from pknd.network.channel.limits import TOR_STREAM_SECONDS
+from pknd.network.reach.tor.control import NONCE_BYTES, TorControl
 
 LOOPBACK = "127.0.0.1"
 _START_SECONDS = 30.0
@@ -20,7 +22,12 @@ _START_SECONDS = 30.0
 _START_POLL_SECONDS = 0.05
 _EXIT_SECONDS = 5.0
 """Time for tor to end by itself, before it is killed."""
+_ANSWER_SECONDS = 5.0
+"""Time for tor to answer a question at its control port."""
+_GIVE_UP_SECONDS = int(TOR_STREAM_SECONDS) - 5
+"""Time after which tor gives up a stream. It does so before pknd, so that it names the reason."""
 _MAX_COMPLAINT_CHARS = 200
+_RELATIVE_PATH_WARNING = "is relative and will resolve to"
 _LOG_TAIL_BYTES = 4096
 _PROGRESS_PATTERN = re.compile(r"BOOTSTRAP PROGRESS=([0-9]{1,3})")
 _PORT_PATTERN = re.compile(r"127\.0\.0\.1:([0-9]{1,5})")
@@ -36,7 +43,9 @@ class TorProcess:
     `on_change` is called when `progress` or `has_ended` changes.
     """
 
-    def __init__(self, folder: Path, on_change: Callable[[], None]) -> None:
+    def __init__(
+        self, folder: Path, random_bytes: Callable[[int], bytes], on_change: Callable[[], None]
+    ) -> None:
         self.onion = b""
         """The key of the onion service, once tor has started."""
         self.socks_port = 0
@@ -44,14 +53,20 @@ class TorProcess:
         """How far tor has connected to its network, in per cent."""
         self.has_ended = False
         self._folder = folder
+        self._random_bytes = random_bytes
         self._on_change = on_change
         self._log_file = folder / "tor.log"
         self._port_file = folder / "control-port"
         self._cookie_file = folder / "control-cookie"
         self._onion_folder = folder / "onion"
         self._child: Popen[bytes] | None = None
-        self._control: asyncio.StreamWriter | None = None
+        self._control: TorControl | None = None
         self._tasks = Tasks()
+
+    @property
+    def has_connected(self) -> bool:
+        """Whether tor has reached its network. This stays true if the line fails later."""
+        return self.progress >= 100
 
     async def start(self, program: str, listener_port: int) -> None:
         """Start tor, with an onion that leads to a port on loopback. Raises TorFailed."""
@@ -77,9 +92,27 @@ class TorProcess:
             self._child.kill()
         await asyncio.to_thread(_wait_or_kill, self._child)
 
+    async def count_received_bytes(self) -> int | None:
+        """Return the number of bytes that tor has received from its network, or None if it does not tell."""
+        count = await self._ask("traffic/read")
+        return int(count) if count.isdecimal() else None
+
+    async def has_descriptor(self, onion: bytes) -> bool:
+        """Tell whether tor has fetched the descriptor that leads to an onion."""
+        return bool(await self._ask(f"hs/client/desc/id/{onion_name(onion).removesuffix('.onion')}"))
+
+    async def _ask(self, key: str) -> str:
+        """Return a value from the control port, or "" if tor has none or has ended."""
+        if self._control is not None:
+            with suppress(OSError, ValueError):
+                async with asyncio.timeout(_ANSWER_SECONDS):
+                    return await self._control.get_info(key)
+        return ""
+
     async def _last_complaint(self) -> str:
         """Return the last warning in tor's log, or else its last line."""
         lines = await asyncio.to_thread(_read_last_lines, self._log_file)
+        lines = [line for line in lines if _RELATIVE_PATH_WARNING not in line]
         warnings = [line.partition("[warn] ")[2] for line in lines if "[warn] " in line]
         complaints = warnings or [line for line in lines if line.strip() and "[notice]" not in line]
         return complaints[-1].strip().rstrip(".")[:_MAX_COMPLAINT_CHARS] if complaints else ""
@@ -92,45 +125,43 @@ class TorProcess:
         system.delete(self._cookie_file)
 
     def _launch(self, program: str, listener_port: int) -> None:
-        # Arguments need no quoting, unlike paths in a file.
+        # On Windows, tor gets its arguments in the code page, which may lack letters of the folder's path.
         options = {
-            "-f": self._folder / "torrc",
-            "--defaults-torrc": self._folder / "torrc",
-            "--DataDirectory": self._folder / "data",
+            "-f": "torrc",
+            "--defaults-torrc": "torrc",
+            "--DataDirectory": "data",
             "--ClientOnly": 1,
             "--Log": "warn stdout",
             "--__OwningControllerProcess": os.getpid(),
             "--ControlPort": f"{LOOPBACK}:auto",
-            "--ControlPortWriteToFile": self._port_file,
+            "--ControlPortWriteToFile": self._port_file.name,
             "--CookieAuthentication": 1,
-            "--CookieAuthFile": self._cookie_file,
-            "--SocksPort": f"{LOOPBACK}:auto OnionTrafficOnly",
-            "--HiddenServiceDir": self._onion_folder,
+            "--CookieAuthFile": self._cookie_file.name,
+            "--SocksPort": f"{LOOPBACK}:auto OnionTrafficOnly ExtendedErrors",
+            "--SocksTimeout": _GIVE_UP_SECONDS,
+            "--HiddenServiceDir": self._onion_folder.name,
             "--HiddenServicePort": f"{ONION_PORT} {LOOPBACK}:{listener_port}",
         }
         command = [program, *(str(word) for option in options.items() for word in option)]
         with self._log_file.open("ab") as log:
-            self._child = system.start_detached(command, stdin=DEVNULL, stdout=log, stderr=STDOUT)
+            self._child = system.start_detached(
+                command, folder=self._folder, stdin=DEVNULL, stdout=log, stderr=STDOUT
+            )
 
     async def _take_control(self) -> None:
         port, cookie = await self._await_control_files()
-        replies, control = await asyncio.open_connection(LOOPBACK, port)
-        self._control = control
-
-        async def send(command: str) -> str:
-            control.write(f"{command}\r\n".encode())
-            return await self._read_reply(replies)
-
-        await send(f"AUTHENTICATE {cookie.hex()}")
-        await send("TAKEOWNERSHIP")
-        self.socks_port = _find_port(await send("GETINFO net/listeners/socks"))
-        await send("SETEVENTS STATUS_CLIENT")
-        await send("GETINFO status/bootstrap-phase")
+        reader, writer = await asyncio.open_connection(LOOPBACK, port)
+        self._control = control = TorControl(reader, writer, self._note_progress)
+        self._tasks.begin(self._follow_control(control))
+        await control.authenticate(cookie, self._random_bytes(NONCE_BYTES))
+        await control.send("TAKEOWNERSHIP")
+        self.socks_port = _find_port(await control.get_info("net/listeners/socks"))
+        await control.send("SETEVENTS STATUS_CLIENT")
+        self._note_progress(await control.get_info("status/bootstrap-phase"))
         name = await asyncio.to_thread((self._onion_folder / "hostname").read_text, "ascii")
         self.onion = onion_key(name.strip()) or b""
         if not self.onion:
             raise ValueError("it made no valid onion")
-        self._tasks.begin(self._follow_events(replies))
 
     async def _await_control_files(self) -> tuple[int, bytes]:
         """Wait until tor has written its control port and its cookie, and return both."""
@@ -141,31 +172,14 @@ class TorProcess:
             await asyncio.sleep(_START_POLL_SECONDS)
         raise ChildProcessError("it ended at once")
 
-    async def _read_reply(self, replies: asyncio.StreamReader) -> str:
-        """Read the reply to one command, and the events that come before its end."""
-        reply = ""
-        while True:
-            line = await self._read_line(replies)
-            if not line.startswith(("250", "650")):
-                raise ValueError(f"it answered {line[:_MAX_COMPLAINT_CHARS]!r}")
-            if line.startswith("250 "):
-                return reply
-            if line.startswith("250"):
-                reply = line
-
-    async def _read_line(self, replies: asyncio.StreamReader) -> str:
-        line = (await replies.readline()).decode("ascii", "replace")
-        if not line:
-            raise ConnectionResetError("it has ended")
-        if progress := _PROGRESS_PATTERN.search(line):
-            self.progress = int(progress[1])
+    def _note_progress(self, text: str) -> None:
+        if progress := _PROGRESS_PATTERN.search(text):
+            # An event may overtake the reply that was sent before it.
+            self.progress = max(self.progress, int(progress[1]))
             self._on_change()
-        return line.strip()
 
-    async def _follow_events(self, replies: asyncio.StreamReader) -> None:
-        with suppress(OSError, ValueError):
-            while True:
-                await self._read_line(replies)
+    async def _follow_control(self, control: TorControl) -> None:
+        await control.read_replies()
         self.has_ended = True
         self._on_change()
 
