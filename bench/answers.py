@@ -10,10 +10,11 @@ notes to take in their place.
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import islice
 from pathlib import Path
@@ -62,14 +63,42 @@ def run() -> Iterator[Figure]:
             typed = [words[:end] for words in islice(unasked, 3) for end in range(2, len(words) + 1)]
             suggest = partial(ours, limit=_HITS_WHILE_TYPING)
             yield median_of("results after a typed letter", [_ms(suggest, words) for words in typed], "ms")
-            start = partial(subprocess.run, check=True, capture_output=True, env=node.environment)
-            yield compare(
-                "`pkn query` as a process",
-                _FEW,
-                lambda words: start([PKN, "query", *words.split()]),
-                "Python loading click and http.client",
-                lambda _: start([sys.executable, "-c", "import click, http.client"]),
-            )
+            pkn_query = partial(_run_command, [PKN, "query"], node.environment)
+            for other_name, other in _other_commands(folder):
+                yield compare("`pkn query` as a process", _FEW, pkn_query, other_name, other)
+
+
+def _other_commands(folder: Path) -> Iterator[tuple[str, Answer]]:
+    """Name the commands that `pkn query` is compared with. A program that is not installed is left out."""
+    yield "Python loading click", partial(_run_command, [sys.executable, "-c", "import click"], os.environ)
+    if shutil.which("recollq"):
+        settings = folder / "recoll"
+        settings.mkdir()
+        (settings / "recoll.conf").write_text(f'topdirs = "{folder / "notes"}"\n', "utf-8")
+        # Whatever its version makes of Markdown, Recoll then reads the notes itself.
+        (settings / "mimemap").write_text(".md = text/plain\n", "utf-8")
+        subprocess.run(["recollindex", "-c", settings], check=True, capture_output=True)
+        yield (
+            "recollq",
+            partial(_run_command, ["recollq", "-c", settings, "-n", "10", "-A", "-o"], os.environ),
+        )
+    if shutil.which("rg"):
+
+        def ripgrep(words: str) -> object:
+            command = [
+                "rg",
+                "--ignore-case",
+                "--files-with-matches",
+                "|".join(words.split()),
+                folder / "notes",
+            ]
+            return subprocess.run(command, check=True, capture_output=True)
+
+        yield "rg", ripgrep
+
+
+def _run_command(command: Sequence[str | Path], environment: Mapping[str, str], words: str) -> object:
+    return subprocess.run([*command, *words.split()], check=True, capture_output=True, env=environment)
 
 
 def _documents() -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Lays a public test collection out as the benchmarks read it (docs/performance.md).
+"""Lays a public test collection out as the benchmarks read it (bench/README.md).
 
 `python -m bench.collect cran FOLDER` reads the files that the collection is distributed as, from FOLDER.
 """

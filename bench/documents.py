@@ -16,7 +16,7 @@ from bench.report import Skipped
 from bench.sizes import SIZE
 
 FOLDER = Path(os.environ.get("PKN_COLLECTIONS") or Path(__file__).resolve().parents[1] / "collections")
-"""Where public collections lie (docs/performance.md)."""
+"""Where public collections lie (bench/README.md)."""
 _MANUAL = Path(__file__).resolve().parents[1] / "docs"
 COLLECTIONS = ("cran", "cacm")
 _MADE, _WORDS_A_TEXT, _VOCABULARY = 1400, 95, 9000

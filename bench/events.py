@@ -59,8 +59,8 @@ def events(anna: AnyNode, bruno: AnyNode) -> Iterator[tuple[str, Callable[[], ob
     yield "a new team", act("team", "new", "garden", "Anna")
     yield "a team's page", act("publish", "-", "--to", "garden", "--kind", "page", text=f"# Beds\n\n{text}")
     yield "its edit", act("edit", "Beds", "--append", "Leeks")
-    yield "a deletion, with its pass", act("retract", old[2], "--yes")
-    yield "the next deletion", act("retract", old[3], "--yes")
+    yield "deleting a note and overwriting its traces", act("retract", old[2], "--yes")
+    yield "deleting another note soon after", act("retract", old[3], "--yes")
 
 
 def _reconnect(node: AnyNode) -> None:
@@ -88,8 +88,11 @@ def _measure(folder: Path) -> Costs:
     """Measure each event once in Anna's daemon."""
     anna, bruno, found = Node("Anna", folder), Node("Bruno", folder), Costs()
     with running(anna, bruno):
+        # Otherwise Bruno fetches the texts of Anna's friends in bursts, and each event is charged for some.
+        bruno.pkn("config", "set", "lead_texts", "false")
         bruno.connect(anna)
         for name, act in events(anna, bruno):
+            wait_until_idle(bruno)
             wait_until_idle(anna)
             found |= _cost(name, pid_of(anna), act, partial(wait_until_idle, anna))
     return found

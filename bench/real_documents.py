@@ -1,6 +1,6 @@
 """Share of real documents that a friend finds by a rare word: `python -m bench.real_documents FOLDER`.
 
-Other programs choose the words (docs/performance.md), so a text that pkn misreads counts as missed.
+Other programs choose the words (bench/README.md), so a text that pkn misreads counts as missed.
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ def measure(name: str) -> int:
             print(figure.row() if figures else f"{TABLE_HEAD}\n{figure.row()}", flush=True)
             figures.append(figure)
     except Skipped as reason:
-        print(f"Skipped: {reason}. See docs/performance.md.")
+        print(f"Skipped: {reason}. See bench/README.md.")
         return SKIPPED
     finally:
         run = Run(version("pknd"), machine, figures)

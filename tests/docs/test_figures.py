@@ -11,7 +11,7 @@ from bench.report import RESULTS, Run
 from tools.docs.figures import main
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = ("README.md", "docs/performance.md")
+PAGES = ("README.md", "docs/performance.md", "bench/README.md")
 
 
 @pytest.fixture
@@ -28,10 +28,12 @@ def test_each_benchmark_has_results():
     assert {path.stem for path in RESULTS.glob("*.json")} == {*DEFAULT, *BY_NAME}
 
 
-def test_a_new_run_fails_the_check_until_both_pages_have_its_figures_and_version(checkout):
+def test_a_new_run_fails_the_check_until_all_pages_have_its_figures_and_version(checkout):
     path = checkout / "bench/results/answers.json"
     run = Run.read(path)
-    replace(run, version="7.7.7", figures=[replace(run.figures[0], value=98765)]).write(path)
+    replace(run, version="7.7.7", figures=[replace(figure, value=98765) for figure in run.figures]).write(
+        path
+    )
     assert main(checkout, check=True) == 1
     assert main(checkout, check=False) == main(checkout, check=True) == 0
     for page in PAGES:
@@ -42,7 +44,7 @@ def test_a_new_run_fails_the_check_until_both_pages_have_its_figures_and_version
 @pytest.mark.parametrize("page", PAGES)
 def test_a_figure_that_was_changed_by_hand_fails_the_check(checkout, page, capsys):
     path = checkout / page
-    path.write_text(path.read_text("utf-8").replace("tantivy: ", "tantivy: 1"), "utf-8")
+    path.write_text(path.read_text("utf-8").replace("recollq: ", "recollq: 1"), "utf-8")
     assert main(checkout, check=True) == 1
     assert f"{page} differs" in capsys.readouterr().err
 
