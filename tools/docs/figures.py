@@ -60,9 +60,7 @@ def _find_figure(headline: Headline, run: Run) -> Figure:
     for figure in run.figures:
         if figure.name.startswith(headline.figure) and figure.comparison.startswith(headline.beside):
             return figure
-    raise SystemExit(
-        f'the manual needs "{headline.figure}" with its comparison; run {headline.benchmark} with all its inputs'
-    )
+    raise SystemExit(f'the manual needs "{headline.figure}"; run {headline.benchmark} with all its inputs')
 
 
 def _origin(run: Run) -> str:
