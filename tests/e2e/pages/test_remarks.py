@@ -105,6 +105,11 @@ def test_people_converse_on_a_question_and_who_was_away_sees_it_all(three: Three
         for node in three:
             assert seen_by(node, question) == expected
         assert chiara.pkn("show", question)["comments"][0]["id"] == reply
+        # After a pass over the disk, others' deletions wait a hundred times as long as it took.
+        for _ in range(60):
+            if not chiara.files_with(b"close to the ball"):
+                break
+            settle(60)
         assert chiara.files_with(b"close to the ball") == []
 
 
