@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Container, Iterator, Sequence
 from typing import NamedTuple
 
-from pkn_protocol.pages.history import VersionHistory
+from pkn_protocol.pages.history import VersionHistory, authors_of
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 
 
@@ -34,8 +34,32 @@ def find_missed_edits(
     own_versions = sorted((cid for cid in missed if history.versions[cid].author == me), key=history.sort_key)
     for head in history.newest(own_versions):
         if history.versions[head].by == device:
-            ancestors = history.upto([head])
-            bases = sorted(
-                history.newest(ancestors & surviving_ancestors), key=history.sort_key, reverse=True
-            )
-            yield MissedEdit(head, tuple(cid for cid in own_versions if cid in ancestors), tuple(bases))
+            yield _edit_upto(history, head, own_versions, surviving_ancestors)
+
+
+def find_edits_missing_move(
+    history: VersionHistory,
+    missed: Collection[Cid],
+    surviving_ancestors: set[Cid],
+    me: AuthorId,
+    devices: Container[DeviceId],
+) -> Iterator[MissedEdit]:
+    """Find the edits that missed a move, and that the user wrote on `devices` or together with their author.
+
+    No record says on which device a co-writer typed, so each of the co-writer's devices gets the edit.
+    """
+    own_versions = sorted(
+        (cid for cid in missed if me in authors_of(history.versions[cid])), key=history.sort_key
+    )
+    for head in history.newest(own_versions):
+        version = history.versions[head]
+        if version.author != me or version.by in devices:
+            yield _edit_upto(history, head, own_versions, surviving_ancestors)
+
+
+def _edit_upto(
+    history: VersionHistory, head: Cid, own_versions: Sequence[Cid], surviving_ancestors: set[Cid]
+) -> MissedEdit:
+    ancestors = history.upto([head])
+    bases = sorted(history.newest(ancestors & surviving_ancestors), key=history.sort_key, reverse=True)
+    return MissedEdit(head, tuple(cid for cid in own_versions if cid in ancestors), tuple(bases))

@@ -1,7 +1,7 @@
 """Background loop that withdraws the edits which the user made without knowing that the item had moved.
 
 When an item gets more readers, a copy replaces it, and the old item's last version is a "This has moved"
-notice. An edit that is concurrent with the notice would keep the old item alive. The edit was not written for
+notice. An edit that is concurrent with the notice is shown to no reader. The edit was not written for
 the new readers, so it becomes a private draft (SPEC, Records, Moved items).
 """
 
@@ -11,9 +11,11 @@ import sqlite3
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
+from typing import NamedTuple
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.pages.missed import find_missed_edits
+from pkn_protocol.pages.history import authors_of
+from pkn_protocol.pages.missed import find_edits_missing_move
 from pkn_protocol.records.ids import Cid
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -22,7 +24,7 @@ from pknd.library.deleting.kept_drafts import private_copy_title
 from pknd.library.deleting.missed_edits import MissedEdits, put_missed_drafts
 from pknd.library.deleting.plans import DeletionOutcome, Erasure
 from pknd.library.editing.copies import draft_copy
-from pknd.library.publishing.preconditions import retry_on_conflict
+from pknd.library.publishing.preconditions import WriteConflict, retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.item_text import load_full_history, load_versions
@@ -37,7 +39,8 @@ from pknd.storage.store.records.items.audience_changes import (
     unchecked_notices,
 )
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
+from pknd.storage.store.settings import SAVED_MISSED_VERSION
 
 _NEW_COPY_WAIT_SECONDS = 10.0
 """Longest wait for the new copy of a moved item.
@@ -45,7 +48,16 @@ _NEW_COPY_WAIT_SECONDS = 10.0
 The copy may never come: a mailbox (a team's files on a shared drive) does not deliver public items.
 """
 _MAX_SYNC_WAIT_SECONDS = 60.0
-"""Longest wait for the sync with peers to catch up. Until then, the old item still appears in lists."""
+"""Longest wait for the sync with peers to catch up."""
+
+
+class _Withdrawal(NamedTuple):
+    """Plan for the user's edits that missed one move. Only a version's author can take it back."""
+
+    erasure: Erasure
+    drafts: list[PrivateDraft]
+    copies: list[UnsignedVersion]
+    versions: list[Cid]
 
 
 class MissedNotices:
@@ -61,7 +73,8 @@ class MissedNotices:
 
     async def run(self, caught_up: Callable[[float], Awaitable[object]]) -> None:
         store = self._env.store
-        notices_wakeup = store.changes.wakeup(Topic.NOTICES)
+        # The removal of a device leaves its edits to the others.
+        wakeup = store.changes.wakeup(Topic.NOTICES, Topic.PEOPLE)
         while True:
             if notices := await store.read(unchecked_notices):
                 # The new items may be on their way, or a version that undoes the move.
@@ -76,63 +89,86 @@ class MissedNotices:
                 except DomainError as error:
                     if error.code == ErrorCode.NO_ROOM:
                         raise
-                    # The user may no longer write there. The edit stays where it is.
-                    log.failure("items.edit_not_taken_back", error)
-                await store.write(partial(mark_notice_checked, notice=notice))
-            await notices_wakeup.wait()
+                    # The edit's text may not have arrived. The notice stays queued.
+                    log.failure("items.edit_not_kept", error)
+                await store.write(partial(self._mark_checked_if_done, notice=notice))
+            await wakeup.wait()
+
+    def _mark_checked_if_done(self, db: sqlite3.Connection, notice: Cid) -> None:
+        """Take a notice off the queue, unless an edit still waits for this device or another one."""
+        versions = self._find_missed_versions(db, notice)
+        if all(SAVED_MISSED_VERSION.of(version.record.id).exists(db) for version in versions):
+            mark_notice_checked(db, notice)
 
     async def _withdraw_missed_edits(self, notice: Cid) -> None:
-        if (plan := await self._env.store.read(partial(self._plan_withdrawal, cid=notice))) is None:
+        if (plan := await self._env.store.read(partial(self._plan_withdrawal, notice=notice))) is None:
             return
-        erasure, drafts, copies = plan
-        signed_copies = await self._publisher.sign(copies)
-        moving_author = erasure.state.owner or self._env.keys.author
+        signed_copies = await self._publisher.sign(plan.copies)
+        moving_author = plan.erasure.state.owner or self._env.keys.author
 
         def save_drafts(db: sqlite3.Connection) -> None:
-            put_missed_drafts(db, drafts)
+            put_missed_drafts(db, plan.drafts)
             for copy in signed_copies:
                 details = KeptCopy(b"", copy.draft.parsed.title, moving_author, has_moved=True)
                 register_copy(db, copy.record.id, details)
+            for version in plan.versions:
+                SAVED_MISSED_VERSION.of(version).put(db, b"")
 
-        await self._publisher.commit(
-            [*signed_copies, *await self._erasure_service.build_records([erasure])],
-            in_transaction=save_drafts,
-        )
+        try:
+            drops = await self._erasure_service.build_records([plan.erasure])
+            await self._publisher.commit([*signed_copies, *drops], in_transaction=save_drafts)
+        except WriteConflict:
+            raise
+        except DomainError as error:
+            if error.code == ErrorCode.NO_ROOM:
+                raise
+            # The user may no longer write there. The edit stays in the old item's history.
+            log.failure("items.edit_not_taken_back", error)
+            await self._publisher.commit(signed_copies, in_transaction=save_drafts)
 
-    def _plan_withdrawal(
-        self, db: sqlite3.Connection, cid: Cid
-    ) -> tuple[Erasure, list[PrivateDraft], list[UnsignedVersion]] | None:
-        if (notice := get_record(db, cid)) is None:
-            return None
+    def _find_missed_versions(self, db: sqlite3.Connection, notice: Cid) -> list[StoredRecord]:
+        """List the versions that the user wrote or co-wrote, and that an item's notice does not follow."""
+        stored_notice = get_record(db, notice)
+        if stored_notice is None or not stored_notice.shown:
+            return []
+        item = stored_notice.record.item_id
+        if state_of(db, item).heads:
+            return []
+        seen = MissedEdits(db, self._env, item, ()).ids_before_notice
+        return [
+            version
+            for version in stored_versions(db, item)
+            if version.shown
+            and version.record.id not in seen
+            and self._env.keys.author in authors_of(version.record)
+        ]
+
+    def _plan_withdrawal(self, db: sqlite3.Connection, notice: Cid) -> _Withdrawal | None:
         keys = self._env.keys
-        state = state_of(db, notice.record.item_id)
-        if not (state.heads and notice.shown and notice.record.author == state.owner):
-            return None
-        history = load_full_history(db, state.item)
-        history_up_to_notice = history.upto([cid])
-        current_history = history.upto(state.heads)
-        own_versions = {
+        removed = self._publisher.people.removed_devices
+        devices = {keys.device, *(device for author, device in removed if author == keys.author)}
+        versions = {
             version.record.id: version
-            for version in load_versions(db, current_history - history_up_to_notice)
-            if version.record.by == keys.device
+            for version in self._find_missed_versions(db, notice)
+            if version.record.author != keys.author or version.record.by in devices
+            if not SAVED_MISSED_VERSION.of(version.record.id).exists(db)
         }
-        is_move_undone = cid in history.ancestors_of(history.versions)
-        if is_move_undone or not own_versions:
+        if not versions:
             return None
-        edits = MissedEdits(db, self._env, state.item, ())
+        item = next(iter(versions.values())).record.item_id
+        edits = MissedEdits(db, self._env, item, ())
+        history = load_full_history(db, item)
         drafts = []
         copies = []
-        for edit in find_missed_edits(history, own_versions, history_up_to_notice, keys.author, keys.device):
-            if successor_items(db, state.item) and (draft := edits.draft_of(edit)):
+        for edit in find_edits_missing_move(history, versions, edits.ids_before_notice, keys.author, devices):
+            if successor_items(db, item) and (draft := edits.draft_of(edit)):
                 drafts.append(draft)
             else:
-                copies.append(self._draft_private_copy(own_versions[edit.head]))
-        return (
-            Erasure(
-                state, DeletionOutcome.TAKEN_BACK, tuple(version.record for version in own_versions.values())
-            ),
-            drafts,
-            copies,
+                copies.append(self._draft_private_copy(versions[edit.head]))
+        records = (version.record for version in versions.values())
+        signed = tuple(record for record in records if record.author == keys.author)
+        return _Withdrawal(
+            Erasure(edits.state, DeletionOutcome.TAKEN_BACK, signed), drafts, copies, list(versions)
         )
 
     def _draft_private_copy(self, version: StoredRecord) -> UnsignedVersion:

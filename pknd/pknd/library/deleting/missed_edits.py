@@ -17,7 +17,8 @@ from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
 from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.pages.history import VersionHistory, body_of, mergeable_type
-from pkn_protocol.pages.missed import MissedEdit, find_missed_edits
+from pkn_protocol.pages.missed import MissedEdit, find_edits_missing_move, find_missed_edits
+from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of, inserted, read_insertions
 from pkn_protocol.records.ids import Cid, cid_text
@@ -54,6 +55,7 @@ from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import level_of, state_records_of
 from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.settings import SAVED_MISSED_VERSION
 
 
 class MissedEdits:
@@ -118,12 +120,34 @@ class MissedEdits:
         keys = self._env.keys
         history = self._history
         if self._new_item_after_move is not None:
-            missed = undrafted = (self._deleted_records.keys() & history.versions.keys()) - self._seen_ids
+            missed = (self._deleted_records.keys() & history.versions.keys()) - self._seen_ids
+            edits = list(find_edits_missing_move(history, missed, self._seen_ids, keys.author, {keys.device}))
         else:
-            missed = set(self.state.late_versions)
             undrafted = {version.record.id for version in late_versions(db, undrafted=True)}
-        edits = find_missed_edits(history, missed, self._seen_ids, keys.author, keys.device)
-        return [draft for edit in edits if edit.head in undrafted and (draft := self.draft_of(edit))]
+            late = self.state.late_versions
+            late_edits = find_missed_edits(history, late, self._seen_ids, keys.author, keys.device)
+            edits = [edit for edit in late_edits if edit.head in undrafted] + self._find_withdrawn_edits()
+        return [draft for edit in edits if (draft := self.draft_of(edit))]
+
+    @property
+    def ids_before_notice(self) -> set[Cid]:
+        """The owner's "This has moved" notices, and the versions that they follow."""
+        notices = filter(is_move_notice, self._history.versions.values())
+        return self._history.upto(notice.id for notice in notices if notice.author == self.state.owner)
+
+    def _find_withdrawn_edits(self) -> list[MissedEdit]:
+        """Find the edits that the user co-wrote, and that their author took back for missing a move."""
+        db = self._db
+        if replacement_of(db, self.state.item) is None or not (seen := self.ids_before_notice):
+            return []
+        authors = {backup.record.id: backup.record.author for backup in self._backups}
+        withdrawn = {
+            backup.record.id
+            for backup in self._backups
+            if backup.record.is_item and backup.cause and authors.get(backup.cause) == backup.record.author
+        }
+        edits = find_edits_missing_move(self._history, withdrawn - seen, seen, self._env.keys.author, ())
+        return [edit for edit in edits if not SAVED_MISSED_VERSION.of(edit.head).exists(db)]
 
     def draft_of(self, edit: MissedEdit) -> PrivateDraft | None:
         """Make a private draft from an edit that missed an erasure or a move.
@@ -134,6 +158,8 @@ class MissedEdits:
         base_content = self._merged_content(edit.bases)
         if (edited_content := self._merged_content([edit.head])) is None:
             return None
+        if self._history.versions[edit.head].author != self._env.keys.author:
+            edited_content = self._with_own_hidden_comments(edited_content, edit)
         # The version's table of links goes with it, so the text must name its new attachments by id.
         known = set(links_of(base_content.text if base_content else ""))
         targets = targets_in(db, self._history.versions[edit.head], edited_content.text)
@@ -150,10 +176,22 @@ class MissedEdits:
             cid_text(edit.head), base, edited_content, self._env.now(), DraftCause.LATE, edit.versions
         )
 
+    def _with_own_hidden_comments(self, content: DraftContent, edit: MissedEdit) -> DraftContent:
+        """Append the user's hidden comments to a co-written text, since a colleague's version lacks them."""
+        comments = dict.fromkeys(
+            text.decode("utf-8", "replace").strip()
+            for cid in (*edit.bases, *edit.versions)
+            for _, text in read_insertions(self._hidden_records(cid))
+        )
+        return replace(content, text=content.text + "".join(f"\n{comment}\n" for comment in comments))
+
     def find_safe_records(self, drafts: Sequence[PrivateDraft]) -> set[Cid]:
         """Select the user's deleted records that need no private copy."""
         me = self._env.keys.author
         ids_needing_no_copy = {cid for draft in drafts for cid in draft.late_versions}
+        ids_needing_no_copy |= {
+            cid for cid in self._deleted_records if SAVED_MISSED_VERSION.of(cid).exists(self._db)
+        }
         if any(drop.ended and drop.record.author == me for drop in self._drops):
             return ids_needing_no_copy | self._seen_ids
         if self._new_item_after_move is None:

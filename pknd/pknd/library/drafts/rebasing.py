@@ -15,7 +15,6 @@ from enum import Enum, auto
 from pkn_protocol.live.batches import clock_covers, is_same_draft, read_draft_clock
 from pkn_protocol.live.drafts import DraftContent, find_added_passages, make_eraser, merge_draft
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.drops import Drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
@@ -25,7 +24,6 @@ from pknd.library.live.point import draft_point_of, read_live_state, with_live_s
 from pknd.library.versions.item_text import (
     ItemText,
     current_text,
-    load_full_history,
     load_versions,
     merge_version_texts,
     read_merged_text,
@@ -34,7 +32,7 @@ from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.private_drafts import DraftBase, DraftCause, PrivateDraft, decode_base, encode_base
 from pknd.storage.store.records.deleting.drops import drops_of
-from pknd.storage.store.records.items.audience_changes import successor_items
+from pknd.storage.store.records.items.audience_changes import restored_original, successor_items
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.items.versions import shown_level
 
@@ -99,7 +97,7 @@ class DraftRebaser:
             # It would bring back an earlier version that is erased by now. Only the typing is carried over.
             base = origin
             draft = replace(draft, base=base, place="edit", fields={**draft.fields, "origin": ""})
-        if page.is_gone or self._has_missed_move(draft):
+        if page.is_gone:
             if (successor := self._find_successor()) is None:
                 return draft, RebaseStatus.WAITS if page.awaits_text else RebaseStatus.ENDED
             state = state_of(self._db, successor)
@@ -193,23 +191,10 @@ class DraftRebaser:
         text_merge = self.page.state.text_merge
         if draft.base is None or draft.base.versions == text_merge.merged:
             return False
-        if draft.base.item != self.page.state.item or self._has_missed_move(draft):
+        if draft.base.item != self.page.state.item:
             return False
         page_text = read_merged_text(self._db, self._files, text_merge)
         return page_text is not None and is_same_content(self._to_draft_content(page_text), draft.content)
-
-    def _has_missed_move(self, draft: PrivateDraft) -> bool:
-        """Tell whether a draft was made from an edit that missed the page's move.
-
-        The old page may still show that edit, within the version of a colleague who built on it. The
-        colleague's computer will take that version back, so its words do not count as published.
-        """
-        state = self.page.state
-        if draft.cause is not DraftCause.LATE or not state.has_move_notice:
-            return False
-        history = load_full_history(self._db, state.item)
-        last_versions = (history.versions[cid] for cid in history.newest(history.versions))
-        return any(version.author == state.owner and is_move_notice(version) for version in last_versions)
 
     def _is_outdated(self, base: DraftBase) -> bool:
         state = self.page.state
@@ -271,7 +256,7 @@ class DraftRebaser:
         item = self.page.state.item
         for _ in range(_MAX_FOLLOWED_PAGE_MOVES):
             if not (successors := successor_items(self._db, item)):
-                break
+                return restored_original(self._db, item)
             if not state_of(self._db, item := successors[0]).ended:
                 return item
         return None

@@ -6,10 +6,14 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.roles import RoleRequest
+from pkn_protocol.control.work import RetractRequest
 from tests.support.apart import Apart, awake, visit
 from tests.support.audience_changes import PICTURE, change_audience, imported, lists
 from tests.support.authoring import seen, text_of
 from tests.support.inside import Inside
+from tests.support.live import editor
 from tests.support.machines import another_machine, join, meet
 from tests.support.recognition import publish, recording
 from tests.support.settling import settle
@@ -208,3 +212,105 @@ async def test_a_second_computer_keeps_its_imported_edit_and_its_new_file(tmp_pa
             shown = await seen(desk.daemon, "Router")
             [plan] = shown.links
             assert f"](pkn:{plan}) |" in str(shown.text) and f"(pkn:{plan}#hall)" in str(shown.text)
+
+
+async def test_an_edit_that_outruns_the_move_does_not_bring_the_old_page_back(tmp_path):
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as (ann, ben, cy):
+        item = await page(ann, TEXT)
+        for person in (ben, cy):
+            await person.stop()
+        await change_audience(ann.daemon, item, "public")
+        await ann.stop()
+        for person in (ben, cy):
+            await person.start()
+        await change(ben, item, "desk", "counter")
+        await meet(ben, cy)
+        await settle()
+        await ben.stop()
+
+        await ann.start()
+        await meet(cy, ann)
+        for person in (ann, cy):
+            await lists(person.daemon, "Router:public")
+            assert await text_of(person.daemon, item) == TEXT
+
+        await ben.start()
+        await meet(ben, ann)
+        await settle()
+        [draft] = await drafts(ben)
+        assert "counter" in str(draft.text) and not await drafts(cy)
+
+
+async def test_a_writer_who_became_a_reader_keeps_the_edit_that_missed_the_move(tmp_path):
+    async with wiki(tmp_path, "Ann", "Ben") as people:
+        ann, ben = people
+        item = await page(ann, TEXT)
+        await ben.stop()
+        await change_audience(ann.daemon, item, "public")
+        await ann.stop()
+        await ben.start()
+        await change(ben, item, "desk", "counter")
+        await ben.stop()
+        await ann.start()
+        await ann.daemon.social.roles.set_role(CIRCLE, RoleRequest("Ben", "reader", yes=True))
+        await ben.start()
+        await meet(ben, ann)
+        await settle(15)
+        [draft] = await drafts(ben)
+        assert "counter" in str(draft.text)
+
+
+@pytest.mark.parametrize(("to", "first"), [("board", "Ben"), ("public", "Ben"), ("public", "Cy")])
+async def test_both_writers_of_a_shared_draft_get_it_when_it_missed_the_move(tmp_path, to, first):
+    async with wiki(tmp_path, "Ann", "Ben", "Cy") as (ann, ben, cy):
+        await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest(("Ben", "Cy")))
+        item = await page(ann, TEXT)
+        await change(cy, item, "blue.", "blue. %%Or green?%%")
+        await settle()
+        for person in (ben, cy):
+            await person.stop()
+        moved = await change_audience(ann.daemon, item, to, others=to == "board")
+        await ann.stop()
+        for person in (ben, cy):
+            await person.start()
+        await meet(ben, cy)
+        async with editor(ben, item) as publisher, editor(cy, item) as cowriter:
+            await settle()
+            cowriter.type("cables")
+            publisher.type("plugs")
+            await settle()
+            await publisher.done()
+            await settle()
+
+        early, late = (ben, cy) if first == "Ben" else (cy, ben)
+        await late.stop()
+        await ann.start()
+        await meet(early, ann)
+        await settle(15)
+        await late.start()
+        await meet(late, ann)
+        await settle(15)
+        for person in (ben, cy):
+            [draft] = await drafts(person)
+            assert draft.item == moved.item and "cables" in str(draft.text) and "plugs" in str(draft.text)
+            assert ("Or green?" in str(draft.text)) == (person is cy)
+
+
+async def test_a_draft_returns_to_the_old_page_when_the_import_that_moved_it_is_undone(tmp_path):
+    vault = tmp_path / "vault"
+    async with wiki(tmp_path, "Ann", "Ben") as people:
+        ann, ben = people
+        await imported(ann.daemon, vault, CIRCLE, router_md=TEXT)
+        await settle()
+        item = (await seen(ben.daemon, "Router")).item
+        await ann.daemon.library.items.edit(item, EditRequest(kind=Kind.PAGE))
+        async with unaware_of(imported(ann.daemon, vault, "public"), people, ben):
+            await change(ben, item, "at the desk", "twice")
+        assert [draft.audience for draft in await drafts(ben)] == ["public"]
+
+        async for _ in ann.daemon.library.items.retract_all(RetractRequest(last_import=True)):
+            pass
+        await settle(15)
+        await lists(ben.daemon, f"Router:{CIRCLE}")
+        [draft] = await drafts(ben)
+        assert (draft.item, draft.text) == (item, TEXT.replace("at the desk", "twice"))
