@@ -74,6 +74,7 @@ class ParsedContent:
     duration_ms: int | None = None
     url: str | None = None
     links: tuple[str, ...] = ()  # As written in the text.
+    front_matter: str = field(default="", compare=False)  # As written, with the fields that pkn drops.
     stated_title: str | None = None  # The title in the front matter.
     is_title_given: bool | None = None  # By a person. None: as in the version before.
     heading: str | None = None

@@ -52,7 +52,9 @@ _MIN_DISTINCTIVE_BYTES = 64
 
 def snapshot_file(path: Path, parsed: ParsedContent, names: Iterable[str] = ()) -> SourceFile:
     """Record a file's path and hashes, to recognise it later. Raises OSError if the file is missing."""
-    return SourceFile(path, digest_of_file(path, parsed), _content_digest(path, parsed), tuple(names))
+    front_matter = digest_of_content("\n".join(parsed.front_matter.splitlines()).encode())
+    content = _content_digest(path, parsed)
+    return SourceFile(path, digest_of_file(path, parsed), content, tuple(names), front_matter)
 
 
 def find_source(

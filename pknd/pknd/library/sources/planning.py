@@ -255,9 +255,9 @@ def _may_be_unchanged(
     The digest also changes when a newer pkn gives the same file another title or other tags, or converts the
     file in another way.
     """
-    if file.content and file.content == source.file.content:
-        return True
     is_generated = file.path.is_relative_to(EXPORTS_ROOT) or is_converted(db, source.path)
+    if file.content and file.content == source.file.content:
+        return is_generated or source.file.front_matter in (None, file.front_matter)
     return is_generated and file_version.record.time < (CONVERTS_SINCE.get(db) or 0)
 
 

@@ -318,3 +318,12 @@ async def test_after_a_restore_a_published_file_is_only_noted(ben, tmp_path):
         assert (await bring(ann, book))["imported"] == 0
         await bring(ann, book, {"leave.md": LEAVE.replace("Thirty", "Fourty").replace("The end", "Bye")})
         assert await text(ben) == LEAVE.replace("Thirty", "Forty").replace("The end", "Bye")
+
+
+@pytest.mark.slow
+async def test_new_front_matter_brings_a_page_back_from_the_trash(ann, tmp_path):
+    await bring(ann, book := tmp_path / "book", {"leave.md": "---\ntags: [hr]\n---\n" + LEAVE}, pages=True)
+    await ann.daemon.library.items.retract("Leave", trash=True)
+    summary = await bring(ann, book, {"leave.md": "---\ntags: [holidays]\n---\n" + LEAVE}, pages=True)
+    assert "brings it back" in named(summary["cautions"])["leave.md"]
+    assert await tree(ann) == ["/ Leave"] and (await seen(ann.daemon, "Leave")).tags == ("holidays",)

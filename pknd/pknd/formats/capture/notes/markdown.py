@@ -74,6 +74,7 @@ def capture_markdown(
         url=metadata.url,
         links=links,
         hidden_links=tuple(sorted(hidden_links - set(links))),
+        front_matter=text[: text.rfind(body)] if body else text,
         stated_title=metadata.title,
         heading=heading or None,
         exported_id=front_matter.exported_id,

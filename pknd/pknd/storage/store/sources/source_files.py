@@ -23,7 +23,7 @@ from pknd.storage.store.sources.standalone import forget_standalone
 
 # Size of the hashes that mark retracted files. Only hashes are stored, since path and text must be erased.
 _MARK_HASH_BYTES = 16
-_COLUMNS = "path, digest, item, record, content, names"
+_COLUMNS = "path, digest, item, record, content, names, front_matter"
 
 
 @value_class
@@ -37,6 +37,8 @@ class SourceFile:
     """A digest of the content alone. It is empty if there is no content, and None until it is computed."""
     names: tuple[str, ...] = ()
     """The aliases and titles by which links may refer to the file."""
+    front_matter: bytes | None = None
+    """A digest of the front matter as written. It is empty if there is none, and None if it is not known."""
 
 
 @value_class
@@ -152,7 +154,7 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
     insert_rows(
         db,
         f"INSERT OR REPLACE INTO source ({_COLUMNS})",
-        6,
+        7,
         [
             (
                 os.fsencode(source.path),
@@ -161,6 +163,7 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
                 source.record,
                 source.file.content,
                 _encode_names(source.file.names),
+                source.file.front_matter,
             )
             for source in sources
         ],
@@ -170,8 +173,11 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
 def update_source_details(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
     """Update the files' digests and names."""
     db.executemany(
-        "UPDATE source SET digest = ?, content = ?, names = ? WHERE path = ?",
-        [(file.digest, file.content, _encode_names(file.names), os.fsencode(file.path)) for file in files],
+        "UPDATE source SET digest = ?, content = ?, names = ?, front_matter = ? WHERE path = ?",
+        [
+            (file.digest, file.content, _encode_names(file.names), file.front_matter, os.fsencode(file.path))
+            for file in files
+        ],
     )
 
 
@@ -275,11 +281,17 @@ def has_sources(db: sqlite3.Connection) -> bool:
 def _select_sources(db: sqlite3.Connection, where: str, *values: bytes) -> list[Source]:
     return [
         Source(
-            SourceFile(Path(os.fsdecode(path)), digest, content, tuple(json.loads(names)) if names else ()),
+            SourceFile(
+                Path(os.fsdecode(path)),
+                digest,
+                content,
+                tuple(json.loads(names)) if names else (),
+                front_matter,
+            ),
             Cid(item),
             Cid(record),
         )
-        for path, digest, item, record, content, names in db.execute(
+        for path, digest, item, record, content, names, front_matter in db.execute(
             f"SELECT {_COLUMNS} FROM source WHERE {where}",  # noqa: S608 - of this module
             values,
         )

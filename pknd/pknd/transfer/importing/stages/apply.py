@@ -25,6 +25,7 @@ from pknd.library.sources.planning import FilePlan
 from pknd.storage.store.settings import UNSHOWN_KNOWN
 from pknd.storage.store.sources.kept_back import hash_path
 from pknd.storage.store.sources.source_files import (
+    SourceFile,
     mark_maybe_retracted,
     move_source,
     put_sources,
@@ -247,8 +248,7 @@ async def _update_unchanged_sources(job: ImportJob, import_plan: ImportPlan) -> 
     files_with_new_details = [
         plan.file
         for plan in unchanged.values()
-        if plan.source is not None
-        and (plan.source.file.content, plan.source.file.names) != (plan.file.content, plan.file.names)
+        if plan.source is not None and _details_of(plan.source.file) != _details_of(plan.file)
     ]
 
     matched_sources = [
@@ -267,3 +267,7 @@ async def _update_unchanged_sources(job: ImportJob, import_plan: ImportPlan) -> 
 
 def _missing_links_note(path: Path, error: DomainError) -> FileNote:
     return FileNote(format_path(path), joined("imported, but some links are missing", error.line()))
+
+
+def _details_of(file: SourceFile) -> tuple[object, ...]:
+    return file.content, file.names, file.front_matter
