@@ -72,10 +72,11 @@ from pknd.storage.store.news.unread import (
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
 from pknd.storage.store.records.discussion.conversations import read_side
 from pknd.storage.store.records.discussion.remarks import current_remark
+from pknd.storage.store.records.items.audience_changes import redirect_notice_of
 from pknd.storage.store.records.items.places import is_blank_front_page
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.items.version_list import count_versions, distinct_versions
-from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_record
 from pknd.storage.store.settings import ENTRIES_COUNTED
 
 LineReader = Callable[[sqlite3.Connection, NewsEntry], NewsLine]
@@ -505,7 +506,7 @@ def _build_line(
         # A short comment is shown whole.
         if is_mention and remark.comment and len(remark.comment.text) > _SHORT_COMMENT_CHARS:
             mention_line = find_mention_line(view, latest_remark, remark.comment.text)
-        stored = current_version(db, state.item) or heads[0]
+        stored = current_version(db, state.item) or _notice_of(db, state) or heads[0]
     elif event:
         event, item = correct_event(db, event, state)
         stored = stored if event == LATE else current_version(db, item) or stored
@@ -523,6 +524,9 @@ def _build_line(
             db, files, view, [version for version in heads if mentions_user(version, view.me)]
         )
     summary = summary_of(db, stored, view, holders)
+    if entry.piece.remark and not (event or state.heads):
+        # The item's own id would lead on to its new copy, which lacks the comment.
+        summary = replace(summary, item=summary.id)
     if stored.record.item is not None and not (event or entry.piece.remark):
         # An edit of a kept note or a referral is the editor's own.
         summary = replace(summary, speaker=None, kept_by=None, carrier=None)
@@ -556,6 +560,11 @@ def _build_line(
         contributor = Contributor(did_key(actor), *view.name(actor), own=actor == view.me)
         return replace(line, event=event, by=contributor, event_time=time)
     return replace(line, plain_quote=plain_markdown(line.quote).strip())
+
+
+def _notice_of(db: sqlite3.Connection, state: ItemState) -> StoredRecord | None:
+    notice = redirect_notice_of(db, state.item)
+    return None if notice is None else get_record(db, notice.id)
 
 
 def _diff_base_number(db: sqlite3.Connection, version: StoredRecord, number: int | None) -> int | None:

@@ -6,15 +6,18 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.roles import RoleRequest
-from pkn_protocol.control.work import RetractRequest
+from pkn_protocol.control.work import ImportRequest, RetractRequest
+from pknd.faces.news_links import news_address
 from tests.support.apart import Apart, awake, visit
 from tests.support.audience_changes import PICTURE, change_audience, imported, lists
 from tests.support.authoring import seen, text_of
+from tests.support.folders import write
 from tests.support.inside import Inside
 from tests.support.live import editor
 from tests.support.machines import another_machine, join, meet
+from tests.support.page import browser_of
 from tests.support.recognition import publish, recording
 from tests.support.settling import settle
 from tests.support.sharing import rows
@@ -297,15 +300,22 @@ async def test_both_writers_of_a_shared_draft_get_it_when_it_missed_the_move(tmp
 
 
 async def test_a_draft_returns_to_the_old_page_when_the_import_that_moved_it_is_undone(tmp_path):
-    vault = tmp_path / "vault"
+    vault = write(tmp_path / "vault", {"router.md": TEXT})
     async with wiki(tmp_path, "Ann", "Ben") as people:
         ann, ben = people
-        await imported(ann.daemon, vault, CIRCLE, router_md=TEXT)
+
+        async def import_pages(audience):
+            async for _ in ann.daemon.transfer.work.import_paths(
+                ImportRequest((str(vault),), audience, pages=True)
+            ):
+                pass
+
+        await import_pages(CIRCLE)
         await settle()
         item = (await seen(ben.daemon, "Router")).item
-        await ann.daemon.library.items.edit(item, EditRequest(kind=Kind.PAGE))
-        async with unaware_of(imported(ann.daemon, vault, "public"), people, ben):
+        async with unaware_of(import_pages("public"), people, ben):
             await change(ben, item, "at the desk", "twice")
+        await lists(ben.daemon, "Router:public")
         assert [draft.audience for draft in await drafts(ben)] == ["public"]
 
         async for _ in ann.daemon.library.items.retract_all(RetractRequest(last_import=True)):
@@ -314,3 +324,25 @@ async def test_a_draft_returns_to_the_old_page_when_the_import_that_moved_it_is_
         await lists(ben.daemon, f"Router:{CIRCLE}")
         [draft] = await drafts(ben)
         assert (draft.item, draft.text) == (item, TEXT.replace("at the desk", "twice"))
+
+
+async def test_a_comment_that_missed_the_move_is_news_for_the_readers_it_was_written_for(tmp_path):
+    async with wiki(tmp_path, "Ann", "Ben") as people:
+        ann, ben = people
+        item = await page(ann, TEXT)
+        async with unaware_of(change_audience(ann.daemon, item, "public"), people, ben):
+            await ben.daemon.library.remarks.comment(item, CommentRequest("The desk has closed."))
+        news = ann.daemon.finding.news
+        [line] = await news.list_inbox(limit=9, bundled=True)
+        assert line.comment and (line.comment.text, line.item.title) == (
+            "The desk has closed.",
+            "Router (moved)",
+        )
+        assert not (await seen(ann.daemon, "Router")).comments
+        assert [comment.id for comment in (await seen(ann.daemon, line.item.item)).comments] == [
+            line.comment.id
+        ]
+        async with browser_of(ann.daemon) as browser:
+            assert "The desk has closed." in (await browser.get("/inbox"))[1]
+            assert "The desk has closed." in (await browser.get(news_address(line)))[1]
+        assert not await news.list_inbox(limit=9, bundled=True)

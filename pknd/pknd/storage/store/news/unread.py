@@ -106,6 +106,12 @@ _TRASH_EVENTS = (TRASHED, RESTORED, REVIVED, OWN_REVIVED)
 _MOVE_EVENTS = (MOVED_IN, MOVED_OUT, REFILED)
 _HAS_STATE = "EXISTS (SELECT 1 FROM item_state WHERE item_state.item = record.item AND ({}))"
 _ITEM_EXISTS = _HAS_STATE.format("live OR trashed NOT NULL OR ended NOT NULL")
+_IS_COMMENT_ON_MOVED_ITEM = (
+    "(record.kind = 'comment'"
+    " AND NOT EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND one.head) AND EXISTS"
+    " (SELECT 1 FROM record AS one WHERE one.item = record.item AND +one.is_notice AND +one.shown))"
+)
+"""SQL condition: a comment stays with an item that has got more readers, so only the news leads to it."""
 _IS_ERASED = (
     "EXISTS (SELECT 1 FROM news AS too"  # noqa: S608
     f" WHERE too.about = record.item AND too.event = '{ERASED}' AND too.actor = record.author)"
@@ -406,10 +412,10 @@ def _visibility_clause(now: int) -> tuple[str, list[object]]:
 
 def _visible_item_clause(now: int, *, leads: bool = False) -> tuple[str, list[object]]:
     item_clause, values = filter_clauses(ItemFilter(now=now, in_transit=True, leads=leads), "one")
+    is_listed = f"EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND {item_clause})"  # noqa: S608
     clause = (
-        "(record.expires IS NULL OR record.expires > ?) AND record.time <= ?"  # noqa: S608
-        f" AND {not_blocked_sql()}"
-        f" AND EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND {item_clause})"
+        "(record.expires IS NULL OR record.expires > ?) AND record.time <= ?"
+        f" AND {not_blocked_sql()} AND ({is_listed} OR {_IS_COMMENT_ON_MOVED_ITEM})"
     )
     return clause, [now, now + MAX_AHEAD_MS, *values]
 
