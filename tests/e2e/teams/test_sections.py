@@ -294,3 +294,22 @@ def test_a_writer_on_release_0_3_writes_for_a_leaver_until_the_removal_arrives(t
         )
         assert not dario.asked_of_disk("SELECT 1 FROM epoch WHERE tag = ?", tag)
         bruno.start()
+
+
+@pytest.mark.slow
+async def test_a_new_computer_has_a_section_whose_first_admin_has_left(team: list[Member]) -> None:
+    anna, bruno, chiara, dario, elena = team
+    await elena.stop()
+    await bruno.daemon.social.circles.create("board", CircleRequest(("Chiara", "Dario"), team="aero"))
+    await settle()
+    await bruno.daemon.social.circles.promote("board", CircleRequest(("Dario",), yes=True))
+    await write(chiara, "Budget", "board")
+    await settle()
+    await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",), yes=True))
+    await settle()
+    await bruno.stop()
+    await join(laptop := another_machine(chiara), chiara)
+    async with laptop.running():
+        await all_meet(laptop, chiara, dario)
+        assert await listed(laptop) == await listed(chiara) == [("aero", None), ("board", "aero")]
+        assert titles(laptop) == {"Budget"}

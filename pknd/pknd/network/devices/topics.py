@@ -34,10 +34,12 @@ from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.settings import (
     CIRCLE_CHOICE,
     LEADS_BY_DEFAULT,
+    MEMBER_ELSEWHERE,
     SENDS_QUERIES_TO_TEAM,
     SKIPPED_QUESTION,
     TEAM_OF_TWO,
 )
+from pknd.storage.store.social.circle_members import participations
 from pknd.storage.store.social.circles import circle_choices, set_circle_choice
 from pknd.storage.store.social.device_names import device_names, set_device_name
 from pknd.storage.store.social.disputes import forget_changes, forgotten_changes
@@ -169,6 +171,20 @@ def _read_circle_choices(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]
 
 def _write_circle_choice(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
     set_circle_choice(db, name, is_in=value == b"in")
+
+
+def _read_participations(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    """Read the circles that the user is in without a choice. The admin who added the user may leave later."""
+    choices = circle_choices(db)
+    return {
+        circle: b"in" if is_in_circle else b"out"
+        for circle, is_in_circle in participations(db, keys.author).items()
+        if circle not in choices
+    }
+
+
+def _write_participation(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    MEMBER_ELSEWHERE.of(name).put(db, value == b"in")
 
 
 def _read_team_search_flags(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -415,6 +431,7 @@ TOPICS: Mapping[str, Topic] = {
     PETNAME: Topic(_read_petnames, _write_petname, can_unset=True),
     "chosen": Topic(_read_chosen_petnames, _write_chosen_petname),
     "circle": Topic(_read_circle_choices, _write_circle_choice),
+    "member": Topic(_read_participations, _write_participation),
     "searches": Topic(_read_team_search_flags, _write_team_search_flag),
     "pair": Topic(_read_teams_of_two, _write_team_of_two),
     "skipped": Topic(_read_skipped_questions, _write_skipped_question, can_unset=True),

@@ -33,7 +33,7 @@ from pknd.storage.store.index.doubted_authors import all_doubted_authors
 from pknd.storage.store.records.admission.removed_devices import removals_by_device
 from pknd.storage.store.settings import LEADS_BY_DEFAULT, SENDS_QUERIES_TO_TEAM, TEAM_OF_TWO
 from pknd.storage.store.social.acquaintances import acquaintances
-from pknd.storage.store.social.circle_members import recorded_circles, recorded_members
+from pknd.storage.store.social.circle_members import participations, recorded_circles, recorded_members
 from pknd.storage.store.social.circles import circle_choices
 from pknd.storage.store.social.people import Claims, Opinion, chosen_petnames, opinions, read_claims
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
@@ -452,7 +452,7 @@ def is_participant(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> b
     is_added_by_admin = (
         is_added_by_team_admin(circle, team, me) and me in team.people and _has_consented(db, me, team)
     )
-    return is_added_by_admin or recorded_circles(db, me).get(circle.id, False)
+    return is_added_by_admin or participations(db, me).get(circle.id, False)
 
 
 def _has_consented(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
@@ -460,7 +460,7 @@ def _has_consented(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> b
         return choice
     sponsors = circle.added_by(me)
     # Untrusting one admin, who may have left, does not take the user out of the other admins' circle.
-    if circle.admins - sponsors and recorded_circles(db, me).get(circle.id):
+    if circle.admins - sponsors and participations(db, me).get(circle.id):
         return True
     trust_query = "SELECT 1 FROM person WHERE author = ? AND trust = ?"
     return me in sponsors or any(

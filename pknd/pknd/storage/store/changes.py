@@ -163,6 +163,7 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
         "UPDATE ON feed WHEN (new.url, new.title) <> (old.url, old.title)",
         "INSERT ON epoch",
         "INSERT ON device_retraction",
+        f"INSERT ON circle_member WHEN new.person = {OWNER_SQL}",
         *(
             f"INSERT ON setting WHEN new.key GLOB '{family}*'"
             for family in (

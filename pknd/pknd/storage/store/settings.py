@@ -116,6 +116,7 @@ CIRCLE_CHOICE = Setting("circle:", _flag_codec(b"in"))  # by circle: whether the
 SENDS_QUERIES_TO_TEAM = Setting(
     "searches:", _flag_codec(b"1")
 )  # by team: whether the user's queries go to its members
+MEMBER_ELSEWHERE = Setting("member:", _flag_codec(b"in"))  # by circle: another own device takes part in it
 TEAM_OF_TWO = Setting("pair:", _flag_codec(b"1"))  # by team: an introduction made it
 OFFERED_TEAM = Setting("offered:", BYTES)  # by such a team, until its offer ends: the offer's enclosure
 ACCEPTED_OFFER = Setting("accepted-offer:", _flag_codec(b"1"))  # by a link's pin: it came as an introduction

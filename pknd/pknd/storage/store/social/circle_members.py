@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.team import AnyCircle
+from pknd.storage.store.settings import MEMBER_ELSEWHERE
 
 
 class MembershipChange(NamedTuple):
@@ -46,6 +47,11 @@ def recorded_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
         circle: bool(present)
         for circle, present in db.execute("SELECT circle, present FROM circle_member WHERE person = ?", (me,))
     }
+
+
+def participations(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
+    """Like `recorded_circles`, but believe the user's other devices about circles that are new here."""
+    return MEMBER_ELSEWHERE.members(db) | recorded_circles(db, me)
 
 
 def recorded_members(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
