@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import ENDED_MOVED, Body, Record
 from pknd.daemon import Daemon
 from pknd.library.deleting.plans import plan_item_erasure
-from pknd.library.publishing.gate import Gate, UnsignedRecord, check_stored, sign_draft
+from pknd.library.publishing.gate import Gate, UnsignedRecord, sign_draft
 from pknd.library.publishing.preconditions import Precondition
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.storage.store.records.admission.former_members import DELETING_KINDS
@@ -38,7 +38,7 @@ async def forge(daemon: Daemon, *drafts: UnsignedRecord) -> None:
     def work(db: sqlite3.Connection) -> list[Record]:
         gate = Gate(db, env, daemon.social.people.view)
         for record in (sign_draft(env, draft) for draft in drafts):
-            check_stored(gate.store(record, use_older_keys=record.kind in DELETING_KINDS), record)
+            gate.store(record, use_older_keys=record.kind in DELETING_KINDS)
         return gate.to_announce
 
     daemon.network.announce(await env.store.write(work))

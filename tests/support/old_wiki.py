@@ -9,7 +9,7 @@ import sqlite3
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from functools import partial
-from itertools import count
+from itertools import count, groupby
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Protocol
@@ -31,6 +31,8 @@ from pknd.library.contents.payloads import plan_payload
 from pknd.library.publishing.gate import Gate, UnsignedRecord, sign_draft
 from pknd.library.publishing.storing import store_versions
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
+from pknd.storage.store.records.admission.batch import IncomingRecord
+from pknd.storage.store.records.admission.ingest import IngestOutcome
 from tests.support.authoring import seen
 from tests.support.forging import publish_unplanned
 from tests.support.inside import Inside
@@ -261,10 +263,13 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
     def store(some: list[SignedDraft], db: sqlite3.Connection) -> None:
         # Each writer's own device seals.
         gates = {one.env.keys.author: Gate(db, one.env, publisher.people) for one in people}
-        gate: Any = SimpleNamespace(
-            seal=lambda record: gates[record.author].seal(record), store_hidden=lambda *_: None
-        )
-        store_versions(db, anna.env, gate, some, near=publisher.people.trust_network)
+
+        def store_as_writers(versions: list[IncomingRecord]) -> list[IngestOutcome]:
+            runs = groupby(versions, key=lambda version: version.record.author)
+            return [outcome for author, run in runs for outcome in gates[author].store_versions(list(run))]
+
+        gate: Any = SimpleNamespace(store_versions=store_as_writers, store_hidden=lambda *_: None)
+        store_versions(db, anna.env, gate, some)
         sent[:] = [record for one in gates.values() for record in one.to_announce]
 
     sent = list[Record]()

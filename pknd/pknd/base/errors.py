@@ -61,7 +61,9 @@ def summarise_error(error: BaseException) -> DomainError:
     )
 
 
-def removed_computer_error() -> DomainError:
-    """Build the refusal of a change on a computer that the user has removed."""
-    hint = Notice("use another one", NextStep(Step.REUSE_DEVICE))
-    return DomainError(ErrorCode.CONFLICT, "this computer was removed from your devices", hint)
+class ComputerRemoved(DomainError):
+    """Refusal of a change on a computer that the user has removed."""
+
+    def __init__(self) -> None:
+        hint = Notice("use another one", NextStep(Step.REUSE_DEVICE))
+        super().__init__(ErrorCode.CONFLICT, "this computer was removed from your devices", hint)

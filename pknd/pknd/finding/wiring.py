@@ -37,6 +37,7 @@ from pknd.network.channel.connection import Connection
 from pknd.network.handlers import PeerHandlers
 from pknd.network.sync.intake import IngestResult
 from pknd.network.wiring import NetworkWing
+from pknd.social.people.writing_loops import writing_loop
 from pknd.social.wiring import SocialWing
 from pknd.storage.wiring import StorageWing
 
@@ -194,8 +195,8 @@ class FindingWing:
         """Create the indexer of texts, which only runs in the background, and return all loops by name."""
         text_indexer = TextIndexer(self._env, self.index_media_reader, on_false_sketch=self._people.refresh)
         return {
-            "referrals": self.relay.run,
-            "introductions": self.introductions.run,
+            "referrals": writing_loop(self._people, self.relay.run),
+            "introductions": writing_loop(self._people, self.introductions.run),
             "texts": text_indexer.run,
             "copies": self.copies.run,
             "meaning": self.meaning.run,

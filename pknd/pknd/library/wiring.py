@@ -43,6 +43,7 @@ from pknd.library.templates import Templates
 from pknd.network.reach.holders import reach_device
 from pknd.network.wiring import NetworkWing
 from pknd.social.people.identity import Identity
+from pknd.social.people.writing_loops import writing_loop
 from pknd.social.wiring import SocialWing
 from pknd.storage.config.settings import Config
 from pknd.storage.wiring import StorageWing
@@ -149,26 +150,31 @@ class LibraryWing:
         """Create the services that only run in the background, and return all loops by name."""
         env = self._env
         network = self._network
+        people = self._people
         publisher = self.publisher
         join_publisher = JoinPublisher(env, publisher)
         missed_notices = MissedNotices(env, publisher, self.items.erasing)
         erased_work_saver = ErasedWorkSaver(env, publisher, self.items.retracting)
         draft_sweeper = DraftSweeper(env, publisher, self.items, self.live, self.drafts)
         return {
-            "pass on": self.remark_relay.run,
-            "edits": partial(self.editing.suggestions.run, network.sync),
-            "audience changes": partial(self.repeated_audience_changes.run, network.caught_up_with_devices),
+            "pass on": writing_loop(people, self.remark_relay.run),
+            "edits": writing_loop(people, partial(self.editing.suggestions.run, network.sync)),
+            "audience changes": writing_loop(
+                people, partial(self.repeated_audience_changes.run, network.caught_up_with_devices)
+            ),
             "misread": self.misread_items.run,
-            "web pages": partial(convert_web_pages, env, publisher),
-            "joins": partial(join_publisher.run, network.sync),
-            "missed notices": partial(missed_notices.run, network.sync.wait_until_caught_up),
-            "kept words": partial(erased_work_saver.run, network.sync),
+            "web pages": writing_loop(people, partial(convert_web_pages, env, publisher)),
+            "joins": writing_loop(people, partial(join_publisher.run, network.sync)),
+            "missed notices": writing_loop(
+                people, partial(missed_notices.run, network.sync.wait_until_caught_up)
+            ),
+            "kept words": writing_loop(people, partial(erased_work_saver.run, network.sync)),
             "drafts": draft_sweeper.run,
-            "shared versions": self.live.run,
+            "shared versions": writing_loop(people, self.live.run),
             "writers": self._colleagues.run,
-            "recognition": self.recognition.run,
+            "recognition": writing_loop(people, self.recognition.run),
             "unlinked files": partial(track_unlinked_files, env.store),
-            "dropped parts": partial(retract_dropped_parts, env.store, publisher),
+            "dropped parts": writing_loop(people, partial(retract_dropped_parts, env.store, publisher)),
             "shelf": self.shelf.run,
         }
 

@@ -69,6 +69,7 @@ from pknd.social.circles.control.service import CircleService
 from pknd.social.people.device_removal import DeviceRemoval
 from pknd.social.people.devices import Devices
 from pknd.social.people.recovery_writer import RecoveryWriter
+from pknd.social.people.writing_loops import writing_loop
 from pknd.social.wiring import SocialWing
 from pknd.storage.config.settings import Config
 from pknd.storage.store.records.lookup import get_record
@@ -340,20 +341,20 @@ class NetworkWing:
         return {
             "sync": self.sync.run,
             "leads": self.leads.run,
-            "remember": self.recovery_writer.run,
+            "remember": writing_loop(self._people, self.recovery_writer.run),
             "fetch": self.fetcher.run,
             "lead texts": self.lead_texts.run,
             "dial": self.dialer.run,
             "port": self.port_mapper.run,
             "reach": self.reach.run,
             "tor": self.reach.tor.run,
-            "mirror": self.mirror.run,
-            "join": self.joining.run,
+            "mirror": writing_loop(self._people, self.mirror.run),
+            "join": writing_loop(self._people, self.joining.run),
             "changes": self.changes.run,
             "mailboxes": self.mailboxes.run,
-            "seats": self.seats.run,
+            "seats": writing_loop(self._people, self.seats.run),
             "own state": self.exchange.run,
-            "redate": self.redating.run,
+            "redate": writing_loop(self._people, self.redating.run),
             "lookout": partial(self._discovery_timer.run, self._search_for_peers, self._expects_guests),
             "listen": self._listen_when_possible,
             "watch": self._watch_network,

@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+from pkn_protocol.control.status import LogLevel
+from pknd.base import log
+from pknd.base.errors import ComputerRemoved
 from pknd.social.circles.control.roles import RoleCommands
 from pknd.social.circles.control.service import CircleService
 from pknd.social.people.default_audience import UserSettings
@@ -19,8 +24,7 @@ async def open_social(storage: StorageWing) -> SocialWing:
     First write the records of a new identity, and resume an unfinished device removal or recovery.
     """
     env = storage.env
-    settings = storage.config.config
-    await env.store.write(lambda db: write_founding_records(db, env, settings.name))
+    await _write_founding_records(storage)
     await env.store.write(lambda db: OWNER.put(db, env.keys.author))
     await env.store.write(lambda db: DEVICE.put(db, env.keys.device))
     await env.store.write(lambda db: resume_removals(db, env.keys.device))
@@ -28,6 +32,19 @@ async def open_social(storage: StorageWing) -> SocialWing:
     await social.recovery.resume()
     await social.people.refresh()
     return social
+
+
+async def _write_founding_records(storage: StorageWing) -> None:
+    env = storage.env
+    name = storage.config.config.name
+    try:
+        await env.store.write(lambda db: write_founding_records(db, env, name))
+    except ComputerRemoved:
+        # The name was set while no daemon ran. It must not surface once the home has a new key.
+        log.event("people.name_refused", LogLevel.WARNING, reason="this computer was removed")
+        await env.store.write(lambda db: write_founding_records(db, env, None))
+        with suppress(OSError):  # Settings that cannot be written must not prevent the start.
+            await storage.config.unset("name")
 
 
 class SocialWing:

@@ -13,6 +13,7 @@ from pknd.library.contents.verifier import Verifier
 from pknd.library.wiring import LibraryWing
 from pknd.network.peers.mdns import has_network
 from pknd.network.wiring import NetworkWing
+from pknd.social.people.writing_loops import writing_loop
 from pknd.social.wiring import SocialWing
 from pknd.storage.wiring import StorageWing
 from pknd.transfer.exporting.bundle_in import BundleImport
@@ -51,7 +52,7 @@ class TransferWing:
         self._create_imports(network, library)
         self._create_exports(library, finding, start_site)
         self.loops: dict[str, Loop] = {
-            "feeds": partial(self.refresher.run, network.caught_up_with_devices),
+            "feeds": writing_loop(social.people, partial(self.refresher.run, network.caught_up_with_devices)),
             "folders": self.folders.run,
         }
 

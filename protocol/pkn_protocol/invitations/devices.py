@@ -5,7 +5,7 @@ from __future__ import annotations
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.cbor import decode, encode
-from pkn_protocol.records.codec import countersign_device, decode_record, sign_record, verify_record
+from pkn_protocol.records.codec import countersign_device, decode_record, sign_record, verify_record  # noqa: TID251
 from pkn_protocol.records.fields import BadField, Fields, checked_bytes, checked_list
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device, Record

@@ -19,7 +19,7 @@ from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import BOX_BYTES, KEY_BYTES, NONCE_BYTES, TAG_BYTES
 from pkn_protocol.records.cbor import BadEncoding
-from pkn_protocol.records.codec import decode_record, sign_record, verify_record
+from pkn_protocol.records.codec import decode_record, sign_record, verify_record  # noqa: TID251
 from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.ids import AuthorId, BadId, DeviceId, did_key, parse_did_key
 from pkn_protocol.records.model import Grant, Record, Sealed

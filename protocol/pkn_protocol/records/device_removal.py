@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from pkn_protocol.records.cbor import Value
-from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.codec import sign_record  # noqa: TID251
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, cid_digest, raw_cid, record_cid
 from pkn_protocol.records.model import DeviceRetraction, Payload, Record
 from pkn_protocol.records.signing import SigningKey

@@ -18,7 +18,7 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import BOX_BYTES, KEY_BYTES, NONCE_BYTES
 from pkn_protocol.records.cbor import BadEncoding, Value, decode, encode
 from pkn_protocol.records.circles import seal_box
-from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.codec import sign_record  # noqa: TID251
 from pkn_protocol.records.fields import BadField, Fields, checked_list
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record, Unknown

@@ -13,7 +13,7 @@ from typing import TypeAlias
 from pkn_protocol.records.bodies import KEY_BYTES, TAG_BYTES
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.circles import EpochKey
-from pkn_protocol.records.codec import decode_record, sign_record, verify_record
+from pkn_protocol.records.codec import decode_record, sign_record, verify_record  # noqa: TID251
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
 from pkn_protocol.records.limits import KIND_BYTES, TIME_MOST

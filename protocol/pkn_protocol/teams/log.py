@@ -33,7 +33,7 @@ from pkn_protocol.teams.changes import (
     ReaderLink,
     Remove,
     SetMailbox,
-    sign_change,
+    sign_change,  # noqa: TID251
 )
 
 A = TypeVar("A", bound=Act)

@@ -6,28 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from pkn_protocol.control.device_removal import RemoveDeviceRequest
 from pknd.base.errors import DomainError
 from tests.support.apart import awake
 from tests.support.inside import Inside
-from tests.support.machines import another_machine, join
-from tests.support.settling import settle
+from tests.support.removed import removed_laptop
 from tests.support.sharing import type_words
 
 pytestmark = pytest.mark.slow
-
-
-async def removed_laptop(desk: Inside) -> Inside:
-    """Return a stopped laptop that knows that `desk` has removed it."""
-    laptop = another_machine(desk)
-    async with desk.running():
-        await join(laptop, desk)
-        async with awake(laptop):
-            request = RemoveDeviceRequest(force=True)
-            await desk.daemon.network.device_removal.remove_device(laptop.env.keys.device.hex(), request)
-            await settle(15)
-            assert (await laptop.daemon.faces.report.status()).removed
-    return laptop
 
 
 async def test_a_refused_name_is_not_kept_and_spoils_no_other_setting(tmp_path: Path) -> None:
@@ -40,6 +25,17 @@ async def test_a_refused_name_is_not_kept_and_spoils_no_other_setting(tmp_path: 
         assert await settings.setting("name") == name
         assert (await settings.set("give_leads", "false")).value == "false"
     assert "Mallory" not in (laptop.folder / "config.toml").read_text()
+    type_words(laptop, desk, new_key=True)
+    async with awake(laptop) as daemon:
+        assert (await daemon.library.identity.identity()).name == "Anna"
+
+
+async def test_a_name_that_was_set_while_it_was_off_is_not_kept(tmp_path: Path) -> None:
+    laptop = await removed_laptop(desk := Inside("Anna", tmp_path))
+    laptop.settings.clear()
+    (laptop.folder / "config.toml").write_text('name = "Mallory"\n')
+    async with awake(laptop) as daemon:
+        assert (await daemon.social.settings.setting("name")).value == "Anna"
     type_words(laptop, desk, new_key=True)
     async with awake(laptop) as daemon:
         assert (await daemon.library.identity.identity()).name == "Anna"

@@ -3,11 +3,22 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 
 from aiohttp import web
 
 from pknd.base.tasks import Tasks
 from pknd.faces.control.replies import SHUTDOWN_SECONDS, Handler
+
+
+def check_before(check: Callable[[], None], handler: Handler) -> Handler:
+    """Wrap a handler so that it does nothing if `check` raises."""
+
+    async def run_checked(request: web.Request) -> web.StreamResponse:
+        check()
+        return await handler(request)
+
+    return run_checked
 
 
 class Mutations:

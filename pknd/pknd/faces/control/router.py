@@ -14,7 +14,8 @@ from pkn_protocol.control.codec import Json, to_json
 from pkn_protocol.control.routes import Request, Result, Route, Stream
 from pkn_protocol.control.stream import STREAM_KEY, StreamEvent
 from pknd.base.services import QueryUpdate
-from pknd.faces.control.mutations import Mutations
+from pknd.faces.control.mutations import Mutations, check_before
+from pknd.faces.control.removed_computer import works_when_removed
 from pknd.faces.control.replies import Handler, Streams, json_reply
 from pknd.faces.control.requests import read_arguments
 
@@ -24,7 +25,14 @@ _ResultOrEventStream: TypeAlias = Awaitable[Result] | AsyncGenerator[object, Non
 class Router:
     """Adapter that adds declared routes to an aiohttp application, each with the function that answers it."""
 
-    def __init__(self, application: web.Application, mutations: Mutations, streams: Streams) -> None:
+    def __init__(
+        self,
+        application: web.Application,
+        mutations: Mutations,
+        streams: Streams,
+        check_not_removed: Callable[[], None],
+    ) -> None:
+        self._check_not_removed = check_not_removed
         self._application = application
         self._mutation_shield = mutations
         self._stream_responder = streams
@@ -83,7 +91,9 @@ class Router:
             self._application.add_routes(
                 [web.route(route.method, path, partial(_dispatch_by_query_flag, handlers))]
             )
-        handlers[route.switch] = handler
+        handlers[route.switch] = (
+            handler if works_when_removed(route) else check_before(self._check_not_removed, handler)
+        )
 
 
 async def _dispatch_by_query_flag(

@@ -142,7 +142,8 @@ def _build_application(services: Services, mutations: Mutations, streams: Stream
         client_max_size=0,
     )
     application.on_response_prepare.append(partial(_add_headers, services))
-    bind_all_routes(Router(application, mutations, streams), services)
+    router = Router(application, mutations, streams, services.social.people.check_not_removed)
+    bind_all_routes(router, services)
     return application
 
 

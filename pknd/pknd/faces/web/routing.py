@@ -34,6 +34,12 @@ class WebRoute:
     """Whether the route needs no cookie. It must show no personal data, or have its own secret in the URL."""
     proxied: bool = False
     """Whether this computer's server answers the route through a reverse proxy too."""
+    when_removed: bool = False
+    """Whether a removed computer runs this POST. It refuses all others before they act.
+
+    Such a form changes nothing for other people. Or it only publishes a text, and gives that text back when
+    the store refuses it.
+    """
 
 
 get = partial(WebRoute, "GET")

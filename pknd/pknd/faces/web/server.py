@@ -12,7 +12,7 @@ from pkn_protocol.control.errors import http_status
 from pkn_protocol.control.items import MAX_COPIED_BYTES
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
-from pknd.faces.control.mutations import Mutations
+from pknd.faces.control.mutations import Mutations, check_before
 from pknd.faces.control.remote_results import remote_results_middleware
 from pknd.faces.control.replies import Handler, explain_error
 from pknd.faces.web import cross_site, static_files
@@ -174,6 +174,8 @@ def build_guarded_app(
     for route in routes:
         # A request that changes something is finished, even if the browser goes away.
         handler = mutations.shield(route.handler) if route.method == "POST" else route.handler
+        if route.method == "POST" and not route.when_removed:
+            handler = check_before(face.social.people.check_not_removed, handler)
         app[ROUTES].add(replace(route, handler=handler))
     return app
 

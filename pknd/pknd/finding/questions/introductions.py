@@ -119,7 +119,6 @@ class Introductions:
 
     async def _send_offer(self, ref: str, addressee: Addressee, comment_text: str) -> Remark:
         """Create a team of two, and send its invitation link as an enclosure."""
-        self._social_wing.people.check_not_removed()
         view = self._social_wing.people.view
         store = self._env.store
         my_name = public_name(view, view.me)
@@ -168,8 +167,6 @@ class Introductions:
 
     async def _clean_up_ended_offers(self) -> None:
         """Remove the links of expired or withdrawn offers, and delete their teams if nobody joined."""
-        if self._social_wing.people.is_this_device_removed:
-            return
         store = self._env.store
         async with self._offer_lock:
             ended_offers = await store.read(self._find_ended_offers)

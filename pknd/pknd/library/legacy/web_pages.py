@@ -19,16 +19,14 @@ from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import with_web_page
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import stored_versions
 from pknd.storage.store.settings import DEVICE
 
 
 async def convert_web_pages(env: Environment, publisher: Publisher) -> None:
-    if await env.store.read(lambda db: removed_at(db, env.keys.author, env.keys.device)) is None:
-        for (item,) in await env.store.read(lambda db: db.execute("SELECT item FROM web_page").fetchall()):
-            await publisher.commit_plan(partial(_plan_conversion, item=item))
+    for (item,) in await env.store.read(lambda db: db.execute("SELECT item FROM web_page").fetchall()):
+        await publisher.commit_plan(partial(_plan_conversion, item=item))
 
 
 def _plan_conversion(db: sqlite3.Connection, item: Cid) -> list[UnsignedRecord]:

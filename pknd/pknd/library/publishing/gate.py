@@ -1,9 +1,9 @@
-"""The gate: the single write path by which the user's records enter the store.
+"""The gate: the checks and the choice of keys for all that the user publishes, in front of `OwnRecords`.
 
 It reads roles and keys inside the storing transaction, so no record gets a key that was retired before.
 
-The file has `UnsignedRecord` and the functions that draft and sign one, then `Gate`, then two checks for
-before and after a write.
+The file has `UnsignedRecord` and the functions that draft and sign one, then `Gate`, then a check for
+before a write.
 """
 
 from __future__ import annotations
@@ -14,10 +14,9 @@ from dataclasses import field, replace
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import BadEncoding, Value
-from pkn_protocol.records.circles import EpochKey, seal_record  # noqa: TID251 - the gate itself
-from pkn_protocol.records.codec import RecordError, sign_record
+from pkn_protocol.records.circles import EpochKey
+from pkn_protocol.records.codec import RecordError
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
@@ -27,7 +26,7 @@ from pkn_protocol.records.recognised import RecognisedPart, recognition_kind_of,
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.saved_pages import SavedPage, encode_saved_page
 from pkn_protocol.values import value_class
-from pknd.base.errors import DomainError, removed_computer_error
+from pknd.base.errors import DomainError
 from pknd.library.publishing.next_version import time_after
 from pknd.library.publishing.preconditions import Precondition
 from pknd.library.versions.editors import check_may_edit
@@ -39,12 +38,13 @@ from pknd.social.trust.former_readers import earlier_keys, key_holders
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, ensure_current_key
 from pknd.social.trust.view import PeopleView, is_participant
 from pknd.storage.environment import Environment
+from pknd.storage.own_records import OwnRecords, sign_own
+from pknd.storage.store.records.admission.batch import IncomingRecord
 from pknd.storage.store.records.admission.former_members import is_stored_item, needs_writer_role
-from pknd.storage.store.records.admission.ingest import IngestOutcome, IngestStatus, ingest, scope_of
-from pknd.storage.store.records.admission.refusals import DEVICE_REMOVED
+from pknd.storage.store.records.admission.ingest import IngestOutcome
 from pknd.storage.store.records.discussion.recognised import stored_words, version_of_part
 from pknd.storage.store.records.items.states import current_version, state_of
-from pknd.storage.store.records.items.versions import refresh_stale_items
+from pknd.storage.store.records.items.versions import PUBLIC_SCOPE, refresh_stale_items
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.teams import known_circle
@@ -141,12 +141,11 @@ def sign_draft(
     if time is None:
         time = time_after(env.now(), [draft.after])
     try:
-        return sign_record(
-            author=env.keys.author,
-            key=env.keys.device_key,
+        return sign_own(
+            env,
+            draft.kind,
+            draft.body,
             time=time,
-            kind=draft.kind,
-            body=draft.body,
             audience=None if draft.audience == PUBLIC else draft.audience,
             item=draft.item,
             replaces=draft.replaces,
@@ -171,7 +170,8 @@ class Gate:
         self._view = view
         self._views: dict[str, PeopleView] = {}
         self._epoch_key_by_audience: dict[str, EpochKey] = {}
-        self.to_announce: list[Record] = []
+        self._own_records = OwnRecords(db, env, near=view.trust_network)
+        self.to_announce = self._own_records.to_announce
         """The records to announce after the commit."""
         self.has_changed_team = False
         """Whether the caller must have the circles read again before it announces the records."""
@@ -190,51 +190,43 @@ class Gate:
         self._check_role(record, audience, needs_admin=needs_admin)
         self._current_key(audience)  # This raises if the user cannot get the key.
 
-    def seal(self, record: Record, readers_of: Cid | None = None) -> Record:
-        """Return a record as peers get it. Unless it is public, it is sealed with its audience's key."""
-        wire_record = record
-        if record.audience is not None:
-            key = self._find_past_key(record.audience, readers_of) or self._current_key(record.audience)
-            wire_record = self._seal_with_key(record, key)
-        self.to_announce.append(wire_record)
-        return wire_record
-
     def store(
         self, record: Record, *, use_older_keys: bool = False, readers_of: Cid | None = None
     ) -> IngestOutcome:
-        """Seal and store a record that has no payload."""
+        """Seal and store a record that has no payload. Raises DomainError if the store refuses it."""
         if record.kind == DROP:
             self._copy_inherited_page_or_words(record)
-        db = self._db
-        now = self._env.now()
-        wire_record = self.seal(record, readers_of)
-        older_keys = earlier_keys(db, record, except_tag=scope_of(wire_record)) if use_older_keys else []
-        plaintext_record = None if wire_record is record else record
-        outcome = ingest(db, wire_record, now=now, inner=plaintext_record, near=self._view.trust_network)
-        for key in older_keys:
-            copy = self._seal_with_key(record, key)
-            if ingest(db, copy, now=now, inner=record).status is IngestStatus.ADDED:
-                self.to_announce.append(copy)
+        key = self._choose_key(record, readers_of)
+        scope = PUBLIC_SCOPE if key is None else key.tag
+        older_keys = earlier_keys(self._db, record, except_tag=scope) if use_older_keys else []
+        outcome = self._own_records.store(record, key)
+        for older_key in older_keys:
+            self._own_records.reseal(record, older_key)
         return outcome
+
+    def store_versions(self, versions: Sequence[IncomingRecord]) -> list[IngestOutcome]:
+        """Seal and store versions together. Raises DomainError if the store refuses one."""
+        with_keys = [(version, self._choose_key(version.record)) for version in versions]
+        return self._own_records.store_many(with_keys)
 
     def store_hidden(self, text: Record, passages: Sequence[Insertion]) -> None:
         """Store the private comments that were cut from a text, for the user's devices alone."""
         if not passages:
             return
         for fields in hidden_fields(text.id, passages):
-            self._store_accompanying_record(_draft_private_companion(text, fields), text)
+            self._sign_and_store(_draft_private_companion(text, fields))
             # The other devices need this record before the text.
             self.to_announce.insert(0, self.to_announce.pop())
 
     def store_web_page(self, version: Record, page: SavedPage) -> None:
         """Store the web page of a bookmark's version, for the user's devices alone."""
         for draft in web_page_drafts(version, page):
-            self._store_accompanying_record(draft, version)
+            self._sign_and_store(draft)
 
     def store_words(self, version: Record, parts: Iterable[RecognisedPart]) -> None:
         """Store a file's recognised words, for the readers of `version`."""
         for draft in recognised_word_drafts(version, parts):
-            self._store_accompanying_record(draft, version)
+            self._sign_and_store(draft)
 
     def renew_words(self, version: Record) -> None:
         """Store a file's recognised words again for `version`, if the existing ones do not suffice.
@@ -267,11 +259,8 @@ class Gate:
         if record.is_item and record.item is not None:
             check_may_edit(state_of(db, record.item), view)
 
-    def _store_accompanying_record(self, draft: UnsignedRecord, subject: Record) -> None:
-        """Sign and store a record that accompanies `subject`. A refusal is reported as one of `subject`."""
-        record = sign_draft(self._env, draft)
-        outcome = self.store(record, readers_of=draft.readers_of)
-        check_stored(outcome, subject)
+    def _sign_and_store(self, draft: UnsignedRecord) -> None:
+        self.store(sign_draft(self._env, draft), readers_of=draft.readers_of)
 
     def _copy_recognised_words(self, version: Record, needs_copy: Callable[[Cid | None], bool]) -> None:
         parts = stored_words(self._db, version).parts
@@ -291,6 +280,12 @@ class Gate:
         borrowed_page = saved_page(self._db, head_version.record)
         if borrowed_page:
             self.store_web_page(head_version.record, borrowed_page)
+
+    def _choose_key(self, record: Record, readers_of: Cid | None = None) -> EpochKey | None:
+        """Return the key that seals a record, or None if the record is public."""
+        if record.audience is None:
+            return None
+        return self._find_past_key(record.audience, readers_of) or self._current_key(record.audience)
 
     def _find_past_key(self, audience: str, version: Cid | None) -> EpochKey | None:
         """Return the older key that sealed a team's version, or None if the current key will do.
@@ -315,10 +310,6 @@ class Gate:
         # The connections must know of each stored removal before this record is announced.
         self.has_changed_team = True
         return epoch.key
-
-    def _seal_with_key(self, record: Record, key: EpochKey) -> Record:
-        nonce = self._env.random_bytes(NONCE_BYTES)
-        return seal_record(record, epoch=key, key=self._env.keys.device_key, nonce=nonce)
 
     def _refreshed_view(self, audience: str) -> PeopleView:
         """Return the view with one circle read again from the store.
@@ -386,20 +377,6 @@ def check_writable(view: PeopleView, audience: str) -> None:
         problem = stale_members_message(view, view.circles[audience], stale_members)
         raise DomainError(ErrorCode.CONFLICT, problem)
     check_writer(view, audience)
-
-
-def check_stored(outcome: IngestOutcome, record: Record) -> None:
-    """Raise DomainError unless the store has added the record, or had it already."""
-    if outcome.status is IngestStatus.RETRACTED:
-        raise DomainError(ErrorCode.RETRACTED, "it was deleted", "publish the text as a new page or note")
-    if outcome.reason == DEVICE_REMOVED:
-        raise removed_computer_error()
-    if outcome.status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
-        raise DomainError(
-            ErrorCode.CONFLICT,
-            f"the store refused your {record.kind}: {outcome.reason or outcome.status}",
-            "check this computer's clock",
-        )
 
 
 def _not_a_member_error(audience: str) -> DomainError:

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.values import value_class
@@ -21,7 +21,6 @@ from pknd.library.publishing.gate import (
     Gate,
     TransactionStep,
     UnsignedRecord,
-    check_stored,
     sign_draft,
 )
 from pknd.library.publishing.preconditions import Precondition, WriteConflict
@@ -38,7 +37,7 @@ from pknd.storage.store.contents.blocks import (
 )
 from pknd.storage.store.contents.copied_files import register_copied_file, write_file_blocks
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
+from pknd.storage.store.records.admission.batch import IncomingRecord
 from pknd.storage.store.records.admission.ingest import IngestOutcome
 from pknd.storage.store.records.discussion.recognised import stored_words
 from pknd.storage.store.sources.kept_back import release_published
@@ -86,7 +85,7 @@ class Commit:
         records = self._sign_and_admit_drafts(gate)
 
         if versions:
-            store_versions(db, self.env, gate, versions, near=self.people.view.trust_network)
+            store_versions(db, self.env, gate, versions)
         stored = self._store_drafts(gate, records)
         # Recognised words are renewed only now, since an erasure may just have cleaned them.
         for version in versions:
@@ -118,7 +117,6 @@ class Commit:
         stored = []
         for draft, record in zip(self.drafts, records, strict=True):
             outcome = gate.store(record, use_older_keys=draft.use_older_keys, readers_of=draft.readers_of)
-            check_stored(outcome, record)
             gate.store_hidden(record, draft.hidden)
             stored.append((record, outcome))
         return stored
@@ -132,25 +130,17 @@ class Commit:
 
 
 def store_versions(
-    db: sqlite3.Connection,
-    env: Environment,
-    gate: Gate,
-    versions: Sequence[SignedDraft],
-    *,
-    near: Collection[AuthorId],
+    db: sqlite3.Connection, env: Environment, gate: Gate, versions: Sequence[SignedDraft]
 ) -> None:
-    """Seal and store versions that the gate has admitted. `near` is passed on to `ingest_many`."""
+    """Seal and store versions that the gate has admitted."""
     files = env.store.files
-    sealed_records = []
     for version in versions:
         # The web page comes first, so that the index finds it.
         _store_web_page(db, gate, version)
-        sealed_records.append(_seal_version(gate, version))
-    outcomes = ingest_many(db, sealed_records, now=env.now(), near=near)
+    outcomes = gate.store_versions([_as_incoming(version) for version in versions])
 
     blocks: list[tuple[Cid, bytes, int]] = []
     for version, outcome in zip(versions, outcomes, strict=True):
-        check_stored(outcome, version.record)
         _register_blocks_on_disk(db, files, version, outcome.rowid)
         if version.plan is not None:
             blocks += [(cid, block, outcome.rowid) for cid, block in version.plan.blocks]
@@ -175,9 +165,8 @@ def _store_web_page(db: sqlite3.Connection, gate: Gate, version: SignedDraft) ->
         gate.store_web_page(version.record, page)
 
 
-def _seal_version(gate: Gate, version: SignedDraft) -> IncomingRecord:
-    inner = None if version.record.audience is None else version.record
-    return IncomingRecord(gate.seal(version.record), inner, version.sketch, complete=version.plan is not None)
+def _as_incoming(version: SignedDraft) -> IncomingRecord:
+    return IncomingRecord(version.record, text=version.sketch, complete=version.plan is not None)
 
 
 def _register_blocks_on_disk(

@@ -26,7 +26,6 @@ from pknd.storage.store.records.admission.relayed import (
     remarks_to_relay,
     supporting_records,
 )
-from pknd.storage.store.records.admission.removed_devices import removed_at
 
 _BATCH_SIZE = 16
 """Number of comments and ratings forwarded in one transaction. Such a transaction takes about 10 ms."""
@@ -65,9 +64,6 @@ class RemarkRelay:
 
     def _has_pending_work(self, db: sqlite3.Connection) -> bool:
         me = self._env.keys.author
-        if removed_at(db, me, self._env.keys.device) is not None:
-            # The store refuses this device's records, so the work would never be done.
-            return False
         return bool(remarks_to_relay(db, me, limit=1) or outdated_relays(db, me, limit=1))
 
     def _write_batch(self, db: sqlite3.Connection) -> list[Record]:

@@ -23,7 +23,7 @@ from pknd.network.invitations.service import InvitationService
 from pknd.social.people.devices import name_if_unnamed
 from pknd.storage.environment import Environment
 from pknd.storage.keys.author_key import load_author_key
-from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.own_records import OwnRecords
 from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.social.people import device_block, devices_of
 
@@ -104,9 +104,7 @@ class DeviceInvitations:
         def store_device(db: sqlite3.Connection) -> bytes:
             if record is not None:
                 mark_used(db)
-                outcome = ingest(db, record, now=self._env.now())
-                if outcome.status not in (IngestStatus.ADDED, IngestStatus.KNOWN):
-                    raise DomainError(ErrorCode.CONFLICT, f"the new device was refused: {outcome.reason}")
+                OwnRecords(db, self._env).store(record)
                 name_if_unnamed(db, device_consent.device, guest.name)
             return self._build_reply(db, device_consent.device)
 

@@ -7,19 +7,26 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.settings import CONFIG, TRUST, UNSET, OwnSetting, own_setting, sign_setting
+from pkn_protocol.records.settings import (
+    CONFIG,
+    TRUST,
+    UNSET,
+    OwnSetting,
+    own_setting,
+    sign_setting,  # noqa: TID251 - settings have a table of their own
+)
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.devices.topics import TOPICS, trust_since
 from pknd.social.people.devices import name_if_unnamed
 from pknd.storage.environment import Environment
+from pknd.storage.own_records import is_this_device_removed
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.admission.removed_devices import (
     is_listed_as_valid,
     removal_notices,
-    removed_at,
 )
 from pknd.storage.store.social.own_settings import (
     StoredSetting,
@@ -63,7 +70,7 @@ class OwnState:
         """
         db = self.db
         keys = self.env.keys
-        if removed_at(db, keys.author, keys.device) is not None:
+        if is_this_device_removed(db, self.env):
             return set()
         name_if_unnamed(db, keys.device)
         topics = self._replace_invalidated_settings()

@@ -85,7 +85,6 @@ class JoinService:
             DomainError: the text is not an invitation, or the invitation has expired, is used or is the
                 user's own. Nothing is changed in these cases.
         """
-        self._people.check_not_removed()
         content = self.check_invitation(request.invitation)
         petname = self._check_petname(request.petname, content)
         now = self._env.now()

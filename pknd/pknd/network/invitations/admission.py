@@ -78,12 +78,14 @@ class InvitationHost:
     async def answer(self, peer: PeerAuthenticated, message: m.Join | m.Seat) -> m.Joined:
         """Answer a request to join or leave. The work goes on even if the connection ends.
 
-        A local fault, such as a full disk, is no refusal. The guest is asked to try again later.
+        A local fault, such as a full disk or this computer's removal, is no refusal.
+        The guest is asked to try again later.
         """
         return await asyncio.shield(self._tasks.begin(self._handle_request(peer, message)))
 
     async def _handle_request(self, peer: PeerAuthenticated, message: m.Join | m.Seat) -> m.Joined:
         try:
+            self._people.check_not_removed()
             if isinstance(message, m.Join):
                 circle = await self._env.store.read(
                     lambda db: find_proved_circle(db, self._env.keys.author, peer.transcript, message)

@@ -348,8 +348,6 @@ class Joiner:
         if now > content.expires + (REMEMBERED_MS if saved.is_secret_sent else CLOCK_TOLERANCE_MS):
             await self._end_attempt(attempt, EXPIRED_MESSAGE)
             return
-        # Asking would use the invitation up.
-        self._people.check_not_removed()
         try:
             connection, reply = await self._ask_inviter(attempt)
         except InviterNotReached:

@@ -96,7 +96,6 @@ class InvitationService:
             DomainError: the requested lifetime is too long, a name or an address is invalid, or the user has
                 too many invitations.
         """
-        self._people.check_not_removed()
         minutes = DEFAULT_MINUTES if request.minutes is None else request.minutes
         if not 1 <= minutes <= MAX_MINUTES:
             raise DomainError(

@@ -13,7 +13,7 @@ from pkn_protocol.control.device_removal import RemovedDevice, RemoveDeviceReque
 from pkn_protocol.control.devices import OwnDevice
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import Notice, NoticeCode
-from pkn_protocol.records.device_removal import removal_records
+from pkn_protocol.records.device_removal import removal_records  # noqa: TID251 - stored by OwnRecords
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.signing import Ed25519Key
@@ -28,7 +28,7 @@ from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
 from pknd.storage.environment import Environment
 from pknd.storage.keys.author_key import load_author_key
-from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.own_records import OwnRecords
 from pknd.storage.store.records.admission.removed_devices import ids_listed_as_valid, removed_at
 from pknd.storage.store.records.admission.void_records import delete_void_records
 from pknd.storage.store.social.circles import rosters, unrecovered_circles
@@ -194,17 +194,13 @@ class DeviceRemoval:
             valid_ids = plan.valid_ids | ids_listed_as_valid(db, me, device)
             # The time tells the parts of one removal from those of another.
             records = removal_records(key, device, valid_ids, time=max(now, (earlier_removal or 0) + 1))
+        own_records = OwnRecords(db, env)
         for record in records:
-            if (outcome := ingest(db, record, now=now)).status is not IngestStatus.ADDED:
-                raise DomainError(
-                    ErrorCode.CONFLICT,
-                    f"the store refused the removal: {outcome.reason}",
-                    "check this computer's clock",
-                )
+            own_records.store(record)
         # Ingesting deletes nothing in a home that once had this key.
         delete_void_records(db, me, device)
         restore_state(db, me, decryption_keys, now=now)
-        return plan, records + rotate_circle_keys(db, env, roster_intruders)
+        return plan, own_records.to_announce + rotate_circle_keys(db, env, roster_intruders)
 
 
 def _find_roster_intruders(db: sqlite3.Connection, void_ids: Collection[Cid]) -> dict[str, set[AuthorId]]:

@@ -7,14 +7,13 @@ import sqlite3
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.invitations.devices import Consent
-from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.model import Profile, Record
 from pknd.base.errors import DomainError
 from pknd.storage.environment import Environment
 from pknd.storage.keys.device_record import read_device_record, save_device_record
 from pknd.storage.keys.secrets import is_recovering
+from pknd.storage.own_records import OwnRecords, sign_own
 from pknd.storage.store.pause import RECOVERY, Rollback, save_rollback
-from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.settings import LEADS_BY_DEFAULT, OWN_STATE, STARTED_WITHOUT_NAME
 from pknd.storage.store.social.people import device_block, device_record_id
@@ -31,8 +30,9 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
 
     Raises:
         DomainError: the `device` record must be signed, but the author's secret key is not on this machine.
+        ComputerRemoved: the name has changed on a removed device.
     """
-    written_records: list[Record] = []
+    own_records = OwnRecords(db, env)
     keys = env.keys
     now = env.now()
     folder = env.home / "keys"
@@ -44,9 +44,7 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
         else:
             # An earlier identity may have been promised that its friends stay unknown to each other.
             LEADS_BY_DEFAULT.put(db, b"")
-        record = record or _sign_device_record(env, now)
-        ingest(db, record, now=now)
-        written_records.append(record)
+        own_records.store(record or _sign_device_record(env, now))
     if OWN_STATE.get(db) is None and own_recovery_records(db, keys.author):
         # The recovery records are older than this database, which was rebuilt from parts of another one.
         begin_recovery(db, now)
@@ -60,21 +58,13 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
         description = (
             profile.record.body.description if profile and isinstance(profile.record.body, Profile) else ""
         )
-        record = sign_record(
-            author=keys.author,
-            key=keys.device_key,
-            time=now,
-            kind="profile",
-            body=Profile(name, description),
-            replaces=(profile.record.id,) if profile is not None else (),
-        )
-        ingest(db, record, now=now)
-        written_records.append(record)
+        replaces = (profile.record.id,) if profile is not None else ()
+        own_records.store(sign_own(env, "profile", Profile(name, description), time=now, replaces=replaces))
     # Write this file last. After a refused start it would look like the remains of a lost database.
     block = device_block(db, keys.device)
     if block is not None and folder.is_dir():
         save_device_record(folder, block)
-    return written_records
+    return own_records.to_announce
 
 
 def _sign_device_record(env: Environment, now: int) -> Record:

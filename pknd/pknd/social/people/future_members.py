@@ -23,7 +23,7 @@ from pkn_protocol.records.rosters import ROSTER_FIELD, NamedCircle, Roster, seal
 from pknd.social.circles.single_owner.rosters import members_without, write_roster
 from pknd.social.people.future_records import CopyWriter, IneffectiveCopy
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.own_records import OwnRecords
 from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.lookup import (
     COLUMNS,
@@ -74,9 +74,9 @@ def redate_kind(db: sqlite3.Connection, env: Environment, kind: str) -> list[Rec
     keys = env.keys
     now = env.now()
     if kind == "device" and keys.author_key is not None:
-        record = Consent.of(keys.author, keys.device_key, now).signed_by(keys.author_key)
-        ingest(db, record, now=now)
-        return [record]
+        own_records = OwnRecords(db, env)
+        own_records.store(Consent.of(keys.author, keys.device_key, now).signed_by(keys.author_key))
+        return own_records.to_announce
     if kind == "recovery":
         OWN_STATE.put(db, b"")  # Their writer replaces them.
         return []

@@ -12,10 +12,8 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
-from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import CidLink, Value
-from pkn_protocol.records.circles import EpochKey, seal_record  # noqa: TID251 - with the original's keys
-from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of
@@ -37,8 +35,8 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.environment import Environment
+from pknd.storage.own_records import OwnRecords, RecordRefused, sign_own
 from pknd.storage.store.records.admission.former_members import DELETING_KINDS
-from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.admission.refusals import CORRECTED_KINDS
 from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.deleting.retract import undo_retraction
@@ -159,19 +157,17 @@ class CopyWriter:
         self._db = db
         self._env = env
         self._time = env.now()
-        self.written: list[Record] = []
+        self._own_records = OwnRecords(db, env)
+        self.written = self._own_records.to_announce
 
     def write(self, template: Record, original: StoredRecord, time: int | None = None) -> Record:
         """Sign and store a copy of `original` that has the fields of `template`. Return the copy."""
-        env = self._env
-        keys = self._env.keys
         self._time += 1
-        record = sign_record(
-            author=keys.author,
-            key=keys.device_key,
+        record = sign_own(
+            self._env,
+            template.kind,
+            template.body,
             time=time or self._time,
-            kind=template.kind,
-            body=template.body,
             audience=template.audience,
             expires=template.expires,
             dated=template.dated,
@@ -179,14 +175,14 @@ class CopyWriter:
             replaces=template.replaces,
             extra=dict(template.extra),
         )
-        sealed = [
-            seal_record(record, epoch=epoch, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
-            for epoch in self._sealing_keys(original)
-        ]
-        wire_records, inner = ([record], None) if record.audience is None else (sealed, record)
-        for wire_record in wire_records:
-            if ingest(self._db, wire_record, now=env.now(), inner=inner).status is IngestStatus.ADDED:
-                self.written.append(wire_record)
+        keys = [] if record.audience is None else self._sealing_keys(original)
+        try:
+            # The store refuses a record for a circle whose keys are all gone.
+            self._own_records.store(record, keys[0] if keys else None)
+        except RecordRefused as error:
+            raise IneffectiveCopy from error
+        for key in keys[1:]:
+            self._own_records.reseal(record, key)
         if not self._db.execute("SELECT 1 FROM record WHERE id = ? AND understood", (record.id,)).fetchone():
             raise IneffectiveCopy
         return record

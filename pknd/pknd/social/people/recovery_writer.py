@@ -15,15 +15,19 @@ from hashlib import blake2b
 
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.cbor import encode
-from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, record_cid
 from pkn_protocol.records.model import Record, Retraction
-from pkn_protocol.records.recovery import KIND, MAX_PARTS, SelfState, recovery_records
+from pkn_protocol.records.recovery import (
+    KIND,
+    MAX_PARTS,
+    SelfState,
+    recovery_records,  # noqa: TID251 - stored by OwnRecords
+)
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
+from pknd.storage.own_records import OwnRecords, sign_own
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.admission.ingest import ingest, scope_of
-from pknd.storage.store.records.admission.removed_devices import removed_at
+from pknd.storage.store.records.admission.ingest import scope_of
 from pknd.storage.store.settings import OWN_STATE
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.people import devices_of
@@ -133,9 +137,6 @@ class RecoveryWriter:
         """
         env = self._env
         me = self._env.keys.author
-        if removed_at(db, me, env.keys.device) is not None:
-            # The store would refuse the records. The state stays due for this home's next key.
-            return []
         state = own_state(db, me)
         series, old_series = plan_recovery_series(db, me)
         records = recovery_records(
@@ -152,20 +153,13 @@ class RecoveryWriter:
             series=series or record_cid(env.random_bytes(KEY_BYTES)),
         )
         records += [
-            sign_record(
-                author=me,
-                key=env.keys.device_key,
-                time=env.now(),
-                kind="retraction",
-                body=Retraction(),
-                item=item,
-            )
-            for item in old_series
+            sign_own(env, "retraction", Retraction(), time=env.now(), item=item) for item in old_series
         ]
+        own_records = OwnRecords(db, env)
         for record in records:
-            ingest(db, record, now=env.now())
+            own_records.store(record)
         OWN_STATE.put(db, _state_digest(state))
-        return records
+        return own_records.to_announce
 
     def _random_seeds(self) -> Iterator[bytes]:
         while True:

@@ -16,7 +16,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record, Vouch
 from pkn_protocol.records.rosters import name_in
-from pknd.base.errors import DomainError, removed_computer_error
+from pknd.base.errors import ComputerRemoved, DomainError
 from pknd.base.listeners import Listeners
 from pknd.social.circles.members.admin_rights import find_new_admins, grant_admin_rights
 from pknd.social.circles.single_owner.key_rotation import devices_needing_rotation, rotate_circle_keys
@@ -52,7 +52,6 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.admission.ingest import scope_of
 from pknd.storage.store.records.admission.relayed import relayed_name_of
-from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.records.items.places import count_notes_by_author
 from pknd.storage.store.records.items.versions import set_near_authors
 from pknd.storage.store.records.quotas.forgetting import forget_blocked
@@ -99,6 +98,7 @@ class People:
         """Lock that makes refreshes take turns, so that an older view cannot replace a newer view."""
         self.changed = Listeners[[]](lambda: env.store.changes.notify(Topic.PEOPLE))
         """Listeners for changes of trust, names or circles. A command returns only after they have run."""
+        self._removal_learnt = asyncio.Event()
         self.view = PeopleView(env.keys.author, {}, {}, {env.keys.author: 0}, {}, {}, {})
 
     def set_dependencies(self, publisher: RecordWriter, *, online: Callable[[], frozenset[AuthorId]]) -> None:
@@ -124,9 +124,16 @@ class People:
         return (self.view.me, self._env.keys.device) in self.view.removed_devices
 
     def check_not_removed(self) -> None:
-        """Raise DomainError on a removed device. A change that the store cannot refuse needs this check."""
+        """Raise ComputerRemoved on a removed device.
+
+        This runs before each request that writes: of the API, of a browser, or of a guest. The store's own
+        refusal would come too late for effects such as using up an invitation.
+        """
         if self.is_this_device_removed:
-            raise removed_computer_error()
+            raise ComputerRemoved
+
+    async def wait_until_removed(self) -> None:
+        await self._removal_learnt.wait()
 
     async def refresh(self) -> None:
         """Rebuild the view from the store.
@@ -146,10 +153,8 @@ class People:
         grants: list[Record] = []
         if await self._env.store.read(lambda db: devices_needing_rotation(db, self._env)):
             grants = await self._env.store.write(lambda db: rotate_circle_keys(db, self._env))
-        if await self._env.store.read(
-            lambda db: circles_needing_repair(db, me) and not removed_at(db, me, self._env.keys.device)
-        ):
-            grants += await self._env.store.write(lambda db: repair_circles(db, self._env))
+        if await self._env.store.read(lambda db: circles_needing_repair(db, me)):
+            grants += await self._write_grants(lambda db: repair_circles(db, self._env))
         async with self._refresh_lock:
             view = await self._env.store.read(build_view)
             if await self._env.store.read(lambda db: available_petnames(db, view)):
@@ -161,6 +166,8 @@ class People:
                 with suppress(DiskFull):
                     await self._env.store.write(lambda db: grant_admin_rights(db, view))
             self.view = await self._hide_leads(view)
+        if self.is_this_device_removed:
+            self._removal_learnt.set()
         if grants and self._publisher is not None:
             self._publisher.announce_stored(grants)
         await self._record_member_changes()
@@ -265,7 +272,6 @@ class People:
         """
         author = await self._resolve_person(ref)
         self._check_not_self(author, "trust")
-        self.check_not_removed()
         typed_petname = validate_petname(petname)
         old_key = None if replaces is None else await self._resolve_replaced(replaces, author)
         if old_key is not None:
@@ -324,7 +330,6 @@ class People:
     async def untrust(self, ref: str) -> Person:
         author = await self._resolve_person(ref)
         self._check_not_self(author, "untrust")
-        self.check_not_removed()
         if (trust := self.view.trust(author)) is not Trust.TRUSTED:
             is_blocked = trust is Trust.BLOCKED
             raise DomainError(
@@ -353,7 +358,6 @@ class People:
     async def block(self, ref: str) -> Person:
         author = await self._resolve_person(ref)
         self._check_not_self(author, "block")
-        self.check_not_removed()
         petname = self.view.petname(author)
         grants: list[Record] = []
 
@@ -371,7 +375,6 @@ class People:
         return replace(await self._describe(author), vouch_withdrawn=was_vouch_withdrawn)
 
     async def unblock(self, ref: str) -> Person:
-        self.check_not_removed()
         author = await self._resolve_person(ref)
         if self.view.trust(author) is not Trust.BLOCKED:
             raise DomainError(ErrorCode.CONFLICT, f"{self.view.label(author)} is not blocked")
@@ -433,9 +436,16 @@ class People:
                 return ensure_current_key(db, env, circle, members)[1]
             return write_grants(db, env, circle, members)
 
-        grants = await env.store.write(write_key_grants)
+        grants = await self._write_grants(write_key_grants)
         if grants and self._publisher is not None:
             self._publisher.announce_stored(grants)
+
+    async def _write_grants(self, write: Callable[[sqlite3.Connection], list[Record]]) -> list[Record]:
+        """Write grants as upkeep. A removed device writes none, and its start or export goes on."""
+        try:
+            return await self._env.store.write(write)
+        except ComputerRemoved:
+            return []
 
     def may_get_key(self, circle: str, reader: AuthorId) -> bool:
         """Tell whether a reader may get a circle's key now.

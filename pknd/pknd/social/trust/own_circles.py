@@ -11,12 +11,11 @@ from collections.abc import Collection
 from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.circles import CIRCLE_FIELD, EpochKey, grant_bodies, grant_boxes
-from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Record
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.admission.ingest import ingest
+from pknd.storage.own_records import OwnRecords, sign_own
 from pknd.storage.store.settings import GRANTED_DEVICES
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epochs_of, latest_grants
 from pknd.storage.store.social.people import devices_of, opinions
@@ -101,23 +100,12 @@ def sign_grants(
     )
     replaced = tuple(grant.id for grant in latest_grants(db, env.keys.author, epoch.tag))[-REPLACES:]
     time = max(env.now(), not_before)
-    records = [
-        sign_record(
-            author=env.keys.author,
-            key=env.keys.device_key,
-            time=time,
-            kind="grant",
-            body=body,
-            replaces=replaced,
-            extra=extra,
-        )
-        for body in bodies
-    ]
-    for record in records:
+    own_records = OwnRecords(db, env)
+    for body in bodies:
         # A change of members counts here at once, also if the last roster lies ahead of the clock.
-        ingest(db, record, now=time)
+        own_records.store(sign_own(env, "grant", body, time=time, replaces=replaced, extra=extra), now=time)
     GRANTED_DEVICES.of(epoch.tag).put(db, b"".join(devices))
-    return records
+    return own_records.to_announce
 
 
 def granted_devices(db: sqlite3.Connection, tag: bytes) -> frozenset[DeviceId]:

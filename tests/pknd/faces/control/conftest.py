@@ -198,6 +198,9 @@ class ScriptedServices:
         await self._script.pause()
         raise DomainError("unreachable", "nobody there", "try later")
 
+    def check_not_removed(self) -> None:
+        """This computer is never removed."""
+
     async def trust(self, ref: str, *, petname: str | None, replaces: str | None) -> Person:
         self._script.asked.append((ref, petname))
         return Person("did:key:z6Mk", "Bea", petname, Trust.TRUSTED, 1, "a b c", 0, 1, False, None, False)

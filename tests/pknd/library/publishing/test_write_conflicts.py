@@ -345,7 +345,7 @@ async def test_a_kill_at_any_step_of_a_move_leaves_the_page_whole(tmp_path: Path
         for name in (DATABASE_NAME, f"{DATABASE_NAME}-wal"):
             shutil.copy(at.ann.folder / name, home.folder)
 
-    def seal(*arguments, real=Gate.seal):
+    def seal(*arguments, real=Gate._choose_key):
         kill()
         return real(*arguments)
 
@@ -373,7 +373,7 @@ async def test_a_kill_at_any_step_of_a_move_leaves_the_page_whole(tmp_path: Path
         await WRITERS["quote"](at)
         await at.ben.stop()
         before, store = await whole(at.ann), at.ann.env.store
-        with patch.object(Gate, "seal", seal), patch.object(store, "erase_traces"):
+        with patch.object(Gate, "_choose_key", seal), patch.object(store, "erase_traces"):
             await change_audience(at.ann.daemon, at.item, audience, others=True)
             await store.write(lambda _: kill())
         after = await whole(at.ann)

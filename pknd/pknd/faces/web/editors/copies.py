@@ -25,7 +25,7 @@ def routes() -> list[WebRoute]:
     return [
         get("/templates", _list_templates, phone=True),
         get("/items/{item}/cut", _open_copy_editor, phone=True),
-        post("/items/{item}/cut", _publish_copy_or_excerpt, phone=True),
+        post("/items/{item}/cut", _publish_copy_or_excerpt, phone=True, when_removed=True),
     ]
 
 

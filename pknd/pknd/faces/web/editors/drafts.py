@@ -32,9 +32,9 @@ def routes() -> list[WebRoute]:
     return [
         get("/drafts", _list_drafts, phone=True),
         get("/drafts/file", _send_draft_file, phone=True),
-        post("/drafts/save", _save_draft, phone=True),
-        post("/drafts/discard", _discard_draft, phone=True),
-        post("/drafts/difference", _compare_texts, phone=True),
+        post("/drafts/save", _save_draft, phone=True, when_removed=True),
+        post("/drafts/discard", _discard_draft, phone=True, when_removed=True),
+        post("/drafts/difference", _compare_texts, phone=True, when_removed=True),
     ]
 
 

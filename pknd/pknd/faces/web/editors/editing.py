@@ -58,7 +58,7 @@ _CONFLICT_SIDE_BY_CHOICE: dict[str, int | None] = {"all": None, **{str(at): at f
 def routes() -> list[WebRoute]:
     return [
         get("/items/{item}/edit", _open_editor, phone=True),
-        post("/items/{item}/edit", _publish_edit, phone=True),
+        post("/items/{item}/edit", _publish_edit, phone=True, when_removed=True),
         post("/items/{item}/tasks", _tick_task, phone=True),
     ]
 

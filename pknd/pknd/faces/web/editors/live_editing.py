@@ -45,8 +45,8 @@ def routes() -> list[WebRoute]:
         get("/pulse", _answer_heartbeats, phone=True),
         get("/items/{item}/writers", _stream_people_editing, phone=True),
         get("/items/{item}/live", _join_shared_draft, phone=True),
-        post("/items/{item}/live/merge", _merge_into_shared_draft, phone=True),
-        post("/items/{item}/live/shared", _strip_hidden_comments, phone=True),
+        post("/items/{item}/live/merge", _merge_into_shared_draft, phone=True, when_removed=True),
+        post("/items/{item}/live/shared", _strip_hidden_comments, phone=True, when_removed=True),
         post("/items/{item}/live/files", _publish_attachment_before_page, phone=True),
     ]
 

@@ -24,8 +24,8 @@ from pknd.library.remarks.quotes import to_record_quote
 def routes() -> list[WebRoute]:
     return [
         get("/items/{item}/threads", _render_threads, phone=True),
-        post("/items/{item}/passages", _locate_passages, phone=True),
-        post("/items/{item}/quotable", _check_quote_is_published, phone=True),
+        post("/items/{item}/passages", _locate_passages, phone=True, when_removed=True),
+        post("/items/{item}/quotable", _check_quote_is_published, phone=True, when_removed=True),
     ]
 
 

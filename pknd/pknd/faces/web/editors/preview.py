@@ -47,7 +47,7 @@ class Preview:
 
 def routes() -> list[WebRoute]:
     return [
-        post("/preview", _show_preview, phone=True),
+        post("/preview", _show_preview, phone=True, when_removed=True),
         get("/pending/{key}/content", _send_pending_picture, phone=True),
     ]
 

@@ -29,7 +29,7 @@ from pknd.faces.web.routing import WebRoute, get, post
 def routes() -> list[WebRoute]:
     return [
         get("/items/{item}/suggest", _open_suggestion_editor, phone=True),
-        post("/items/{item}/suggest", _send_suggestion, phone=True),
+        post("/items/{item}/suggest", _send_suggestion, phone=True, when_removed=True),
         post("/items/{item}/decline", _decline_suggestion, phone=True),
         post("/items/{item}/editors", _set_friends_can_edit),
     ]

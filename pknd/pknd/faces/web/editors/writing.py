@@ -37,7 +37,7 @@ A tab opened under an earlier release sends "yes" instead, which allows forwardi
 def routes() -> list[WebRoute]:
     return [
         get("/write", _open_new_editor, phone=True),
-        post("/write", _publish_new_item, phone=True),
+        post("/write", _publish_new_item, phone=True, when_removed=True),
         get("/complete/folders", _list_folder_completions, phone=True),
     ]
 

@@ -56,7 +56,7 @@ def routes() -> list[WebRoute]:
             "/feeds", _form_handler(_show_feeds, add=_add_feed, refresh=_refresh_feeds, remove=_remove_feed)
         ),
         get("/entries", _show_feed_entries, phone=True),
-        post("/entries", _mark_entries_seen, phone=True),
+        post("/entries", _mark_entries_seen, phone=True, when_removed=True),
         get("/feeds.opml", _export_opml),
         post("/items/{item}/download", _download_media),
         get("/folders", _show_folders),

@@ -40,7 +40,7 @@ _NOBODY_ONLINE = PageNotice(
 
 def routes() -> list[WebRoute]:
     return [
-        post("/news/seen", _mark_news_seen, phone=True),
+        post("/news/seen", _mark_news_seen, phone=True, when_removed=True),
         get("/notices", _show_notices, phone=True),
         get("/events", _stream_home_changes, phone=True),
     ]

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 def routes() -> list[WebRoute]:
     return [
-        post("/notifications", _switch_notifications),
+        post("/notifications", _switch_notifications, when_removed=True),
         get("/notifications/system", _report_system_problem),
         get("/notifications/events", _stream_notifications, phone=True),
     ]

@@ -29,7 +29,10 @@ class WatchButton(NamedTuple):
 
 
 def routes() -> list[WebRoute]:
-    return [get("/watched", _show_watch_list, phone=True), post("/watched", _change_watch, phone=True)]
+    return [
+        get("/watched", _show_watch_list, phone=True),
+        post("/watched", _change_watch, phone=True, when_removed=True),
+    ]
 
 
 async def page_watch_button(face: Face, item: str) -> WatchButton:

@@ -31,7 +31,7 @@ from pknd.library.remarks.seen_readers import ReadersChangedError
 
 def routes() -> list[WebRoute]:
     return [
-        post("/items/{item}/comments", _post_comment, phone=True),
+        post("/items/{item}/comments", _post_comment, phone=True, when_removed=True),
         post("/items/{item}/rating", _item_form_handler(_rate_item), phone=True),
         post("/items/{item}/tags", _item_form_handler(_change_tags), phone=True),
         post("/items/{item}/correct", _item_form_handler(_correct_words)),

@@ -14,7 +14,7 @@ from pknd.library.reading.shelf import TEMPLATES_FOLDER
 def routes() -> list[WebRoute]:
     return [
         get("/viewed", _show_recently_viewed, phone=True),
-        post("/items/{item}/favourite", _set_item_marker, phone=True),
+        post("/items/{item}/favourite", _set_item_marker, phone=True, when_removed=True),
         post("/items/{item}/pin", _set_item_marker, phone=True),
         post("/items/{item}/template", _set_item_marker, phone=True),
     ]

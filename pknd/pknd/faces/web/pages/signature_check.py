@@ -21,7 +21,10 @@ _MAX_SHOWN_BYTES = 2 * 1024 * 1024
 
 
 def routes() -> list[WebRoute]:
-    return [get("/signatures", _show_check_page), post("/signatures", _show_check_page, upload=True)]
+    return [
+        get("/signatures", _show_check_page),
+        post("/signatures", _show_check_page, upload=True, when_removed=True),
+    ]
 
 
 async def _show_check_page(request: web.Request) -> web.StreamResponse:

@@ -29,7 +29,12 @@ _PAGE_BASE_TTL_SECONDS = 24 * 3600
 
 def routes() -> list[WebRoute]:
     return [
-        post("/items/{item}/unsent", partial(_apply_erasures, LRUCache(_MAX_CACHED_PAGE_BASES)), phone=True)
+        post(
+            "/items/{item}/unsent",
+            partial(_apply_erasures, LRUCache(_MAX_CACHED_PAGE_BASES)),
+            phone=True,
+            when_removed=True,
+        )
     ]
 
 

@@ -36,7 +36,7 @@ def routes() -> list[WebRoute]:
         post("/items/{item}/restore", _restore_version, phone=True),
         post("/items/{item}/drop", _drop_old_versions),
         get("/items/{item}/merge", _go_to_conflicts, phone=True),
-        post("/items/{item}/merge", _merge_versions, phone=True),
+        post("/items/{item}/merge", _merge_versions, phone=True, when_removed=True),
     ]
 
 

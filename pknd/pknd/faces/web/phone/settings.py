@@ -14,9 +14,9 @@ from pknd.faces.web.teams.invitations import qr_code
 def routes() -> list[WebRoute]:
     return [
         get("/phones", _show_phones),
-        post("/phones", _start_or_end_pairing),
-        post(r"/phones/{number:\d{1,15}}/remove", _remove_phone),
-        post("/phones/address", _set_outer_address),
+        post("/phones", _start_or_end_pairing, when_removed=True),
+        post(r"/phones/{number:\d{1,15}}/remove", _remove_phone, when_removed=True),
+        post("/phones/address", _set_outer_address, when_removed=True),
     ]
 
 

@@ -36,7 +36,7 @@ The first limit is much higher, because many hits may be a team's pages, which c
 def routes() -> list[WebRoute]:
     return [
         get("/items/{item}/enclose", _choose_note, phone=True),
-        post("/items/{item}/enclose", _send_enclosure, phone=True),
+        post("/items/{item}/enclose", _send_enclosure, phone=True, when_removed=True),
         post("/items/{item}/introduce", _send_introduction),
     ]
 

@@ -15,7 +15,7 @@ _OFFERED_MODEL_NAME = "english"
 
 
 def routes() -> list[WebRoute]:
-    return [post("/meaning/offer", _answer_offer)]
+    return [post("/meaning/offer", _answer_offer, when_removed=True)]
 
 
 async def offered_model_bytes(request: web.Request, detail: ItemDetail) -> int | None:

@@ -20,9 +20,9 @@ from pknd.library.reading.periods import format_moment
 
 def routes() -> list[WebRoute]:
     return [
-        post("/looking", _keep_looking, phone=True),
+        post("/looking", _keep_looking, phone=True, when_removed=True),
         get("/looking/{number}", _show_search, phone=True),
-        post("/looking/{number}/remove", _remove_search, phone=True),
+        post("/looking/{number}/remove", _remove_search, phone=True, when_removed=True),
     ]
 
 

@@ -54,9 +54,9 @@ _MAX_LISTED_ITEMS = 30
 def routes() -> list[WebRoute]:
     return [
         get("/search", _show_results, phone=True),
-        post("/searches", _save_search, phone=True),
-        post("/searches/{name}/remove", _remove_saved_search, phone=True),
-        post("/circles/searches", _set_team_searches),
+        post("/searches", _save_search, phone=True, when_removed=True),
+        post("/searches/{name}/remove", _remove_saved_search, phone=True, when_removed=True),
+        post("/circles/searches", _set_team_searches, when_removed=True),
         get("/tags", _show_tags, phone=True),
         get("/who", _show_experts, phone=True),
     ]

@@ -30,7 +30,7 @@ too many words to be useful.
 def routes() -> list[WebRoute]:
     return [
         get("/complete/people", _complete_people, phone=True),
-        post("/complete/mentions", _find_mentions, phone=True),
+        post("/complete/mentions", _find_mentions, phone=True, when_removed=True),
         get("/complete/question", _show_question_hints, phone=True),
     ]
 

@@ -52,7 +52,7 @@ def routes() -> list[WebRoute]:
         post("/devices/invite", _invite_device),
         post("/devices/{device}/name", _rename_device),
         get("/devices/{device}/remove", _remove_device),
-        post("/devices/{device}/remove", _remove_device),
+        post("/devices/{device}/remove", _remove_device, when_removed=True),
     ]
 
 

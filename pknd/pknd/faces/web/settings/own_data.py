@@ -29,9 +29,9 @@ _CHUNK_BYTES = 1024 * 1024
 def routes() -> list[WebRoute]:
     # All are forms: no link or picture in a text can ask for them.
     return [
-        post("/machine/words", _show_recovery_words),
-        post("/machine/backup", _download_backup),
-        post("/machine/export", _download_export),
+        post("/machine/words", _show_recovery_words, when_removed=True),
+        post("/machine/backup", _download_backup, when_removed=True),
+        post("/machine/export", _download_export, when_removed=True),
     ]
 
 

@@ -22,11 +22,11 @@ def routes() -> list[WebRoute]:
     return [
         get("/restore", _show_restore_sources),
         get(_FORM_ROUTE, _show_form),
-        post(_FORM_ROUTE, _begin_restore),
-        post("/restore/file", _receive_backup, upload=True),
-        post("/restore/cancel", _cancel_restore),
+        post(_FORM_ROUTE, _begin_restore, when_removed=True),
+        post("/restore/file", _receive_backup, upload=True, when_removed=True),
+        post("/restore/cancel", _cancel_restore, when_removed=True),
         get("/restore/state", _show_restore_state),
-        post("/restore/state", _finish_restore),
+        post("/restore/state", _finish_restore, when_removed=True),
     ]
 
 

@@ -14,7 +14,7 @@ from pknd.faces.web.routing import WebRoute, get, post
 def routes() -> list[WebRoute]:
     return [
         get("/review", _show_review),
-        post("/review", _resume_sharing),
+        post("/review", _resume_sharing, when_removed=True),
         post("/review/private", _import_file_as_private),
         post("/review/{kind:person|folder|feed|invitation|join}", _remove_from_review),
     ]

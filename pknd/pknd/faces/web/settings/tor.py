@@ -10,7 +10,7 @@ from pknd.faces.web.routing import WebRoute, get, post
 
 
 def routes() -> list[WebRoute]:
-    return [get("/tor", _show_tor), post("/tor", _set_tor)]
+    return [get("/tor", _show_tor), post("/tor", _set_tor, when_removed=True)]
 
 
 async def _show_tor(request: web.Request) -> web.StreamResponse:

@@ -31,9 +31,9 @@ def routes() -> list[WebRoute]:
         post("/invitations", _invite_or_connect),
         get(r"/invitations/{number:\d{1,15}}", _show_invitation),
         post(r"/invitations/{number:\d{1,15}}/file", _download_invitation),
-        post(r"/invitations/{number:\d{1,15}}/remove", _remove_invitation),
+        post(r"/invitations/{number:\d{1,15}}/remove", _remove_invitation, when_removed=True),
         post("/connect", _invite_or_connect),
-        post(r"/joins/{number:\d{1,15}}/give-up", _give_up_join),
+        post(r"/joins/{number:\d{1,15}}/give-up", _give_up_join, when_removed=True),
     ]
 
 

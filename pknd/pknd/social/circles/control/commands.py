@@ -14,7 +14,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.team import AnyCircle
-from pknd.base.errors import DomainError, removed_computer_error
+from pknd.base.errors import DomainError
 from pknd.social.circles.control.arguments import find_any_circle, resolve_people
 from pknd.social.circles.control.description import describe_circle, with_presence
 from pknd.social.circles.control.section_checks import sort_sections_after_teams
@@ -24,7 +24,6 @@ from pknd.social.circles.membership import Membership, membership
 from pknd.social.circles.teams.continuations import continuation_offers
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.settings import ROSTER_CORRECTED_AT
 from pknd.storage.store.social.teams import known_circle
 
@@ -33,8 +32,6 @@ class PeopleCallbacks(CurrentView, Protocol):
     """The methods of the people service that circles call, declared here to avoid an import cycle."""
 
     online: Callable[[], frozenset[AuthorId]]
-
-    def check_not_removed(self) -> None: ...
 
     async def on_circles_changed(self, grants: Sequence[Record]) -> None: ...
     async def release_circle_keys(self, circles: Iterable[str]) -> None: ...
@@ -140,10 +137,7 @@ class CircleCommands:
         """Run a function that changes a circle's members. Return the members who were told of the change."""
 
         def change(db: sqlite3.Connection) -> list[Record] | None:
-            records = write_change(db, membership(reload_circle(db, circle)))
-            if records and removed_at(db, self._env.keys.author, self._env.keys.device) is not None:
-                raise removed_computer_error()
-            return records
+            return write_change(db, membership(reload_circle(db, circle)))
 
         await self._sync_members(circle.id)
         records = await self._env.store.write(change)

@@ -56,7 +56,6 @@ class ParticipationCommands(CircleCommands):
 
     async def continue_circle(self, ref: str, request: CircleRequest) -> Circle:
         """Make the user the admin of a circle whose admins are gone. A former member may do this too."""
-        self._people.check_not_removed()
         env = self._env
         view = self._people.view
         online = self._people.online()
@@ -101,7 +100,6 @@ class ParticipationCommands(CircleCommands):
 
     async def leave(self, ref: str, request: CircleRequest = _DEFAULT_CIRCLE_REQUEST) -> Circle:
         """Leave a circle, or decline a member's offer to become the circle's new admin."""
-        self._people.check_not_removed()
         store = self._env.store
         view = self._people.view
         if "/" in ref and (offer := await store.read(lambda db: find_offer(db, view, ref))):
@@ -138,7 +136,6 @@ class ParticipationCommands(CircleCommands):
 
     async def join(self, ref: str, request: CircleRequest = _DEFAULT_CIRCLE_REQUEST) -> Circle:
         """Join a circle, ask an admin to rejoin it, or accept another member's takeover of it."""
-        self._people.check_not_removed()
         store = self._env.store
         view = self._people.view
         if variant := await store.read(

@@ -56,7 +56,6 @@ class CircleService(SectionCommands, ParticipationCommands):
 
     async def create(self, name: str, request: CircleRequest) -> Circle:
         """Create a circle with the user as its owner."""
-        self._people.check_not_removed()
         if request.team is not None:
             return await self.new_section(name, request.team, request)
         view = self._people.view
@@ -115,7 +114,6 @@ class CircleService(SectionCommands, ParticipationCommands):
 
     async def revoke_links(self, ref: str) -> Circle:
         """Revoke all invitations to a circle, including those of other admins."""
-        self._people.check_not_removed()
         view = self._people.view
         circle = find_managed_circle(view, ref)
 

@@ -13,10 +13,8 @@ from hashlib import sha256
 
 from pkn_protocol.pages.rights import Rights
 from pkn_protocol.pages.state import PAGE
-from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import Value
-from pkn_protocol.records.circles import EpochKey, seal_record  # noqa: TID251 - with the key of its change
-from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.departures import KIND, DeparturePart, departure_fields, departure_part, listed_from
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -28,6 +26,7 @@ from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 from pknd.social.circles.members.admin_rights import authorised_departures
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
+from pknd.storage.own_records import OwnRecords, sign_own
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.admission.departures import (
     apply_departure,
@@ -41,7 +40,6 @@ from pknd.storage.store.records.admission.former_members import (
     has_reader_role,
     is_stored_item,
 )
-from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import gather_knowledge
 from pknd.storage.store.records.lookup import decode_stored, get_record
@@ -63,24 +61,12 @@ def write_sealed(
 
     `epoch` is the circle's key to encrypt with. `time` is the records' date, by default now.
     """
-    keys = env.keys
-    now = env.now()
-    sealed_records = []
-    for extra_fields in fields:
-        record = sign_record(
-            author=keys.author,
-            key=keys.device_key,
-            time=now if time is None else time,
-            kind=kind,
-            body=Unknown(),
-            audience=circle,
-            expires=expires,
-            extra=extra_fields,
-        )
-        sealed = seal_record(record, epoch=epoch, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
-        if ingest(db, sealed, now=now, inner=record).status is IngestStatus.ADDED:
-            sealed_records.append(sealed)
-    return sealed_records
+    own_records = OwnRecords(db, env)
+    date = env.now() if time is None else time
+    for extra in fields:
+        record = sign_own(env, kind, Unknown(), time=date, audience=circle, expires=expires, extra=extra)
+        own_records.store(record, epoch)
+    return own_records.to_announce
 
 
 def write_departure(

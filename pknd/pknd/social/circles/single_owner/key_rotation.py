@@ -12,7 +12,8 @@ from pknd.social.circles.single_owner.rosters import members_without, write_rost
 from pknd.social.trust.own_circles import write_grants
 from pknd.social.trust.view import read_view
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.admission.removed_devices import is_removal_complete, removed_at
+from pknd.storage.own_records import is_this_device_removed
+from pknd.storage.store.records.admission.removed_devices import is_removal_complete
 from pknd.storage.store.social.circles import circles_of, end_epoch
 from pknd.storage.store.social.own_settings import undo_void_settings
 from pknd.storage.store.social.teams import owned_roster_circles
@@ -25,7 +26,7 @@ REMOVAL_WINDOW_MS = 30 * 24 * 3_600_000
 def devices_needing_rotation(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorId, DeviceId]]:
     """List the removed devices that may still know a circle's current key."""
     me = env.keys.author
-    if removed_at(db, me, env.keys.device) is not None:
+    if is_this_device_removed(db, env):
         return []
     # Skip people who recently removed `MAX_DEVICE_REMOVALS` devices or more, since those may be fake.
     rows = db.execute(

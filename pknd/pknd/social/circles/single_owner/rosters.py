@@ -10,7 +10,6 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
 from pkn_protocol.records.circles import EpochKey, seal_box
-from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.limits import EARLIER_KEYS
 from pkn_protocol.records.membership import Membership
@@ -30,6 +29,7 @@ from pkn_protocol.teams.team import AnyCircle
 from pknd.social.circles.members.departures import write_departure
 from pknd.social.trust.own_circles import TRUSTED, begin_epoch, sign_grants
 from pknd.storage.environment import Environment
+from pknd.storage.own_records import sign_own
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.admission.removed_devices import is_void
 from pknd.storage.store.records.lookup import get_record
@@ -332,10 +332,5 @@ def _owner_grant_blocks(db: sqlite3.Connection, owner: AuthorId, tag: bytes) -> 
 
 def _sign_device_grant(env: Environment, epoch: EpochKey, owner: AuthorId, device: DeviceId) -> Record:
     box = seal_box(epoch.secret, device, env.random_bytes(KEY_BYTES))
-    return sign_record(
-        author=env.keys.author,
-        key=env.keys.device_key,
-        time=env.now(),
-        kind="grant",
-        body=Grant(epoch.tag, epoch.epoch_id, (box,), owner=owner),
-    )
+    # Only that device gets this grant, so it is not stored.
+    return sign_own(env, "grant", Grant(epoch.tag, epoch.epoch_id, (box,), owner=owner), time=env.now())

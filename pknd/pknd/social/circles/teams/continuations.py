@@ -13,7 +13,14 @@ from typing import TypeVar
 from pkn_protocol.invitations.invitation import Invitation
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
-from pkn_protocol.teams.changes import Add, Change, Link, ReaderLink, Remove, sign_change
+from pkn_protocol.teams.changes import (
+    Add,
+    Change,
+    Link,
+    ReaderLink,
+    Remove,
+    sign_change,  # noqa: TID251 - for a team's log
+)
 from pkn_protocol.teams.continuing import carried_over, may_offer
 from pkn_protocol.teams.log import ORIGINAL
 from pkn_protocol.teams.team import AnyCircle, Team

@@ -7,14 +7,12 @@ from __future__ import annotations
 
 import sqlite3
 
-from pkn_protocol.records.bodies import NONCE_BYTES
-from pkn_protocol.records.circles import seal_record  # noqa: TID251 - for records that are stored
 from pkn_protocol.records.model import Record
 from pknd.social.circles.teams.sections import read_stale_members
 from pknd.social.circles.teams.team_upkeep import may_auto_update
 from pknd.social.circles.teams.team_writer import TeamWriter
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.own_records import OwnRecords
 from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.social.disputes import forgotten_epoch_tags
 from pknd.storage.store.social.teams import team_of
@@ -31,7 +29,7 @@ def reseal_records(db: sqlite3.Connection, env: Environment, circle: str) -> lis
     No other member has the discarded key. Return the re-encrypted records.
     """
     keys = env.keys
-    resealed_records = []
+    own_records = OwnRecords(db, env)
     if not needs_resealing(db, env, circle):
         return []
     key = TeamWriter(db, env, circle).ensure_key()
@@ -43,9 +41,7 @@ def reseal_records(db: sqlite3.Connection, env: Environment, circle: str) -> lis
             (tag, keys.author),
         )
         for inner in [record for (block,) in rows if (record := decode_stored(block)).by == keys.device]:
-            sealed = seal_record(inner, epoch=key, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
-            if ingest(db, sealed, now=env.now(), inner=inner).status is IngestStatus.ADDED:
-                resealed_records.append(sealed)
+            own_records.reseal(inner, key)
         # Peers get a content by the scope of the record inside.
         db.execute(
             "UPDATE record SET scope = ?1 WHERE NOT wire AND rowid IN"
@@ -53,4 +49,4 @@ def reseal_records(db: sqlite3.Connection, env: Environment, circle: str) -> lis
             (key.tag, tag, keys.author),
         )
         db.execute("DELETE FROM circle_key WHERE tag = ?", (tag,))
-    return resealed_records
+    return own_records.to_announce

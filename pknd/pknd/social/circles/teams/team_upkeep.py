@@ -11,8 +11,8 @@ from pkn_protocol.teams.team import Team
 from pknd.social.circles.legacy.team_rosters import acts_missing_from_log, is_legacy_roster_outdated
 from pknd.social.circles.teams.team_writer import TeamWriter, device_losses, team_key
 from pknd.storage.environment import Environment
+from pknd.storage.own_records import is_this_device_removed
 from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.settings import FULLY_SYNCED_AT, LOST_DEVICE
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.teams import change_arrival_times, team_of
@@ -55,9 +55,7 @@ def is_out_of_sync(db: sqlite3.Connection, env: Environment, team: Team) -> bool
 
 def may_auto_update(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
     """Tell whether this machine may change a team automatically, without a command from the user."""
-    is_user_or_device_removed = (
-        env.keys.author not in team.people or removed_at(db, env.keys.author, env.keys.device) is not None
-    )
+    is_user_or_device_removed = env.keys.author not in team.people or is_this_device_removed(db, env)
     return not (is_user_or_device_removed or env.store.pause.is_active or is_out_of_sync(db, env, team))
 
 

@@ -26,7 +26,7 @@ from pkn_protocol.teams.changes import (
 )
 from pkn_protocol.teams.log import MAX_CHANGES, ChangeLog, NotEntitled
 from pkn_protocol.teams.team import Team
-from pknd.base.errors import DomainError, removed_computer_error
+from pknd.base.errors import ComputerRemoved, DomainError
 from pknd.social.circles.legacy.team_rosters import (
     epochs_missing_from_log,
     is_legacy_roster_outdated,
@@ -34,7 +34,8 @@ from pknd.social.circles.legacy.team_rosters import (
 )
 from pknd.social.circles.members.departures import write_departure
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.admission.removed_devices import removal_notices, removed_at
+from pknd.storage.own_records import is_this_device_removed
+from pknd.storage.store.records.admission.removed_devices import removal_notices
 from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.people import claimed_names, device_block
@@ -72,8 +73,9 @@ class TeamWriter:
         now = self._env.now()
         log = team.log
         device = device_block(db, keys.device)
-        if device is None or removed_at(db, keys.author, keys.device) is not None:
-            raise removed_computer_error()
+        # The log is no part of the store of records, which would refuse a removed device.
+        if device is None or is_this_device_removed(db, self._env):
+            raise ComputerRemoved
         self._members_during_transaction |= team.people
         try:
             # Members' newly removed devices go into the log first.
