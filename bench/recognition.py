@@ -128,9 +128,9 @@ def _bare_tesseract(scans: Sequence[Path], folder: Path) -> str:
 
 
 def _bare_whisper(file: Path) -> str:
-    from pknd.formats.recognition.sound import SAMPLE_RATE
     from pknd.formats.recognition.steps import WINDOW_SECONDS
     from pknd.formats.recognition.whisper import WhisperModel, decode_samples
+    from pknd.formats.recognition.windows import SAMPLE_RATE
 
     model = WhisperModel(ModelDownload("system").fetch_model(WHISPER_MODELS["base"]))
     # The same 16 bits as in pkn, which reads two channels. On noisy speech any difference moves the windows.

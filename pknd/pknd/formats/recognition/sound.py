@@ -1,4 +1,4 @@
-"""Decoding of the sound of a recording or video, and its splitting into short windows for Whisper.
+"""Decoding of the sound of a recording or video for Whisper.
 
 ffmpeg does the decoding, and gets the file through a pipe.
 """
@@ -17,12 +17,8 @@ from pknd.formats.capture.files.media_types import MP4_SIGNATURE
 from pknd.formats.capture.traces.boxes import Box, read_boxes
 from pknd.formats.capture.traces.changes import BadFormat, ReadAt
 from pknd.formats.recognition.programs import NoSound, ProgramRunner, RecognitionFailed, UnknownFormat
-from pknd.formats.recognition.steps import WINDOW_SECONDS
+from pknd.formats.recognition.windows import SAMPLE_RATE, transcribe_sound
 
-SAMPLE_RATE = 16_000
-"""The number of samples a second. Each sample has 16 bits."""
-SAMPLE_COUNT_BYTES = 4
-"""Size of the first field of Whisper's reply, which says how many samples were transcribed."""
 _CHUNK_BYTES = 256 * 1024
 _MAX_MP4_INDEX_BYTES = 64 * 1024 * 1024
 _ALLOWED_FORMATS = "aac,aiff,amr,asf,avi,caf,flac,flv,matroska,mov,mp3,mpeg,mpegts,ogg,wav"
@@ -83,28 +79,21 @@ def _transcribe_tracks(
     filters = f"aresample={SAMPLE_RATE}:async=1:first_pts=0,aformat=channel_layouts=stereo"
     graph = "".join(f"[0:a:{track}]{filters}[t{track}];" for track in tracks)
     graph += "".join(f"[t{track}]" for track in tracks) + f"amix={len(tracks)}"
-    time_range = f"-ss {start}" + (f" -to {stop}" if stop else "")
+    # The last window ends within the second `stop`.
+    time_range = f"-ss {start}" + (f" -to {stop + 1}" if stop else "")
     command = (
         f"{_INPUT_OPTIONS} -filter_complex_threads 1 -filter_complex {graph} -vn {time_range} -f s16le pipe:1"
     )
-    window_bytes = 2 * SAMPLE_RATE * WINDOW_SECONDS
-    samples = b""
-    sample_offset = start * SAMPLE_RATE
     is_silent = True
     with runner.start([ffmpeg, *command.split()], _streamable_chunks(read, size)) as output:
-        while samples := samples + _mix_to_mono(output.read(2 * (window_bytes - len(samples)))):
-            is_silent = is_silent and np.frombuffer(samples, "<i2").max() <= _MAX_SILENT_AMPLITUDE
-            reply = transcribe(samples)
-            count = max(
-                min(int.from_bytes(reply[:SAMPLE_COUNT_BYTES], "big"), len(samples) // 2), SAMPLE_RATE
-            )
-            yield (
-                sample_offset // SAMPLE_RATE,
-                (sample_offset + count) // SAMPLE_RATE,
-                reply[SAMPLE_COUNT_BYTES:],
-            )
-            samples = samples[2 * count :]
-            sample_offset = sample_offset + count
+
+        def read_mono(count: int) -> bytes:
+            nonlocal is_silent
+            sound = _mix_to_mono(output.read(2 * count))
+            is_silent = is_silent and np.frombuffer(sound, "<i2").max(initial=0) <= _MAX_SILENT_AMPLITUDE
+            return sound
+
+        yield from transcribe_sound(read_mono, start, stop, transcribe)
     if is_silent and not (start or stop):
         raise RecognitionFailed("its sound is silent")
 

@@ -1,11 +1,10 @@
-"""Choice of where the next window of sound begins, using the timestamps that Whisper gives each sentence."""
+"""How far Whisper got in a window of sound, by the timestamps that it gives each sentence."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pknd.formats.recognition.sound import SAMPLE_RATE
-from pknd.formats.recognition.steps import WINDOW_SECONDS
+from pknd.formats.recognition.windows import SAMPLE_RATE
 
 MAX_TOKENS = 224
 """Most tokens that Whisper produces for a window. Fast speech and some writing systems reach the limit."""
@@ -20,10 +19,13 @@ def measure_finished_part(ticks: Sequence[int], sample_count: int) -> tuple[int,
     token.
     """
     sentence_ends = [index for index in range(1, len(ticks)) if ticks[index - 1] < 0 <= ticks[index]]
+    is_cut_off = len(ticks) >= MAX_TOKENS
     # The model closes its last sentence and begins no other if it has heard all.
-    if sentence_ends and (sentence_ends[-1] + 1 < len(ticks) or len(ticks) >= MAX_TOKENS):
+    if sentence_ends and (sentence_ends[-1] + 1 < len(ticks) or is_cut_off):
         end = ticks[sentence_ends[-1]] * _SAMPLES_PER_TIMESTAMP_UNIT
-        # In the last second of a whole recording, it would only invent words.
-        if end <= sample_count - (0 if sample_count == SAMPLE_RATE * WINDOW_SECONDS else SAMPLE_RATE):
+        if end < sample_count:
             return sentence_ends[-1] + 1, end
+    if is_cut_off:
+        # No timestamp says how far the tokens reached.
+        return len(ticks), sample_count // 2
     return len(ticks), sample_count

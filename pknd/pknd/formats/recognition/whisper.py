@@ -24,9 +24,9 @@ from pknd.formats.hub.download import CONFIG_FILE, FAILED, TOKENIZER_FILE, WEIGH
 from pknd.formats.hub.tensors import Floats
 from pknd.formats.recognition.model_conversion import convert_model, load_vocabulary
 from pknd.formats.recognition.programs import NICENESS
-from pknd.formats.recognition.sound import SAMPLE_COUNT_BYTES, SAMPLE_RATE
 from pknd.formats.recognition.steps import WINDOW_SECONDS
 from pknd.formats.recognition.timestamps import measure_finished_part
+from pknd.formats.recognition.windows import SAMPLE_COUNT_BYTES, SAMPLE_RATE
 
 _MAX_MEMORY_BYTES = 6 * 1024**3
 """Limit on the process's address space. It is enough even for a large model."""

@@ -11,7 +11,8 @@ import pytest
 
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.recognition.programs import NoSound, ProgramRunner, RecognitionFailed
-from pknd.formats.recognition.sound import SAMPLE_COUNT_BYTES, SAMPLE_RATE, transcribe_windows
+from pknd.formats.recognition.sound import transcribe_windows
+from pknd.formats.recognition.windows import SAMPLE_COUNT_BYTES, SAMPLE_RATE
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("speech")]
 SOURCES = ("color=s=16x16:r=30", "sine=400:r=16000", "sine=900:r=16000", "anullsrc")
@@ -60,6 +61,27 @@ def test_the_whole_sound_is_heard(tmp_path: Path, name: str, options: str, pitch
 def test_a_stretch_of_a_film_without_a_brand(tmp_path: Path) -> None:
     data = film(tmp_path / "old.mov", "-map 1 -c:a pcm_s16le").replace(b"ftyp", b"free", 1)
     assert heard(data, 3, 7) == (4, {400})
+
+
+def test_a_later_run_goes_on_at_the_very_sample_where_a_window_ended(tmp_path: Path) -> None:
+    noise = "anoisesrc=d=70:seed=1,tremolo=f=0.37:d=1"
+    subprocess.run(["ffmpeg", "-v", "error", "-f", "lavfi", "-i", noise, tmp_path / "a.mp3"], check=True)
+    data = (tmp_path / "a.mp3").read_bytes()
+
+    def echo(sound: bytes) -> bytes:
+        return (len(sound) // 2 - (0 if len(sound) < 800_000 else 5000)).to_bytes(SAMPLE_COUNT_BYTES) + sound
+
+    def windows(start: int, stop: int | None) -> list[tuple[int, int, bytes]]:
+        return list(
+            transcribe_windows(
+                ProgramRunner(), "ffmpeg", reader_of(data), len(data), start, stop, echo, print
+            )
+        )
+
+    first, *rest = windows(0, None)
+    assert windows(first[1], None) == rest
+    pieces = (*windows(0, 17), *windows(17, 55), *windows(55, None))
+    assert b"".join(sound for *_, sound in pieces) == b"".join(sound for *_, sound in (first, *rest))
 
 
 def test_a_track_without_a_decoder_spares_the_first(tmp_path: Path) -> None:
