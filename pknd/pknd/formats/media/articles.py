@@ -12,7 +12,13 @@ import lxml.html
 import trafilatura
 
 from pknd.formats.capture.syntax.html_documents import is_hidden
-from pknd.formats.capture.syntax.html_markdown import HEADINGS, INVISIBLE_ELEMENTS, Element
+from pknd.formats.capture.syntax.html_markdown import (
+    HEADINGS,
+    INVISIBLE_ELEMENTS,
+    Element,
+    markdown_of_element,
+)
+from pknd.formats.media.article_links import anchor_markup, keep_links_in_code, link_own_sections
 from pknd.formats.media.facts import Facts, encode_facts
 from pknd.formats.media.feed_texts import absolute_url, html_to_markdown, text_to_html
 
@@ -57,9 +63,14 @@ def read_article(data: bytes, address: str) -> bytes:
     for link in document.xpath("//a[starts-with(@href, '#')]"):
         if link.text_content().strip() in ("#", "¶"):
             link.drop_tree()
-    return encode_facts(
-        Facts(title=title, text=html_to_markdown(lxml.html.tostring(document, encoding="unicode"), base))
-    )
+
+    def convert(root: Element) -> str:
+        link_own_sections(root, address)
+        keep_links_in_code(root)
+        return markdown_of_element(root, anchor_markup, is_foreign=True)
+
+    text = html_to_markdown(lxml.html.tostring(document, encoding="unicode"), base, convert)
+    return encode_facts(Facts(title=title, text=text))
 
 
 def _resolve_lazy_loaded_media(document: Element) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from urllib.parse import quote, urljoin
 
@@ -27,7 +28,8 @@ _LABEL_BY_MEDIA_TAG = {
 }
 _ALLOWED_TAGS = {*nh3.ALLOWED_TAGS, *_LABEL_BY_MEDIA_TAG, "section", "tfoot", "address", "main"}
 _ALLOWED_ATTRIBUTES = {
-    "a": {"href"},
+    "*": {"id"},
+    "a": {"href", "name"},
     "ol": {"start"},
     **{name: {"colspan", "rowspan"} for name in ("td", "th")},
     **{name: {"src", "alt"} for name in _LABEL_BY_MEDIA_TAG},
@@ -38,8 +40,15 @@ MAX_URL_CHARS = 4_000
 _MAX_LINE_CHARS = 500
 
 
-def html_to_markdown(source: str, base: str) -> str:
-    """Convert untrusted HTML to Markdown. Pictures become links, so that showing the text loads nothing."""
+def _convert_escaped(root: Element) -> str:
+    return markdown_of_element(root, is_foreign=True)
+
+
+def html_to_markdown(source: str, base: str, convert: Callable[[Element], str] = _convert_escaped) -> str:
+    """Convert untrusted HTML to Markdown. Pictures become links, so that showing the text loads nothing.
+
+    `convert` gets the sanitised tree, in which all links are absolute.
+    """
     sanitised_html = nh3.clean(
         CONTROL_CHARS.sub(" ", source),
         tags=_ALLOWED_TAGS,
@@ -58,7 +67,7 @@ def html_to_markdown(source: str, base: str) -> str:
     for heading in root.iter("h1"):
         # The entry's title is the first level.
         heading.tag = "h2"
-    return markdown_of_element(root, is_foreign=True)
+    return convert(root)
 
 
 def _media_to_link(element: Element) -> None:

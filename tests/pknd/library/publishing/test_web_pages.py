@@ -6,6 +6,7 @@ import asyncio
 import gzip
 from pathlib import Path
 
+import lxml.html
 import pytest
 
 from pkn_protocol.control.bookmarks import BookmarkFilter
@@ -176,6 +177,33 @@ async def test_an_article_keeps_its_structure_and_not_what_surrounds_it(tmp_path
     text = item.page_markdown or ""
     assert [part for part in (*parts.values(), "Shop") if part not in text] == ["Shop"]
     assert "---" not in item.excerpt and "](" not in (item.page_text or "")
+
+
+async def test_an_article_keeps_the_links_in_its_code_and_to_its_own_parts(tmp_path: Path) -> None:
+    prose = "".join(f"<p>On day {n} the water stood above the mark at the pier.</p>" for n in range(9))
+    page = (
+        '<nav id=menu>Shop</nav><article><p>See <a href="#s2">below</a>, <a href="/t#Neaps">neaps</a>,'
+        ' <a href="#fn:1">a note</a>, <a href="#row">a row</a>, <a href="#menu">the menu</a>'
+        ' and <a href="/other#s2">another page</a>.</p>'
+        '<p>Call <code>let <a href="/tide">Tide</a>::new()</code> first.</p>'
+        '<pre><a href="#L1">1</a> <span>use <a href="/moon"><b>Mo</b>on</a></span>;</pre>'
+        f"<h2 id=Neaps>Neaps</h2>{prose}<section id=s2><h2>Springs</h2><p>High.</p></section>"
+        "<table><tr><th>Day<th>Height<tr id=row><td>1<td>7</table>"
+        "<ol><li id=fn:1><p>Measured at noon.</p></ol></article>"
+    )
+    async with serving() as site, Inside("Ann", tmp_path).running() as ann:
+        site.answers["/t"] = told(page.encode())
+        item = await seen(ann, (await keep(ann, site.url("/t"))).id)
+        async with browser_of(ann) as browser:
+            view = lxml.html.fromstring((await browser.get(f"/items/{item.item}"))[1])
+        links = {link.text_content(): link.get("href") for link in view.iter("a")}
+        on_the_web = {"Tide": "/tide", "Moon": "/moon", "the menu": "/t#menu", "another page": "/other#s2"}
+        assert [links[words] for words in on_the_web] == list(map(site.url, on_the_web.values()))
+    for words, target in {"below": "Springs", "neaps": "Neaps", "a note": "Measured", "a row": "1"}.items():
+        [place] = view.xpath("//*[@id = $name]", name=links[words].removeprefix("#"))
+        assert (place.text_content() or place.tail).startswith(target)
+    assert "```\n1 use Moon;\n```" in (item.page_markdown or "") and "1" not in links
+    assert "Call let Tide::new() first." in (item.page_text or "") and "span" not in (item.page_text or "")
 
 
 async def test_other_readers_get_no_word_of_a_private_clip(tmp_path: Path) -> None:
