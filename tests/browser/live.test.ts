@@ -171,6 +171,48 @@ test("undo spares the words that a colleague typed into what it takes back", () 
   }
 });
 
+test("undo spares a colleague's words that the writer had deleted and brought back", () => {
+  const erase = (tab: Tab, count: number, side: -1 | 0) => {
+    for (let left = count; left--; ) {
+      const at = tab.state.selection.from + side;
+      tab.dispatch(tab.state.tr.delete(at, at + 1));
+    }
+  };
+  const deletions: [number, (tab: Tab) => void][] = [
+    [1, (tab) => tab.at("cheese", true).dispatch(tab.state.tr.deleteSelection())],
+    [1, (tab) => tab.at("ead cheese a", true).type("other words")],
+    [1, (tab) => erase(tab.at("cheese and"), 14, -1)],
+    [1, (tab) => erase(tab.at("br"), 14, 0)],
+    [2, (tab) => [erase(tab.at("chee"), 2, -1), erase(tab.at("chse"), 7, -1)]],
+    [2, (tab) => [erase(tab.at("cheese"), 6, -1), tab.at("bread ").type("ham")]],
+    [1, (tab) => tab.at("jam").dispatch(tab.state.tr.delete(0, tab.state.doc.content.size))],
+  ];
+  for (const [count, deletion] of deletions) {
+    const [ann, ben] = pair();
+    const repeat = (command: Command) => {
+      for (let left = count; left--; ) ann.run(command);
+      settle(ann, ben);
+    };
+    ann.at("end.").put(schema.text(" bread and jam"));
+    settle(ann, ben);
+    ben.at("bread").type(" cheese", () => settle(ann, ben));
+    const whole = ben.text();
+    deletion(ann);
+    settle(ann, ben);
+    const shortened = ben.text();
+    repeat(undo);
+    repeat(redo);
+    assert.equal(ben.text(), shortened, `${deletion}`);
+    ben.dispatch(ben.state.tr.insertText("Z", 1));
+    settle(ann, ben);
+    repeat(undo);
+    assert.equal(ben.text().replace(/Z\s*/, "").trim(), whole.trim(), `${deletion}`);
+    ann.run(undo);
+    settle(ann, ben);
+    assert.match(ben.text(), /The end\.\s+cheeseZ?\n/, `${deletion}`);
+  }
+});
+
 test("words outlive the deletion of their paragraph, whichever is numbered first", () => {
   for (const first of [0, 1]) {
     const tabs = pair();

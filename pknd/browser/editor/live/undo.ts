@@ -6,12 +6,15 @@ import { Plugin, PluginKey, type Transaction } from "prosemirror-state";
 import { schema } from "../markdown/schema.ts";
 import { REMOTE } from "./binding.ts";
 import { changesOf } from "./changes.ts";
+import { type Deletion, deletionOf, isWithin, restored, type Span } from "./deletions.ts";
 
 /** A range that colleagues wrote. If the writer has moved it, the history holds its words at their former place. */
 interface Range {
   from: number;
   to: number;
   isMoved?: boolean;
+  /** The writer had deleted it, and undo has brought it back. So redo may delete it again. */
+  isRestored?: boolean;
 }
 
 /** Colleagues' words from one block that a change has deleted, and the place where they stood. */
@@ -21,7 +24,14 @@ interface Loss {
   isMoved?: boolean;
 }
 
-const key = new PluginKey<{ ranges: Range[]; losses: Loss[] }>();
+interface Known {
+  ranges: Range[];
+  losses: Loss[];
+  deletions: Deletion[];
+}
+
+const key = new PluginKey<Known>();
+const isRedo = (tr: Transaction) => Boolean(tr.getMeta("history$")?.redo);
 const textOf = (content: Fragment) => content.textBetween(0, content.size, "", "\ufffc");
 
 /** List the parts of lines within a range. */
@@ -40,52 +50,81 @@ function joined(ranges: Range[]): Range[] {
   const all: Range[] = [];
   for (const range of ranges.sort((one, other) => one.from - other.from)) {
     const last = all.at(-1);
-    if (last && last.to >= range.from && last.isMoved === range.isMoved)
+    if (
+      last &&
+      last.to >= range.from &&
+      last.isMoved === range.isMoved &&
+      last.isRestored === range.isRestored
+    )
       last.to = Math.max(last.to, range.to);
     else if (range.from < range.to) all.push({ ...range });
   }
   return all;
 }
 
+/** Split ranges into their parts outside a span, and those within it. */
+function splitAt(ranges: Range[], span: Span): [Range[], Range[]] {
+  const clipped = (from: number, to: number) =>
+    ranges
+      .map((range) => ({ ...range, from: Math.max(range.from, from), to: Math.min(range.to, to) }))
+      .filter((range) => range.from < range.to);
+  return [[...clipped(0, span.from), ...clipped(span.to, Infinity)], clipped(span.from, span.to)];
+}
+
 /** Follow the ranges through a change. */
-function followed(before: Range[], tr: Transaction): { ranges: Range[]; losses: Loss[] } {
+function followed(before: Known, tr: Transaction): Known {
   const isTheirs = tr.getMeta(REMOTE) || tr.getMeta(key);
+  const isHistory = isHistoryTransaction(tr);
   const deleted: Loss[] = [];
-  let ranges = before;
+  let { ranges, deletions } = before;
   for (const [index, map] of tr.mapping.maps.entries()) {
-    map.forEach((start, end) => {
-      ranges = ranges.flatMap((range) => {
-        if (range.to <= start || range.from >= end) return range;
-        for (const { words } of isTheirs
-          ? []
-          : wordsIn(tr.docs[index], Math.max(range.from, start), Math.min(range.to, end)))
-          deleted.push({ words, at: tr.mapping.slice(index).map(end), isMoved: range.isMoved });
-        return [
-          { ...range, to: start },
-          { ...range, from: end },
-        ].filter(({ from, to }) => from < to);
-      });
+    const [doc, next] = [tr.docs[index], tr.docs[index + 1] ?? tr.doc];
+    const returned: Range[] = [];
+    const placed: Deletion[] = [];
+    map.forEach((from, to, newFrom, newTo) => {
+      const [outside, within] = splitAt(ranges, { from, to });
+      ranges = outside;
+      if (isTheirs) return;
+      // What the writer deletes on purpose is not put back.
+      const meant = within.filter(({ isRestored }) => !isHistory || (isRestored && isRedo(tr)));
+      const lost = within.filter((one) => !(isHistory && meant.includes(one)));
+      for (const { isMoved, ...range } of joined(lost.map((one) => ({ ...one, isRestored: false }))))
+        for (const { words } of wordsIn(doc, range.from, range.to))
+          deleted.push({ words, at: tr.mapping.slice(index).map(to), isMoved });
+
+      const near = deletions.filter((one) => isWithin(one, { from, to }));
+      if (isHistory && !isRedo(tr)) {
+        const { theirs, left } = restored(next, { from: newFrom, to: newTo }, near);
+        returned.push(...theirs.map((span) => ({ ...span, isRestored: true })));
+        placed.push(...left);
+      } else if (from < to && meant.length + near.length) {
+        placed.push({ ...deletionOf(doc, { from, to }, meant, near), at: newTo });
+      } else return;
+      deletions = deletions.filter((one) => !near.includes(one));
     });
     ranges = ranges.map((range) => ({ ...range, from: map.map(range.from), to: map.map(range.to, -1) }));
+    ranges.push(...returned);
+    deletions = [...deletions.map((one) => ({ ...one, at: map.map(one.at) })), ...placed];
   }
   const changes = isTheirs || deleted.length ? changesOf(tr.steps) : [];
   if (isTheirs)
     return {
       ranges: joined([...ranges, ...changes.map((one) => ({ ...one, isMoved: tr.getMeta(key) }))]),
       losses: [],
+      deletions,
     };
 
   const inserted = changes.flatMap(({ from, to }) => wordsIn(tr.doc, from, to));
   const losses = deleted.filter(({ words, isMoved }) => {
     const text = textOf(words);
-    const copy =
-      (isMoved || !isHistoryTransaction(tr)) && inserted.find((one) => textOf(one.words).includes(text));
-    if (!copy) return isHistoryTransaction(tr);
+    const copy = (isMoved || !isHistory) && inserted.find((one) => textOf(one.words).includes(text));
+    if (!copy) return isHistory;
     const from = copy.at + textOf(copy.words).indexOf(text);
-    ranges.push({ from, to: from + words.size, isMoved: true });
+    const range = { from, to: from + words.size, isMoved: true };
+    ranges = [...splitAt(ranges, range)[0], range];
     return false;
   });
-  return { ranges: joined(ranges), losses };
+  return { ranges: joined(ranges), losses, deletions };
 }
 
 /** Put words into the line at their place, or else into a paragraph behind the row or entry that is gone. */
@@ -104,11 +143,11 @@ function putBack(tr: Transaction, { at, words }: Loss, isAlone: boolean): void {
 }
 
 /** It must come before other plugins that append changes. */
-export const sparingUndo = new Plugin<ReturnType<typeof followed>>({
+export const sparingUndo = new Plugin<Known>({
   key,
   state: {
-    init: () => ({ ranges: [], losses: [] }),
-    apply: (tr, known) => (tr.docChanged ? followed(known.ranges, tr) : known),
+    init: () => ({ ranges: [], losses: [], deletions: [] }),
+    apply: (tr, known) => (tr.docChanged ? followed(known, tr) : known),
   },
   appendTransaction(transactions, _, state) {
     const losses = key.getState(state)?.losses.toSorted((one, other) => one.at - other.at);
