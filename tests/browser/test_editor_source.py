@@ -120,6 +120,7 @@ PASTES = [
     ),
     ({"text/plain": 'A\tB\r\n"x\n""y"""\t\r\n'}, '| A | B |\n| --- | --- |\n| x<br>"y" |  |\n'),
     ({"text/plain": "## A\n\n* **b** [[c]]\n"}, "## A\n\n- **b** [[c]]\n"),
+    ({"text/plain": "# Shopping\n- milk\n- e-mail Tom\n"}, "# Shopping\n\n- milk\n- e-mail Tom\n"),
     ({"text/plain": "Ida Berg\nMain Street 1"}, "Ida Berg\\\nMain Street 1\n"),
     ({"text/plain": "**Run** it:\n2*3*4 __main__.py"}, "**Run** it:\\\n2\\*3\\*4 \\_\\_main\\_\\_.py\n"),
     ({"text/plain": "# Port\na:\n  - b: 1\n"}, "```\n# Port\na:\n  - b: 1\n```\n"),
@@ -244,6 +245,13 @@ def test_pasted_plain_text_reaches_readers_with_all_its_signs_and_lines(tab: Pag
 
 LOOKALIKES = [
     "# Stop it\n\nStop-Service spooler\n\n# Start it\n\nStart-Service spooler",
+    "# Tools\napt-get install git curl vim htop tmux jq wget",
+    "# Greet\n\necho hello to all of you in the whole office",
+    "# Hosts\n- web-01\n- db.example.org\n- 10.0.0.7",
+    "# Steps\n- npm ci\n- make\n\n# Ignored\n- .cache\n- 'a b'",
+    "# packages\n- nginx\n- git",
+    "# Players\n---\n- Ida Berg\n- Tom Lund",
+    '# Sound\n\nInclude.hdmi.File "/codecs/hdmi.conf"',
     "  - timeout 5\n  + timeout 9",
     "- *.log\r\n- __init__",
     "1. Open \\\\srv\\share\\.git\n2. Type &amp; <b>",

@@ -15,7 +15,7 @@ from typing import Any
 
 from tests.support.harness import wait_for
 
-ENTER, END, HOME, DOWN = "\ue006\ue010\ue011\ue015"
+ENTER, CONTROL, END, HOME, DOWN = "\ue006\ue009\ue010\ue011\ue015"
 _SECONDS = 90
 _PREFERENCES = {
     "marionette.port": 0,
@@ -47,8 +47,9 @@ class DriverError(Exception):
 class Window:
     """A browser's window. Its scripts can call `one(selector, words)` and `isInView(element)`."""
 
-    def __init__(self, send: Callable[[str, dict[str, Any]], Any]) -> None:
+    def __init__(self, send: Callable[[str, dict[str, Any]], Any], display: str = "") -> None:
         self._send = send
+        self._display = display
         send("SetWindowRect", {"width": 1366, "height": 900})
 
     def run(self, expression: str) -> Any:
@@ -85,6 +86,23 @@ class Window:
 
     def type(self, keys: str) -> None:
         steps = [{"type": step, "value": key} for key in keys for step in ("keyDown", "keyUp")]
+        self._press(steps)
+
+    def paste_picture(self, file: Path) -> None:
+        """Put a PNG file on the display's clipboard, as a screenshot program does, and press Ctrl+V."""
+        clipboard = ("xclip", "-selection", "clipboard", "-target")
+
+        def is_offered() -> bool:
+            asking = [*clipboard, "TARGETS", "-out", "-display", self._display]
+            return b"image/png" in subprocess.run(asking, capture_output=True, check=False).stdout
+
+        # It stays in the background until the display ends.
+        offering = [*clipboard, "image/png", "-display", self._display, str(file)]
+        subprocess.run(offering, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
+        wait_for("the clipboard", is_offered, seconds=_SECONDS)
+        self._press([{"type": step, "value": key} for step in ("keyDown", "keyUp") for key in (CONTROL, "v")])
+
+    def _press(self, steps: list[dict[str, str]]) -> None:
         self._send("PerformActions", {"actions": [{"type": "key", "id": "keys", "actions": steps}]})
 
 
@@ -172,5 +190,6 @@ def webkit(home: Path) -> Iterator[Window]:
         }
         session = post("/session", {"capabilities": {"alwaysMatch": {"webkitgtk:browserOptions": options}}})
         yield Window(
-            lambda command, values: post(f"/session/{session['sessionId']}/{_ROUTES[command]}", values)
+            lambda command, values: post(f"/session/{session['sessionId']}/{_ROUTES[command]}", values),
+            variables["DISPLAY"],
         )

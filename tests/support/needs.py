@@ -21,6 +21,7 @@ _PROGRAMS = {
     "dunst": ("dunst", "dbus-daemon", "Xvfb", "xdotool"),
     "avahi": ("avahi-daemon", "avahi-browse", "dbus-daemon", "unshare"),
     "tesseract": ("tesseract",),
+    "clipboard": ("xclip",),
     "engines": ("firefox-esr", "WebKitWebDriver", "Xvfb"),
 }
 

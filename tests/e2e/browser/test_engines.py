@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from PIL import Image
 
 from tests.support.engines import DOWN, HOME, Window, firefox, webkit
 from tests.support.harness import running
@@ -81,3 +82,19 @@ def test_a_morning_in_firefox_and_webkit(tmp_path: Path) -> None:
         settle()
         text = anna.run("get", item).stdout
         assert "\nsee Rule 50: always book" in text and text.endswith("| eve | Friday |\n\nthanks\n")
+
+
+@pytest.mark.needs("clipboard")
+def test_a_screenshot_is_pasted_in_webkit(tmp_path: Path) -> None:
+    Image.new("RGB", (123, 45), "teal").save(screenshot := tmp_path / "screenshot.png")
+    with running(anna := InsideNode("Anna", tmp_path)), webkit(tmp_path / "webkit") as window:
+        anna.publish("# Rules\n\nRule 50: never book the tunnel.")
+        window.go(str(anna.pkn("web")["url"]))
+        window.click("main a", "Rules")
+        window.expect(RULE)
+        edit_word(window, RULE, 9, 14)
+        window.paste_picture(screenshot)
+        window.expect("one('.ProseMirror img[src^=blob]') || one('.ProseMirror', 'not pasted')")
+        assert not window.run("Boolean(one('.ProseMirror', 'not pasted'))")
+        window.click(".bar button", "Done")
+        window.expect("!one('.ProseMirror') && one('article img')?.naturalWidth == 123")

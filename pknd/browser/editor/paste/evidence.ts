@@ -4,7 +4,7 @@ const FENCED = /^(?! {4,}~)[ \t>]*(`{3,}|~~~)[\w+# -]*\n[\s\S]*?\n[ \t>]*\1[ \t]
 const CODE_SPAN = /(?<![^\s(*[])`[^`\n]+`(?!\w)/g;
 const HEADING = /(?<=^|\n\n)#{1,6} [^\s#].*(?<!#)(?=\n|$)/g;
 const ENTRY = /^ *(?:[-*+]|\d{1,3}\.) +\S/gm;
-const BELOW_HEADING = /^#+ .*\n\n\p{Lu}\p{Ll}/gmu;
+const BELOW_HEADING = /^#+ .*\n\n(?!\S+ ["$/]\S+$)\p{Lu}\p{Ll}/gmu;
 /** YAML has comments and lists too. */
 const NESTED_KEY = /^[ -]*[a-z_][\w.-]*:\n +\S/m;
 /** Lines that give away a script, a patch, a mail's signature, or a drawn table. */
@@ -27,6 +27,14 @@ const TECHNICAL = [
   /^\s*(?:Get|Set|New|Add|Remove|Start|Stop|Restart|Install|Import|Invoke|Write)-[A-Z]/,
   /^\W?(?:\d{4}-\d\d-\d\d.|\w{3} +\d+ )?\d\d:\d\d:\d\d/,
 ];
+/** Commands whose arguments are plain words, so that a long one reads like a sentence. */
+const COMMAND =
+  /^(?:echo|printf|apt(?:-get)?|apk|dnf|yum|brew|choco|winget|pipx?3?|conda|npm|npx|yarn|cargo|git|docker|kubectl|systemctl|mkdir|chmod|chown|rm|cp|mv|ssh|curl|wget|python3?) (?!is |has |can ).*(?<![.!?:,])$/;
+/** What YAML lists and people hardly do: a name with signs in it, a quoted text, a structure, a commented value. */
+const VALUE =
+  /^(?!https?:|www\.)(?:[a-z\d]*[a-z][_./:=@-]\S*\w|[~.*]*[./]\S+|\d+(?:[.:]\d+){2}\S*|"[^"]*"|'[^']*'|\[.*,.*\]|\S+ +# .*)$/;
+/** YAML begins a document with three dashes. In Markdown they hardly follow a heading so closely. */
+const DOCUMENT_START = /^# .*\n---(?: #.*)?\n- |^---\n# .*\n- /m;
 const SENTENCE = /^[\s>]*\p{L}.*(?:\p{L}[.!?]|[。！？])$|(?: \p{L}+[,.]?){7}/u;
 /** A longer line tells no more, and would make the patterns slow. */
 const shortened = (text: string) => text.replace(/^(.{1000}).+/gm, "$1");
@@ -60,6 +68,18 @@ function isList(lines: string[], margin: number): boolean {
   );
 }
 
+/** Tell whether the lines with `#` are the comments of a script or of YAML. Only Markdown has `##` and numbers. */
+function hasScriptComments(text: string): boolean {
+  if (!/^# /m.test(text) || /^#{2,6} |^ *(?:[*+]|\d+\.) /m.test(text)) return false;
+  const rest = linesIn(text).filter((line) => !/^\s*#|^---$/.test(line));
+  // Who writes a heading in small letters, and single words right below it, writes no prose.
+  const isTerse = /^# [a-z].*\n *- /m.test(text) && rest.every((line) => /^ *- [a-z]\S*$/.test(line));
+  const code = rest
+    .map((line) => line.trim().replace(/^- +/, ""))
+    .filter((line) => COMMAND.test(line) || VALUE.test(line) || isTechnical(line));
+  return isTerse || DOCUMENT_START.test(text) || (code.length > 0 && 2 * code.length >= rest.length);
+}
+
 export function isMarkdown(pasted: string): boolean {
   const text = pasted.trimStart();
   if (hasFrontMatter(text)) return true;
@@ -79,7 +99,8 @@ export function isMarkdown(pasted: string): boolean {
   return (
     (2 * outline >= others || (isList(lines, margin) && !FRAGILE.test(bare))) &&
     4 * against < others &&
-    !NESTED_KEY.test(bare)
+    !NESTED_KEY.test(bare) &&
+    !hasScriptComments(bare)
   );
 }
 

@@ -31,7 +31,7 @@ class Copier extends DOMSerializer {
 const editedLanguage = (data: DataTransfer | null) =>
   /"mode":"([\w+#-]+)"/.exec(data?.getData("vscode-editor-data") ?? "")?.[1];
 
-/** Safari gives the pictures of a pasted document as addresses that only this page can read. */
+/** WebKit gives pasted pictures as addresses that only this page can read. */
 const BLOB = /(?<=\ssrc=")blob:[^"]+/g;
 
 async function withBlobsRead(html: string): Promise<string> {
@@ -101,6 +101,7 @@ export function pastePlugin(): Plugin {
   let data: DataTransfer | null = null;
   let $drop: ResolvedPos | null = null;
   let isParsed = false;
+  let awaitsPictures = false;
   let formatted = "";
   const plain = DOMSerializer.fromSchema(schema);
 
@@ -132,10 +133,6 @@ export function pastePlugin(): Plugin {
           [data, $drop, formatted] = [event.clipboardData, null, ""];
           // Undoing a paste must not take the words that were typed just before.
           view.dispatch(closeHistory(view.state.tr));
-          const html = data?.getData("text/html") ?? "";
-          if (!html.match(BLOB) || view.state.selection.$from.parent.type.spec.code) return;
-          event.preventDefault();
-          withBlobsRead(html).then((whole) => view.pasteHTML(whole));
         },
         drop(view, event) {
           const place = view.posAtCoords({ left: event.clientX, top: event.clientY });
@@ -147,7 +144,14 @@ export function pastePlugin(): Plugin {
             event.preventDefault();
         },
       },
-      transformPastedHTML(html, { state }) {
+      // WebKitGTK hides a screenshot from the event. ProseMirror then lets the browser paste it, and reads that.
+      transformPastedHTML(html, view) {
+        const { state } = view;
+        awaitsPictures = !$drop && Boolean(html.match(BLOB));
+        if (awaitsPictures) {
+          withBlobsRead(html).then((whole) => view.pasteHTML(whole));
+          return "";
+        }
         if (isOwn(html)) return withComments(html);
         const text = editedLanguage(data) && data?.getData("text/plain");
         const { content, openStart, openEnd } = sliceOf(
@@ -160,9 +164,10 @@ export function pastePlugin(): Plugin {
         holder.firstElementChild?.setAttribute("data-pm-slice", `${openStart} ${openEnd} []`);
         return holder.innerHTML;
       },
+      handlePaste: () => awaitsPictures,
       // `asItIs` says that Shift is held.
       clipboardTextParser(text, $place, asItIs) {
-        isParsed = true;
+        [isParsed, awaitsPictures] = [true, false];
         return sliceOf(blocksOfText(text, $place, asItIs));
       },
       // ProseMirror would pour a text's first and last block into the line at the cursor.
