@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import random
+import re
 from pathlib import Path
 
 import pytest
 
 from pkn_protocol.control.feeds import AddFeedRequest, EntryFilter, SeenEntries
 from pkn_protocol.control.items import EditRequest, PublishRequest
-from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pkn_protocol.control.summaries import ListFilter
 from tests.support.authoring import PAGE, hits, keep, seen
 from tests.support.feed_texts import entry, rss
@@ -20,6 +21,7 @@ from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, meet
 from tests.support.released import ReleasedNode
 from tests.support.settling import settle
+from tests.support.sharing import rows
 from tests.support.site import serving, told
 
 pytestmark = pytest.mark.slow
@@ -97,6 +99,70 @@ async def test_machines_that_read_a_feed_apart_show_each_entry_once(tmp_path: Pa
                     assert not (await one.transfer.feeds.list_feeds()).feeds
                     [left] = (await one.library.items.list_items(ListFilter())).items
                     assert (left.title, left.feed) == ("Entry 3", "Wind")
+
+
+async def test_work_on_one_entry_on_unconnected_machines_ends_up_in_one_item(tmp_path: Path) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+
+    async def work(machine: Inside, word: str, stars: int) -> dict[str, str]:
+        await refreshed(machine.daemon)
+        own, library = await entries(machine), machine.daemon.library
+        first = await library.remarks.comment(own["Entry 1"], CommentRequest(f"Tell {word}"))
+        await library.remarks.comment(first.id, CommentRequest(f"Told {word}"))
+        await library.remarks.rate(own["Entry 1"], stars)
+        await library.remarks.tag(own["Entry 1"], TagRequest((word,)))
+        for title in ("Entry 2", "Entry 3" if word == "ben" else "Entry 4"):
+            text = (await seen(machine.daemon, own[title])).text
+            edited = f"{word}\n\n{text}" if word == "ben" else f"{text}\n\n{word}"
+            await library.items.edit(own[title], EditRequest(text=edited))
+        await library.remarks.comment(own["Entry 4" if word == "ben" else "Entry 3"], CommentRequest(word))
+        await settle()
+        return own
+
+    async def check(machine: Inside, former: list[dict[str, str]]) -> None:
+        found = {title: await seen(machine.daemon, item) for title, item in (await entries(machine)).items()}
+        assert len(found) == 5
+        comments = {one.id: one for one in found["Entry 1"].comments}
+        threads = [(one.text, one.reply_to and comments[one.reply_to].text) for one in comments.values()]
+        assert threads == [
+            ("Tell ben", None),
+            ("Told ben", "Tell ben"),
+            ("Tell eva", None),
+            ("Told eva", "Tell eva"),
+        ]
+        assert found["Entry 1"].ratings.mean == 5
+        assert sorted(one.tag for one in found["Entry 1"].tags_by) == ["ben", "eva"]
+        for title, in_text, below in (
+            ("Entry 2", "ben eva", ""),
+            ("Entry 3", "ben", "eva"),
+            ("Entry 4", "eva", "ben"),
+        ):
+            assert re.findall("ben|eva|<<<", found[title].text or "") == in_text.split()
+            assert [one.text for one in found[title].comments] == below.split()
+        for own in former:
+            assert (await seen(machine.daemon, own["Entry 1"])).item == found["Entry 1"].item
+
+    async with serving() as site:
+        site.answers["/rss"] = feed(1)
+        async with desk.running():
+            await join(laptop, desk)
+            async with laptop.running():
+                await settle()
+                await desk.daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
+                await settle()
+            site.answers["/rss"] = feed(5)
+            former = [await work(desk, "ben", 2)]
+        async with laptop.running():
+            former.append(await work(laptop, "eva", 5))
+            async with desk.running():
+                await meet(desk, laptop)
+                for seconds in (60, 120):
+                    await settle(seconds=seconds)
+                    for machine in (desk, laptop):
+                        await check(machine, former)
+                        assert (await refreshed(machine.daemon)).new == 0
+                        assert not rows(machine, "SELECT * FROM private_draft")
 
 
 async def test_only_the_entries_that_were_shown_count_as_seen(tmp_path: Path) -> None:

@@ -43,6 +43,7 @@ from pknd.transfer.feeds.schedule import (
     schedule_after_failure,
     schedule_after_success,
 )
+from pknd.transfer.feeds.twins import merge_twins
 
 FEED_LIMITS = FetchLimits(max_bytes=32 * 1024 * 1024, seconds=60)
 """Limits for fetching a feed. They are generous, since a daily podcast lists thousands of episodes."""
@@ -111,6 +112,7 @@ class FeedRefresher:
         """Refresh each feed when it is due, as long as the daemon runs."""
         wakeup = self._env.store.changes.wakeup(Topic.FEEDS)
         while True:
+            await merge_twins(self._env.store, self._publisher, lambda: wait_for_sync(_DEVICE_SYNC_TIMEOUT_S))
             await extend_retention(self._env, self._publisher)
             now = self._env.now()
             due_feeds = [feed for feed in await self._env.store.read(all_feeds) if is_due(feed, now)]

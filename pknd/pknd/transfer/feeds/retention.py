@@ -32,7 +32,7 @@ from pknd.storage.store.sources.feeds import (
     feed_title,
     record_prolonged_entry,
 )
-from pknd.storage.store.sources.shared_feeds import prefer_touched_duplicates, touched_duplicates
+from pknd.storage.store.sources.shared_feeds import preferred_duplicates, show_preferred_duplicates
 from pknd.storage.store.store import Store
 
 
@@ -42,8 +42,8 @@ async def extend_retention(env: Environment, publisher: Publisher) -> None:
     Also prolong each download that would expire before its entry.
     """
     store = env.store
-    if await store.read(touched_duplicates):
-        await store.write(prefer_touched_duplicates)
+    if await store.read(preferred_duplicates):
+        await store.write(show_preferred_duplicates)
     for entry in await store.read(entries_to_keep):
         await _extend_expiry(store, publisher, entry, None)
     for file, expires in await store.read(

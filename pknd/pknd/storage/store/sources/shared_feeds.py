@@ -4,7 +4,8 @@ While two devices are not connected, each makes its own item from the same feed 
 device shows the item that it had first. The other item is a duplicate, is listed in table `feed_twin`, and
 expires unseen.
 
-The duplicate is not deleted, since that could destroy a comment on it that has not arrived yet.
+The duplicate is not deleted, since that could destroy a comment on it that has not arrived yet. If the
+user has worked on both items, `pknd.transfer.feeds.twins` merges them.
 """
 
 from __future__ import annotations
@@ -14,8 +15,10 @@ from dataclasses import replace
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.feed_entries import read_feed_entry
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pknd.storage.store.news.arrivals import queue_arrivals
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.feeds import (
@@ -88,27 +91,40 @@ def adopt_feed_entry(db: sqlite3.Connection, record: Record) -> None:
         db.execute("INSERT OR IGNORE INTO feed_twin VALUES (?, ?)", (item, existing_row[0]))
 
 
-def touched_duplicates(db: sqlite3.Connection) -> list[tuple[bytes, bytes]]:
-    """List the hidden duplicates of feed entries that the user has edited, remarked on or deleted.
+def twins_both_touched(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
+    """List the pairs of (duplicate, shown item) of which the user has worked on both."""
+    query = (
+        f"SELECT twin, kept FROM feed_twin WHERE {IS_TOUCHED_BY_USER.format('twin')}"  # noqa: S608
+        f" AND {IS_TOUCHED_BY_USER.format('kept')}"
+    )
+    return [(Cid(twin), Cid(kept)) for twin, kept in db.execute(query)]
 
-    Each is returned as a pair with the item that is shown in its place.
+
+def preferred_duplicates(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
+    """List the duplicates that should replace the item that is shown, each in a pair with that item.
+
+    The user has edited, remarked on or deleted only the duplicate, or the shown item was merged into it.
     """
-    query = f"SELECT twin, kept FROM feed_twin WHERE {IS_TOUCHED_BY_USER.format('twin')}"  # noqa: S608
-    return db.execute(query).fetchall()
+    query = (
+        f"SELECT twin, kept, {IS_TOUCHED_BY_USER.format('kept')} FROM feed_twin"  # noqa: S608
+        f" WHERE {IS_TOUCHED_BY_USER.format('twin')}"
+    )
+    return [
+        (Cid(twin), Cid(kept))
+        for twin, kept, is_kept_touched in db.execute(query).fetchall()
+        if not is_kept_touched or kept in state_of(db, twin).earlier_items
+    ]
 
 
-def prefer_touched_duplicates(db: sqlite3.Connection) -> None:
-    """Show each hidden duplicate of a feed entry that the user has edited, remarked on or deleted.
-
-    The item that was shown so far becomes the hidden duplicate. If the user has worked on both items, both
-    are shown.
-    """
-    for pair in touched_duplicates(db):
-        db.execute("DELETE FROM feed_twin WHERE twin = ?", pair[:1])
-        if not db.execute(f"SELECT {IS_TOUCHED_BY_USER.format('?')}", pair[1:]).fetchone()[0]:
-            db.execute("REPLACE INTO feed_twin VALUES (?2, ?1)", pair)
-            db.execute("DELETE FROM news WHERE about = ?", pair[1:])
-            db.execute("UPDATE feed_entry SET item = ?1, record = ?1 WHERE item = ?2", pair)
+def show_preferred_duplicates(db: sqlite3.Connection) -> None:
+    """Show each of the `preferred_duplicates`. The item that was shown so far becomes the duplicate."""
+    for pair in preferred_duplicates(db):
+        if not db.execute("DELETE FROM feed_twin WHERE twin = ? AND kept = ?", pair).rowcount:
+            continue  # A third twin has just taken the place.
+        db.execute("UPDATE feed_twin SET kept = ?1 WHERE kept = ?2", pair)
+        db.execute("REPLACE INTO feed_twin VALUES (?2, ?1)", pair)
+        db.execute("DELETE FROM news WHERE about = ?", pair[1:])
+        db.execute("UPDATE feed_entry SET item = ?1, record = ?1 WHERE item = ?2", pair)
 
 
 def has_unshared_feeds(db: sqlite3.Connection, me: bytes, device: bytes) -> bool:
