@@ -56,10 +56,16 @@ function floor (value) {
   return { type: 'wantentry', author: hex(binary(value[0], HASH)), floor: [integer(value[1], 0, TIME), hex(value[2].bytes)] }
 }
 
+function holderStatistics (value) {
+  must(Array.isArray(value) && value.length === 3)
+  const frequencies = list(value[2], 64).map((frequency) => integer(frequency, 0, 255))
+  return { type: 'holderstatistics', documents: integer(value[0], 0, 255), mean_length: integer(value[1], 0, COUNT), frequencies }
+}
+
 function readHits ({ hits, details }) {
   const found = list(hits, 200).map(([id, score, passage, marks, confirmed]) => ({ type: 'answerhit', id: hex(id.bytes), score, passage, marks, confirmed, detail: null }))
-  for (const { hit, relevance, page = null, seconds = null, corrected, lines } of list(details, 200)) {
-    found[integer(hit, 0, found.length - 1)].detail = { type: 'hitdetail', relevance: integer(relevance, 0, COUNT), page, seconds, corrected: list(corrected, 3), lines: list(lines, 8) }
+  for (const { hit, relevance, page = null, seconds = null, corrected, lines, statistics } of list(details, 200)) {
+    found[integer(hit, 0, found.length - 1)].detail = { type: 'hitdetail', relevance: integer(relevance, 0, COUNT), page, seconds, corrected: list(corrected, 3), lines: list(lines, 8), statistics: statistics === undefined ? null : holderStatistics(statistics) }
   }
   return found
 }

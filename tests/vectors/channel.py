@@ -139,6 +139,22 @@ def _messages() -> list[tuple[str, m.Message]]:
             ),
         ),
         (
+            "answers of a holder with few texts",
+            m.Answers(
+                (
+                    m.AnswerHit(
+                        CID,
+                        1500,
+                        "",
+                        (),
+                        False,
+                        m.HitDetail(9, statistics=m.HolderStatistics(3, 210, (1, 0))),
+                    ),
+                ),
+                1,
+            ),
+        ),
+        (
             "answers with details",
             m.Answers(
                 tuple(

@@ -593,6 +593,15 @@ class Ask:
 
 
 @value_class
+class HolderStatistics:
+    """The statistics by which a peer with few texts scored a hit, with a frequency for each query term."""
+
+    documents: int
+    mean_length: int
+    frequencies: tuple[int, ...]
+
+
+@value_class
 class HitDetail:
     """Further facts on a hit, from the peer that has the item. `relevance` is in millionths.
 
@@ -605,6 +614,7 @@ class HitDetail:
     corrected: tuple[tuple[str, str], ...] = ()
     lines: tuple[tuple[int, bool], ...] = ()
     """The start of each line of the hit's passage, and whether the line is code."""
+    statistics: HolderStatistics | None = None
 
 
 @value_class

@@ -35,6 +35,7 @@ _QUERY_ID_BYTES = 16
 _MAX_WORD_BYTES = 256
 _MAX_QUERY_TEXT_BYTES = 4096
 _MAX_CORRECTIONS = 3
+_MAX_HOLDER_DOCUMENTS = 255
 _MAX_HIT_PAGE_OR_SECOND = 10_000_000
 """The limit on a hit's position: a page number in a scan, or a time in seconds in a recording."""
 
@@ -157,6 +158,26 @@ def _read_line(value: Value) -> tuple[int, bool]:
     return checked_integer(start, "lines", 0, m.PASSAGE_BYTES), is_code
 
 
+def _read_statistics(value: Value | None) -> m.HolderStatistics | None:
+    if value is None:
+        return None
+    documents, mean_length, frequencies = checked_list(value, "statistics", 3, 3)
+    return m.HolderStatistics(
+        checked_integer(documents, "statistics", 0, _MAX_HOLDER_DOCUMENTS),
+        checked_integer(mean_length, "statistics", 0, COUNT),
+        tuple(
+            checked_integer(frequency, "statistics", 0, _MAX_HOLDER_DOCUMENTS)
+            for frequency in checked_list(frequencies, "statistics", 0, m.MAX_TERMS)
+        ),
+    )
+
+
+def _write_statistics(statistics: m.HolderStatistics | None) -> Value | None:
+    if statistics is None:
+        return None
+    return [statistics.documents, statistics.mean_length, list(statistics.frequencies)]
+
+
 def _read_hits(fields: Fields) -> tuple[m.AnswerHit, ...]:
     """Read the hits, and attach their details.
 
@@ -171,6 +192,7 @@ def _read_hits(fields: Fields) -> tuple[m.AnswerHit, ...]:
             detail_fields.optional_integer("seconds", 0, _MAX_HIT_PAGE_OR_SECOND),
             tuple(map(_read_correction, listed(detail_fields, "corrected", _MAX_CORRECTIONS))),
             tuple(map(_read_line, listed(detail_fields, "lines", m.MAX_PASSAGE_LINES))),
+            _read_statistics(detail_fields.take("statistics")),
         )
         hits[position] = replace(hits[position], detail=detail)
     return tuple(hits)
@@ -186,6 +208,7 @@ def _write_hit_details(answers: m.Answers) -> dict[str, Value]:
                 "seconds": detail.seconds and min(detail.seconds, _MAX_HIT_PAGE_OR_SECOND),
                 "corrected": [list(pair) for pair in detail.corrected] or None,
                 "lines": [list(line) for line in detail.lines] or None,
+                "statistics": _write_statistics(detail.statistics),
             }
         )
         for position, hit in enumerate(answers.hits)

@@ -15,8 +15,9 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import text_score, without_sketch
+from pkn_protocol.search.few_texts import corrected_relevance
 from pkn_protocol.search.rank import Rank, Weights
-from pkn_protocol.search.scoring import relevance_to_score
+from pkn_protocol.search.scoring import Statistics, relevance_to_score
 from pkn_protocol.text.sketch import Sketch
 from pknd.finding.search.matching.exact_matches import check_phrases
 from pknd.finding.search.matching.full_texts import load_term_vector
@@ -251,7 +252,8 @@ class _Scorer:
             return None
         text_of = state.text_of if stored.rowid else no_text
         if claim:
-            score: float | None = relevance_to_score(claim.relevance, state.sent_terms_weight())
+            relevance = self._relevance_of(stored.record, claim)
+            score: float | None = relevance_to_score(relevance, state.sent_terms_weight())
         else:
             score = self._local_score(stored, text_of)
         if score is None:
@@ -263,6 +265,15 @@ class _Scorer:
         if state.embedding is not None:
             score = state.embedding.blend_score(db, stored, score)
         return LocalHit(stored, score, bool(verdict), Rank(score, 1.0, 1.0, 1.0))
+
+    def _relevance_of(self, record: Record, claim: HitDetail) -> int:
+        """Return the claimed relevance, corrected by the user's statistics if the peer has few texts."""
+        state = self._state
+        if (told := claim.statistics) is None:
+            return claim.relevance
+        holder = Statistics(told.documents, told.mean_length, told.frequencies)
+        query = state.multilingual_query or state.query
+        return corrected_relevance(claim.relevance, record, query, holder, state.statistics)
 
     def _local_score(self, stored: StoredRecord, text_of: TextLoader) -> float | None:
         db = self._db

@@ -14,9 +14,10 @@ from typing import NamedTuple
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.search.few_texts import FEW_TEXTS
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import BadQuery, has_phrase, rebuild_query_text
-from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
+from pkn_protocol.search.scoring import Statistics, relevance_to_score, score_to_relevance
 from pknd.finding.search.matching.matcher import SPARE_MATCHES, Matcher, MatcherFactory, MatchResult
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader, is_searchable
@@ -126,7 +127,8 @@ def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[Autho
         matcher.db, items_to_quote, parsed_query, result.statistics, result.compound_docs, matcher.text_of
     )
     docs_by_correction = _find_corrected_docs(matcher, parsed_query)
-    hits = _build_hits(ask, result, passages, docs_by_correction, lead_summary_ids)
+    statistics = _statistics_if_few(ask, parsed_query, result.statistics)
+    hits = _build_hits(ask, result, passages, docs_by_correction, lead_summary_ids, statistics)
     return LocalAnswer(trim_to_budget(hits, ask), ids_with_text, lead_summary_ids)
 
 
@@ -178,12 +180,25 @@ def _find_corrected_docs(matcher: Matcher, parsed_query: ParsedQuery) -> _DocsBy
     }
 
 
+def _statistics_if_few(
+    ask: m.Ask, parsed_query: ParsedQuery, statistics: Statistics
+) -> m.HolderStatistics | None:
+    """Return the statistics for an asker to correct, if they rest on few texts and fit the asker's terms."""
+    words = [term.word for term in parsed_query.query.terms]
+    has_same_terms = words == [term.word for term in ask.terms] and len(words) <= m.MAX_TERMS
+    if statistics.documents >= FEW_TEXTS or not has_same_terms:
+        return None
+    frequencies = tuple(min(frequency, statistics.documents) for frequency in statistics.frequencies)
+    return m.HolderStatistics(statistics.documents, round(statistics.mean_length), frequencies)
+
+
 def _build_hits(
     ask: m.Ask,
     result: MatchResult,
     passages: Mapping[Cid, Passage | None],
     docs_by_correction: _DocsByCorrection,
     lead_summary_ids: Collection[Cid],
+    statistics: m.HolderStatistics | None,
 ) -> list[m.AnswerHit]:
     """Turn local hits into those of an answer, each with its passage and the corrections that found it."""
     asker_weight = 0.0
@@ -199,6 +214,7 @@ def _build_hits(
             passage.page if passage else None,
             passage.seconds if passage else None,
             tuple(pair for pair, docs in docs_by_correction.items() if hit.stored.rowid in docs),
+            statistics=statistics,
         )
         score = hit.text_score
         if cid in lead_summary_ids:
