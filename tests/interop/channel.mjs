@@ -149,8 +149,10 @@ function writeParts (lists) {
 
 const present = fields => Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null && value !== false && value.length !== 0))
 
+const writeStatistics = x => x && [x.documents, x.mean_length, x.frequencies]
+
 function writeHits (hits) {
-  const details = hits.flatMap(({ detail }, hit) => detail ? [present({ ...detail, type: null, hit })] : [])
+  const details = hits.flatMap(({ detail }, hit) => detail ? [present({ ...detail, type: null, hit, statistics: writeStatistics(detail.statistics) })] : [])
   return { hits: hits.map(hit => [link(hit.id), hit.score, hit.passage, hit.marks, hit.confirmed]), ...present({ details }) }
 }
 

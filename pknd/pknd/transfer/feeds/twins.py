@@ -126,15 +126,15 @@ def _content_from_feed(
     return apply_edit(store, latest, body_of(latest.record), EditRequest(), people)
 
 
-def _merge_edits(base: ParsedContent | None, one: ParsedContent, other: ParsedContent) -> EditRequest:
+def _merge_edits(base: ParsedContent | None, kept: ParsedContent, twin: ParsedContent) -> EditRequest:
     """Merge two edits of `base`. Where they clash, the text shows both wordings."""
-    texts = one.text or "", other.text or ""
+    texts = kept.text or "", twin.text or ""
     try:
         text = merge_texts(base.text if base else None, *texts).text
     except TooDifferent:
         text = "\n\n".join(texts)
-    title, _ = merge_values(base.title if base else None, (one.title, other.title))
-    tags = merge_tags(base.tags if base else (), (one.tags, other.tags))
+    title, _ = merge_values(base.title if base else None, (kept.title, twin.title))
+    tags = merge_tags(base.tags if base else (), (kept.tags, twin.tags))
     return EditRequest(text=text, title=title, tags=tags[: limits.TAGS])
 
 

@@ -269,9 +269,9 @@ class _Scorer:
     def _relevance_of(self, record: Record, claim: HitDetail) -> int:
         """Return the claimed relevance, corrected by the user's statistics if the peer has few texts."""
         state = self._state
-        if (told := claim.statistics) is None:
+        if (counts := claim.statistics) is None:
             return claim.relevance
-        holder = Statistics(told.documents, told.mean_length, told.frequencies)
+        holder = Statistics(counts.documents, counts.mean_length, counts.frequencies)
         query = state.multilingual_query or state.query
         return corrected_relevance(claim.relevance, record, query, holder, state.statistics)
 
