@@ -163,15 +163,15 @@ async def test_a_forwarded_answer_ignores_what_only_the_forwarder_may_read(chain
 
 @slow
 async def test_hits_from_a_computer_with_one_text_rank_by_the_askers_rare_words(chain):
-    anna, _, bea, dora = chain
+    anna, _, _, dora = chain
     for number in range(12):
         await write(anna.daemon, f"# Day {number}\n\nThe meeting in room {number} was long.\n", "private")
-    await write(bea.daemon, "# Agenda\n\nThe meeting has a room.\n", "public")
+    await write(anna.daemon, "# Patio\n\nThe kumquat has a tub.\n", "private")
     await write(dora.daemon, "# Garden\n\nThe kumquat has a pot.\n", "public")
     await settle()
     hits = (await search(anna, "kumquat meeting room", limit=20, explain=True)).hits
     scores = {hit.title: hit.explain["text"] for hit in hits}
-    assert hits[0].title == "Garden" and scores["Agenda"] < 2 * scores["Day 1"]
+    assert scores["Garden"] == pytest.approx(scores["Patio"], rel=0.1)
 
 
 @slow

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from itertools import groupby
 from operator import itemgetter
 from urllib.parse import unquote
 
 from pknd.formats.capture.syntax.html_markdown import HEADINGS, Element
-from pknd.formats.html.anchors import normalise_anchor
 
 _ANCHOR_TAG = "pkn-anchor"
 _INLINE_CODE_TAGS = ("code", "tt", "kbd", "samp")
@@ -27,7 +27,7 @@ def link_own_sections(root: Element, address: str) -> None:
         linked_page, _, name = map(unquote, link.get("href").partition("#"))
         # GitHub's script adds this prefix when a link is clicked.
         target = targets.get(name, targets.get(f"user-content-{name}"))
-        anchor = normalise_anchor(name.removeprefix("user-content-"))
+        anchor = _hyphenated(name.removeprefix("user-content-"))
         if linked_page == page and target is not None and anchor:
             link.set("href", f"#{anchor}")
             linked_targets[anchor] = target
@@ -40,11 +40,16 @@ def anchor_markup(element: Element) -> str | None:
     return f'<span id="{element.get("id")}"></span>' if element.tag == _ANCHOR_TAG else None
 
 
+def _hyphenated(name: str) -> str:
+    """Reduce an id to characters that need no escaping in a link or an attribute."""
+    return re.sub(r"[\W_]+", "-", name.lower()).strip("-")
+
+
 def _insert_anchor(target: Element, name: str) -> None:
     """Put an anchor before the first words of `target`, so that it adds no paragraph, entry or row."""
     while len(target) and not (target.text or "").strip() and target.tag not in HEADINGS:
         target = target[0]
-    if target.tag in HEADINGS and normalise_anchor("".join(target.itertext())) == name:
+    if target.tag in HEADINGS and "-".join("".join(target.itertext()).lower().split()) == name:
         return  # The renderer gives the heading this anchor.
     anchor = target.makeelement(_ANCHOR_TAG, id=name)
     # These have no Markdown within them.
