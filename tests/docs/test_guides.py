@@ -41,7 +41,7 @@ OLD_VERSION = re.compile(
     \b (?: old | older | earlier | previous | current ) \s+ `? (?: pkn | releases? | programs? ) \b
     | \b first \s+ release \b
     | \b (?: pkn`? | versions? | releases? | before | since | runs? ) \s+ v? 0\.\d+
-    | (?<! [\d.] ) 0\.\d+\.\d+ \b (?! \.\d | \s\| )  # neither an address nor a package in a table
+    | (?<! [\d.] ) (?<! \btor\s ) 0\.\d+\.\d+ \b (?! \.\d | \s\| )  # no address, tor or package in a table
     """,
     re.VERBOSE | re.IGNORECASE,
 )
