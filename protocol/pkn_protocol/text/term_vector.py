@@ -45,6 +45,9 @@ class TermVector(NamedTuple):
         """Build a sketch of all the text's stems, without the usual limit on their number."""
         return sketch_of_counts(Counter(self._unpack_stems().tolist()).items(), self.length)
 
+    def distinct_stems(self) -> set[int]:
+        return set(self._unpack_stems().tolist())
+
     def tokens_with(self, tokens: Sequence[str], wanted: frozenset[int]) -> set[str]:
         """Return those of the text's `tokens` that have one of the `wanted` stems."""
         ends = self.token_sizes().cumsum(dtype=np.intp)

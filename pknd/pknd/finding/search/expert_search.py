@@ -23,6 +23,7 @@ from pkn_protocol.search.related import query_of_stems, telling_stems
 from pkn_protocol.text.languages import guess_language
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.far_experts import FarMatch, FarWriter, describe_far_experts, lead_matches
+from pknd.finding.search.guess_cache import GuessCache
 from pknd.finding.search.matching.answer_candidates import AnswerSearch
 from pknd.finding.search.matching.answering import shows_knowledge
 from pknd.finding.search.matching.local import LocalHit
@@ -42,7 +43,6 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.index.changes import index_change_count
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.deleting.kept_copies import is_rescued
 from pknd.storage.store.records.items.places import folder_moves, place_of
@@ -61,8 +61,6 @@ All people to whom the same friend connects the user share one such limit.
 """
 _OWN_VERSION_HIT_ALLOWANCE = 4
 """Extra hits to ask for in a search for similar items, since the item's own versions match too."""
-_MAX_CACHED_GUESSES = 512
-"""Number of questions whose guesses are cached. It exceeds the number of hints in one list."""
 _NO_RANK = Rank(0.0, 1.0, 1.0, 1.0)
 _SOLUTION_RANK = Rank(WORD_THRESHOLD.score, 1.0, 1.0, 1.0)
 """The rank of a solution that has most words of a question: that of the weakest note which may answer."""
@@ -116,7 +114,7 @@ class ExpertSearch:
         self._recent_hits = recent_hits
         self._matchers = matchers
         self._texts = ItemTextReader(env.store.files)
-        self._guesses_cache = Memo(_MAX_CACHED_GUESSES)
+        self._guesses_cache = GuessCache[Guesses]()
         self._solutions_cache = Memo(1)
 
     async def find_experts(self, request: WhoRequest) -> Experts:
@@ -306,32 +304,30 @@ class ExpertSearch:
     def guess_answers(self, db: sqlite3.Connection, question: StoredRecord) -> Guesses:
         """Find the notes, people and solved questions that may answer a question.
 
-        The result is cached until the records, the index or the user's people change.
+        The result is cached until the user's people change, or a record comes that may affect it.
         """
         changes = self._env.store.changes.count(Topic.PEOPLE, Topic.EMBEDDED, Topic.SETTINGS)
-        stamp = (
-            _newest_record_id(db),
-            index_change_count(db),
-            changes,
-            self._semantic_search.helps_suggestions,
-        )
-        cache_slot: Slot[Guesses] = self._guesses_cache.slot(question.record.id, stamp=stamp)
-        if cache_slot.value is not None:
-            return cache_slot.value
+        stamp = (changes, self._semantic_search.helps_suggestions)
+
+        def guess() -> tuple[Guesses, list[Collection[int]] | None]:
+            item = body_of(question.record)
+            embedding = self._embedded_question(db, question)
+            search = AnswerSearch(db, self._index_reader(db), item.title, analysed_as(item), embedding)
+            return self._guess_with(db, search, question.record), search.required_words()
+
+        return self._guesses_cache.get(db, question.record.id, stamp, guess)
+
+    def _guess_with(self, db: sqlite3.Connection, search: AnswerSearch, record: Record) -> Guesses:
         view = self._people.view
-        record = question.record
-        item = body_of(record)
-        embedding = self._embedded_question(db, question)
-        search = AnswerSearch(db, self._index_reader(db), item.title, analysed_as(item), embedding)
         similar = (stored.record for stored in search.find_similar_solved(self._env.now(), view))
         solved = tuple(other for other in similar if other.item_id != record.item_id)
         owner = owner_of(db, record.item_id)
         if view.me in (record.author, owner):
-            return cache_slot.store(Guesses((), (), solved))
+            return Guesses((), (), solved)
         others = view.trusted.union(*view.colleagues.values()) - view.members(record.audience or "")
         people = self._find_people_who_may_know(db, search, others - {record.author, owner})
         people = [person for person in people if person.evidence.item_id != record.item_id]
-        return cache_slot.store(Guesses(self._find_own_notes(db, search), tuple(people), solved))
+        return Guesses(self._find_own_notes(db, search), tuple(people), solved)
 
     def _find_own_notes(self, db: sqlite3.Connection, search: AnswerSearch) -> tuple[Record, ...]:
         me = self._people.view.me

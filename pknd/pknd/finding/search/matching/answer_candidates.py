@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import islice, takewhile
 from typing import NamedTuple, cast
@@ -109,6 +109,12 @@ class AnswerSearch:
         self._index = index
         self._embedding = embedding
         self._parsed = _parse_question(db, index, title, lang)
+
+    def required_words(self) -> list[Collection[int]] | None:
+        """List the stems of each word, of which a matching note has some. None if it may match by meaning."""
+        if self._parsed is None or self._embedding is not None:
+            return None
+        return list({term.stems for term in self._parsed.query.terms})
 
     def find_notes(self, filters: ItemFilter, is_eligible: Callable[[StoredRecord], bool]) -> list[LocalHit]:
         """List the notes that pass `is_eligible` and may answer the question, the best first."""

@@ -1,10 +1,32 @@
-"""A counter of index changes, for invalidating derived results."""
+"""A counter of index changes and an outline of the index, for invalidating derived results."""
 
 from __future__ import annotations
 
 import sqlite3
+from typing import NamedTuple
 
 from pknd.storage.store.settings import INDEX_CHANGES
+
+
+class IndexOutline(NamedTuple):
+    """Counts that change when the index gains or loses a document, or reads a text or comment."""
+
+    documents: int
+    whole_documents: int
+    unread_documents: int
+    unread_comments: int
+
+
+def index_outline(db: sqlite3.Connection, *, upto: int) -> IndexOutline:
+    """Outline the part of the index that belongs to the rows of `record` up to `upto`."""
+    counts = db.execute(
+        "SELECT (SELECT count(*) FROM document WHERE doc <= :upto),"
+        " (SELECT count(*) FROM whole_document WHERE doc <= :upto),"
+        " (SELECT count(*) FROM unread_document WHERE doc <= :upto),"
+        " (SELECT count(*) FROM unread_comment WHERE record <= :upto)",
+        {"upto": upto},
+    ).fetchone()
+    return IndexOutline(*counts)
 
 
 def index_change_count(db: sqlite3.Connection) -> int:

@@ -1,0 +1,43 @@
+"""The hints of questions outlast notes on other subjects, and follow every note that may answer."""
+
+import pytest
+
+from pknd.finding.search.matching.answer_candidates import AnswerSearch
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+
+pytestmark = pytest.mark.slow
+
+
+def test_only_a_note_on_its_subject_makes_a_question_search_again(tmp_path, monkeypatch):
+    searches = []
+    find_notes = AnswerSearch.find_notes
+    monkeypatch.setattr(AnswerSearch, "find_notes", lambda *given: searches.append(1) or find_notes(*given))
+    (notes := tmp_path / "notes").mkdir()
+    for number in range(80):
+        (notes / f"{number}.md").write_text(f"# Bed {number}\n\nSow row{number} in March.\n")
+    dora, bea = InsideNode("Dora", tmp_path), InsideNode("Bea", tmp_path)
+
+    def hint():
+        settle()
+        [question] = bea.pkn("questions")["questions"]
+        return question["hint"]
+
+    with running(dora, bea):
+        dora.pkn("team", "new", "works")
+        bea.pkn("join", dora.pkn("invite", "--team", "works")["invitation"])
+        bea.pkn("import", str(notes), "--to", "private", "--yes")
+        dora.pkn("ask", "Does frost soften medlars?", "--to", "works")
+        first_hint = hint()
+        assert searches and "Your note" not in first_hint
+
+        searches.clear()
+        walnuts = bea.publish("# Walnuts\n\nThey dry in a net, away from frost.", "--to", "private")
+        assert hint() == first_hint and not searches
+
+        medlars = bea.publish("# Frost softens medlars\n\nFrost does soften medlars.", "--to", "private")
+        assert "Frost softens medlars" in hint()
+        bea.pkn("retract", medlars, "--yes")
+        assert hint() == first_hint
+        bea.pkn("edit", walnuts, "--title", "Frost and medlars", "--append", "Frost will soften medlars too.")
+        assert "Frost and medlars" in hint()
