@@ -90,7 +90,7 @@ def _other_commands(folder: Path) -> Iterator[tuple[str, Answer]]:
                 "--ignore-case",
                 "--files-with-matches",
                 "|".join(words.split()),
-                folder / "notes",
+                str(folder / "notes"),
             ]
             return subprocess.run(command, check=True, capture_output=True)
 

@@ -12,7 +12,12 @@ pytestmark = pytest.mark.slow
 def test_only_a_note_on_its_subject_makes_a_question_search_again(tmp_path, monkeypatch):
     searches = []
     find_notes = AnswerSearch.find_notes
-    monkeypatch.setattr(AnswerSearch, "find_notes", lambda *given: searches.append(1) or find_notes(*given))
+
+    def count_search(*arguments):
+        searches.append(arguments)
+        return find_notes(*arguments)
+
+    monkeypatch.setattr(AnswerSearch, "find_notes", count_search)
     (notes := tmp_path / "notes").mkdir()
     for number in range(80):
         (notes / f"{number}.md").write_text(f"# Bed {number}\n\nSow row{number} in March.\n")
