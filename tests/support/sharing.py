@@ -8,10 +8,12 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Comment
 from pknd.daemon import Daemon
+from pknd.network.expiry import CLOCK_TRIAL_MS
 from pknd.social.people.recovery_writer import is_state_backed_up
 from pknd.storage.home import open_home
 from pknd.storage.keys.secrets import recover_keys
 from pknd.storage.store.records.lookup import records_of_kind
+from pknd.storage.store.settings import CLOCK_TRIAL
 from pknd.storage.store.social.circles import epochs
 from pknd.storage.store.social.recovery import current_recovery_records
 from tests.support.inside import Inside
@@ -61,5 +63,7 @@ def rows(person: Inside, query: str, *values: object) -> set[tuple[object, ...]]
 
 async def keep_up(person: Inside, days: int) -> None:
     person.offset, daemon = days * DAY, person.daemon
+    # The daemon has run through these days, so it believes its clock.
+    await person.env.store.write(lambda db: CLOCK_TRIAL.put(db, [person.now(), CLOCK_TRIAL_MS]))
     await daemon.social.people.refresh()
     await daemon.network.maintain()

@@ -19,6 +19,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.sizes import rounded_size
 from pknd.base.tasks import record_failure
+from pknd.network.expiry import ExpiryClock
 from pknd.social.circles.quota import circle_quota
 from pknd.social.trust.leads import lead_quota
 from pknd.social.trust.view import CurrentView
@@ -64,7 +65,8 @@ class Retention:
     """Manager of the disk space that other people's items may use.
 
     `online_authors` returns the connected authors, and `max_disk` the bytes allowed for others' items.
-    `clock_offset` returns how many ms this machine's clock is ahead of the peers'.
+    `clock_offset` returns how many ms this machine's clock is ahead of the peers', and `is_clock_confirmed`
+    whether known people's devices agree with it.
     """
 
     def __init__(
@@ -75,12 +77,14 @@ class Retention:
         online_authors: Callable[[], frozenset[AuthorId]],
         max_disk: Callable[[], int],
         clock_offset: Callable[[], int | None] = lambda: None,
+        is_clock_confirmed: Callable[[], bool] = lambda: False,
     ) -> None:
         self._env = env
         self._people = people
         self._online_authors = online_authors
         self._max_disk = max_disk
         self._clock_offset = clock_offset
+        self._expiry_clock = ExpiryClock(env, is_clock_confirmed)
 
     async def maintain(self) -> None:
         """Delete expired records, the data of strangers unseen for a month, and what exceeds the disk limits.
@@ -96,9 +100,7 @@ class Retention:
     async def _maintain(self) -> None:
         # A fast clock hides items early, but they return with the right time.
         now = self._env.now() - max(self._clock_offset() or 0, 0)
-        expired_count = await self._write_in_batches(
-            lambda db: remove_expired(db, now=now, limit=_BATCH_SIZE).records
-        )
+        expired_count = await self._delete_expired(now)
         view = self._people.view
         max_copies_bytes = self._max_disk() // STRANGERS_SHARE
         await self._env.store.write(
@@ -114,6 +116,14 @@ class Retention:
         await self._env.store.write(release_database_pages)
         if expired_count or forgotten_count or freed_bytes:
             log.event("store.made_room", expired=expired_count, strangers=forgotten_count, bytes=freed_bytes)
+
+    async def _delete_expired(self, now: int) -> int:
+        passed_time = await self._expiry_clock.read(now)
+        if passed_time is None:
+            return 0
+        return await self._write_in_batches(
+            lambda db: remove_expired(db, now=passed_time, limit=_BATCH_SIZE).records
+        )
 
     async def has_room(self, size: int = 0, share: float = _PREFETCH_DISK_FRACTION) -> bool:
         """Tell whether there is room to prefetch `size` bytes, which the user has not asked for.

@@ -206,6 +206,7 @@ class NetworkWing:
             online_authors=self.channel.connected_authors,
             max_disk=storage.max_disk,
             clock_offset=self.clocks.offset_ms,
+            is_clock_confirmed=lambda: bool(self.clocks.agreeing_devices()),
         )
         self.fetcher = Fetcher(
             env,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sqlite3
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -36,8 +37,9 @@ class Kept:
     """A store with its retention; `near` maps authors to distances."""
 
     def __init__(self, env: Environment) -> None:
-        self.env = env
         self.now = NOW
+        self.uptime_ms = 0
+        self.env = env = replace(env, now=lambda: self.now, monotonic=lambda: self.uptime_ms / 1000)
         self.near: dict[AuthorId, int] = {env.keys.author: 0}
         self.online: frozenset[AuthorId] = frozenset()
         self.max_disk = 2**30
@@ -77,7 +79,7 @@ class Kept:
 async def kept(tmp_path: Path) -> AsyncIterator[Kept]:
     store = Store.open(tmp_path / "home")
     keys, _ = open_keys(tmp_path / "home" / "keys", random_bytes=os.urandom)
-    env = Environment(tmp_path / "home", store, keys, lambda: found.now, lambda: 0.0, os.urandom)
+    env = Environment(tmp_path / "home", store, keys, lambda: NOW, lambda: 0.0, os.urandom)
     found = Kept(env)
     try:
         yield found
@@ -178,9 +180,22 @@ async def test_what_has_expired_is_deleted(kept: Kept) -> None:
     kept.near[friend.author] = 1
     short = await kept.note(friend, "For a day", expires=NOW + DAY)
     long = await kept.note(friend, "For a week", expires=NOW + 7 * DAY)
-    kept.now += 2 * DAY
-    await kept.retention.maintain()
+    for days in (2, 3):
+        kept.now += days * DAY
+        kept.uptime_ms += days * DAY
+        await kept.retention.maintain()
     assert (await kept.holds(short), await kept.holds(long)) == (False, True)
+
+
+async def test_a_clock_that_is_ahead_for_two_days_deletes_nothing_early(kept: Kept) -> None:
+    friend = Person("Friend")
+    kept.near[friend.author] = 1
+    note = await kept.note(friend, "For a month", expires=NOW + 30 * DAY)
+    for day, error_days in enumerate((365, 365, 365, 0, 0, 0, 0, 0)):
+        kept.uptime_ms = day * DAY
+        kept.now = NOW + (day + error_days) * DAY
+        await kept.retention.maintain()
+    assert await kept.holds(note)
 
 
 async def test_what_can_never_fit_is_refused_with_both_figures(kept: Kept) -> None:

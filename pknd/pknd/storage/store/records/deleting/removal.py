@@ -54,6 +54,11 @@ def remove_records(db: sqlite3.Connection, rowids: Iterable[int]) -> Removal:
     return Removal(removed_count)
 
 
+def has_expired_records(db: sqlite3.Connection, *, now: int) -> bool:
+    query = "SELECT 1 FROM record WHERE expires IS NOT NULL AND expires <= ? AND wire LIMIT 1"
+    return db.execute(query, (now,)).fetchone() is not None
+
+
 def remove_expired(db: sqlite3.Connection, *, now: int, limit: int) -> Removal:
     """Delete up to `limit` records that expired by `now` (ms)."""
     rows = db.execute(
