@@ -111,7 +111,7 @@ def why_lacking(what: str) -> str | None:
         from bench.documents import folder_of, is_there
 
         name = what.removeprefix("collection:")
-        return None if is_there(name) else f"{folder_of(name)} is absent (docs/performance.md)"
+        return None if is_there(name) else f"{folder_of(name)} is absent (bench/README.md)"
     raise ValueError(f"a test needs {what!r}, which tests/support/needs.py does not know")
 
 
