@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import os
 from contextlib import suppress
 from functools import partial
-from pathlib import Path
 
 import pkn_client
+from tests.life.common import markers_on_disk
 from tests.life.machine import Machine
 from tests.life.model import Audience, Item, Role, Text
-from tests.life.world import MARKER, World
+from tests.life.world import World
 from tests.support.harness import wait_for
 
 
@@ -29,19 +28,6 @@ def meet(world: World) -> None:
         for machine in world.machines.values():
             check(world, machine)
     world.model.all_have_met()
-
-
-def try_other_ways_out(world: World, machine: Machine) -> None:
-    """Exports for the web have public texts alone, and asking everybody brings nothing forbidden."""
-    out = world.folder / f"{machine.name}-web"
-    out.mkdir()
-    machine.ask("POST", "export", "site", path=str(out / "site"), everybody=True, timeout_ms=500)
-    machine.ask("POST", "export", "bundle", path=str(out / "all.car"), everybody=True, timeout_ms=500)
-    machine.ask("POST", "export", "feed", path=str(out / "feed.xml"), choice={"everybody": True})
-    public = {text.marker for item, text in _texts(world) if item.audience.name == "public"}
-    assert {marker: path for marker, path in _markers_in(out).items() if marker not in public} == {}
-    for marker in _forbidden(world, machine):
-        assert not machine.find(marker, "everyone"), f"{machine.name} finds {marker}"
 
 
 def knows_the_team(world: World, machine: Machine) -> None:
@@ -105,7 +91,7 @@ def _has_enough(world: World, machine: Machine) -> None:
 
 
 def _has_no_more(world: World, machine: Machine) -> None:
-    on_disk = _markers_in(machine.home)
+    on_disk = markers_on_disk(machine.home)
     for marker in _forbidden(world, machine):
         assert marker not in on_disk, f"{on_disk[marker]} has {marker}"
     for item, text in _texts(world):
@@ -129,14 +115,3 @@ def _forbidden(world: World, machine: Machine) -> list[str]:
     minutes = (text for section in world.model.sections for text in section.texts)
     secrets += [text.marker for text in minutes if machine.person not in text.may]
     return secrets + [text.marker for _, text in _texts(world) if machine.person not in text.may]
-
-
-def _markers_in(folder: Path) -> dict[str, Path]:
-    found: dict[str, Path] = {}
-    for parent, _, names in os.walk(folder):
-        for path in (Path(parent, name) for name in names):
-            # The daemon runs, and may delete a file meanwhile.
-            with suppress(FileNotFoundError):
-                if path.is_file():
-                    found |= {marker.decode(): path for marker in MARKER.findall(path.read_bytes())}
-    return found

@@ -5,10 +5,10 @@ The checks compare what each screen says of a note's readers with what the compu
 
 from contextlib import suppress
 
+from tests.life.common import NothingToDo
 from tests.life.questions import (
     STEPS,
     Life,
-    NothingToDo,
     answer_with_note,
     ask,
     comment_with,

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 import pkn_client
 from pkn_protocol.control.items import EDIT, ITEM, EditRequest, ShowOptions
 from pkn_protocol.records.ids import parse_cid
+from tests.life.common import NothingToDo, new_marker
 from tests.support.harness import running
 from tests.support.homes import back_up, go_back
 from tests.support.inside_node import Background, InsideNode, settle
@@ -22,10 +23,6 @@ COPIES = (
     "SELECT count(*) FROM record WHERE item = ? AND mark = 'passed-on'"
     " AND rowid NOT IN (SELECT record FROM replaced)"
 )
-
-
-class NothingToDo(Exception):
-    """The step is not possible now."""
 
 
 @dataclass
@@ -82,7 +79,7 @@ class Life:
         self.meet()
 
     def word(self):
-        return "qz" + "".join(self.chance.choices("bcdfghklmnp", k=10))
+        return new_marker(self.chance)
 
     def pick(self, choices):
         """Choose a recent one more often, so that conversations get long."""

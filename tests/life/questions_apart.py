@@ -3,7 +3,8 @@
 Files in the folder get lost, come late and return. Olga, in Bea's team, runs release 0.8.0.
 """
 
-from tests.life.questions import STEPS, Life, NothingToDo, live
+from tests.life.common import NothingToDo
+from tests.life.questions import STEPS, Life, live
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import Background, settle
 from tests.support.machines import join

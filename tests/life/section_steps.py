@@ -7,9 +7,10 @@ from functools import partial
 import pkn_client
 from tests.life import team_steps
 from tests.life.checks import meet
+from tests.life.common import NothingToDo
 from tests.life.machine import Machine
 from tests.life.model import TEAM, Minutes, Section
-from tests.life.world import NothingToDo, World
+from tests.life.world import World
 from tests.support.harness import wait_for
 
 

@@ -13,9 +13,10 @@ from typing import Any
 import pkn_client
 from tests.life import section_steps, team_steps
 from tests.life.checks import meet
+from tests.life.common import NothingToDo
 from tests.life.machine import Machine
 from tests.life.model import Audience, Item, Role
-from tests.life.world import NothingToDo, World, others_than
+from tests.life.world import World, others_than
 from tests.support.harness import wait_for
 
 Step = Callable[[World, Machine], None]

@@ -13,9 +13,10 @@ import pytest
 
 import pkn_client
 from tests.life.checks import knows_the_team, meet
+from tests.life.common import NothingToDo
 from tests.life.machine import Machine
 from tests.life.model import PEOPLE, TEAM
-from tests.life.world import NothingToDo, World
+from tests.life.world import World
 from tests.support.harness import wait_for
 
 

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-import os
 from collections import Counter
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from tests.life.checks import meet, try_other_ways_out
+from tests.life.checks import meet
+from tests.life.common import NothingToDo, long_seeds
 from tests.life.referrals import refer
 from tests.life.steps import STEPS, Step
-from tests.life.world import NothingToDo, World
+from tests.life.world import World
 
 pytestmark = pytest.mark.slow
 
 STEPS_BETWEEN_MEETINGS = 15
-LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "2 3 4").split()]
+LONG_SEEDS = long_seeds("2 3 4")
 
 
 def live(folder: Path, seed: int, steps: list[Step]) -> set[Step]:
@@ -35,9 +35,6 @@ def live(folder: Path, seed: int, steps: list[Step]) -> set[Step]:
             if world.model.step % STEPS_BETWEEN_MEETINGS == 0:
                 meet(world)
                 refer(world)
-        meet(world)
-        for machine in world.machines.values():
-            try_other_ways_out(world, machine)
         meet(world)
     return taken
 

@@ -1,9 +1,8 @@
 """Questions live at random: over connections, and between two firms that share only a folder."""
 
-import os
-
 import pytest
 
+from tests.life.common import long_seeds
 from tests.life.kept_notes import (
     edit_kept_note,
     erase_kept_note,
@@ -23,7 +22,7 @@ from tests.life.questions_apart import live_apart
 
 pytestmark = pytest.mark.slow
 
-LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "2 3 4").split()]
+LONG_SEEDS = long_seeds("2 3 4")
 
 
 def test_a_short_life_of_questions(tmp_path):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import random
-import re
 import time
 from collections.abc import Iterable
 from functools import partial
@@ -15,18 +14,12 @@ from typing import TypeVar
 import pkn_client
 from pknd.network.devices.joining import DeviceJoin, read_device_invitation
 from pknd.storage.home import open_home
+from tests.life.common import NothingToDo, new_marker
 from tests.life.machine import Machine
 from tests.life.model import FOUNDER, PEOPLE, PERSON_AT, TEAM, Model
 from tests.support.harness import wait_for
 
 T = TypeVar("T")
-_LETTERS = "bcdfghklmnp"
-MARKER = re.compile(f"qz[{_LETTERS}]{{10}}".encode())
-"""No stemmer changes such a word, and no two are a typing error apart."""
-
-
-class NothingToDo(Exception):
-    """The step finds nothing to act on at this machine."""
 
 
 class World:
@@ -87,7 +80,7 @@ class World:
         return self.chance.choice(listed)
 
     def marker(self, chance: random.Random | None = None) -> str:
-        return "qz" + "".join((chance or self.chance).choices(_LETTERS, k=10))
+        return new_marker(chance or self.chance)
 
     def tell(self, event: str) -> None:
         """Add to the story that pytest prints after a failure."""

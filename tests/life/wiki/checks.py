@@ -6,7 +6,8 @@ from functools import partial
 from itertools import product
 
 from pkn_cli.client import path_of
-from tests.life.wiki.team import BOARD, CIRCLE, MARKER, Team, ask, drafts_of, is_member, is_released, show
+from tests.life.common import MARKER
+from tests.life.wiki.team import BOARD, CIRCLE, Team, ask, drafts_of, is_member, is_released, show
 from tests.support.harness import wait_for
 
 _SAME = ("title", "text", "folder", "heads", "shown", "trashed", "tags")

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from tests.life.common import MARKER
 from tests.life.wiki.checks import all_words, meet
 from tests.life.wiki.steps import add_line_to, erase, need
 from tests.life.wiki.tabs import Tab
-from tests.life.wiki.team import CIRCLE, MARKER, Page, Team, ask, drafts_of, show
+from tests.life.wiki.team import CIRCLE, Page, Team, ask, drafts_of, show
 from tests.support.harness import Node
 
 

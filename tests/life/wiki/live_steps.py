@@ -8,8 +8,9 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
 from pknd.storage.home import open_home
 from pknd.storage.store.records.lookup import get_record
+from tests.life.common import MARKER
 from tests.life.wiki.steps import need
-from tests.life.wiki.team import CIRCLE, MARKER, Page, Team
+from tests.life.wiki.team import CIRCLE, Page, Team
 from tests.support import settling
 from tests.support.harness import Node
 from tests.support.live import editor

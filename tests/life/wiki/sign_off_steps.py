@@ -5,9 +5,10 @@ from __future__ import annotations
 from contextlib import nullcontext, suppress
 
 from pkn_protocol.records.ids import parse_cid
+from tests.life.common import NothingToDo
 from tests.life.wiki.checks import meet
 from tests.life.wiki.steps import add_line_to, begin_page, need, note_deleted, note_rewrite, refusable
-from tests.life.wiki.team import CIRCLE, NothingToDo, Team, ask, is_released, show
+from tests.life.wiki.team import CIRCLE, Team, ask, is_released, show
 from tests.support.harness import Node, wait_for
 
 _GONE = ("conflict", "no-such-item", "retracted")

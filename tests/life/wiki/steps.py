@@ -8,12 +8,11 @@ from contextlib import contextmanager, suppress
 import pytest
 
 import pkn_client
+from tests.life.common import MARKER, NothingToDo
 from tests.life.wiki.checks import all_words, meet
 from tests.life.wiki.team import (
     BOARD,
     CIRCLE,
-    MARKER,
-    NothingToDo,
     Page,
     Secret,
     Team,

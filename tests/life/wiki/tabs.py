@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from typing import Any
 from urllib.error import HTTPError
 from urllib.parse import urlencode, urlsplit
 from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
@@ -10,11 +11,16 @@ from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 from lxml import html
 
 from pkn_protocol.control.status import OPEN_BROWSER
-from tests.support.harness import COMMAND_SECONDS, Node
+from tests.support.harness import COMMAND_SECONDS
+
+
+class TabRefused(AssertionError):
+    """The daemon refuses what the tab asks for."""
 
 
 class Tab:
-    def __init__(self, node: Node, path: str) -> None:
+    def __init__(self, node: Any, path: str) -> None:
+        """`node` is a `Node`, or another daemon whose `process` changes with each start."""
         self.node, self._home = node, node.id
         self._opener = build_opener(ProxyHandler({}), HTTPCookieProcessor())
         self._process: object = None
@@ -29,7 +35,8 @@ class Tab:
         self.fields["stamp"] = f"{tab}.{int(number) + 1}"
         _, body = self._request("/drafts/save", self.fields | {"home": self._home, "last": "tab"})
         reply = json.loads(body)
-        assert "message" not in reply, reply
+        if "message" in reply:
+            raise TabRefused(reply)
         self.fields |= {"draft": reply["id"], "start": reply["start"] or self.fields["start"]}
         if reply["outdated"]:
             self._show(reply["address"])
@@ -64,5 +71,7 @@ class Tab:
             answer = refusal
         with answer:
             body = answer.read().decode()
-            assert answer.status in (200, 422), (url, html.fromstring(body).xpath("string(//main)") or body)
+            assert answer.status < 500, (url, body)
+            if answer.status not in (200, 422):
+                raise TabRefused(url, html.fromstring(body).xpath("normalize-space(//main)") or body)
             return urlsplit(answer.url).path, body

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-import re
 import signal
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -12,6 +11,7 @@ from pathlib import Path
 
 import pkn_client
 from pkn_cli.client import path_of
+from tests.life.common import NothingToDo, new_marker
 from tests.life.wiki.tabs import Tab
 from tests.support.clocks import MINUTE, set_clock
 from tests.support.harness import Node, wait_for
@@ -19,13 +19,7 @@ from tests.support.inside import Inside
 from tests.support.released import ReleasedNode
 
 CIRCLE, BOARD = "aero", "board"
-_LETTERS = "bcdfghklmnp"
-MARKER = re.compile(f"qz[{_LETTERS}]{{10}}")
 _ABSENT = ("no-such-item", "retracted")
-
-
-class NothingToDo(Exception):
-    """The step finds nothing to act on at this member."""
 
 
 def ask(node, method, *route, **body):
@@ -205,7 +199,7 @@ class Team:
         raise NothingToDo
 
     def marker(self) -> str:
-        return "qz" + "".join(self.chance.choices(_LETTERS, k=10))
+        return new_marker(self.chance)
 
     def tell(self, node: Node | Inside, event: str) -> None:
         """Add to the story that pytest prints after a failure."""

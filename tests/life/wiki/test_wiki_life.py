@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 import pkn_client
+from tests.life.common import NothingToDo, long_seeds
 from tests.life.wiki import clock_steps, draft_steps
 from tests.life.wiki.checks import check_secrecy, meet
 from tests.life.wiki.live_steps import write_together
@@ -22,13 +23,13 @@ from tests.life.wiki.steps import (
     leave,
     manage_for_a_while,
 )
-from tests.life.wiki.team import NothingToDo, Team
+from tests.life.wiki.team import Team
 from tests.life.wiki.watch_steps import quote, resolve, watch_folder, watch_page
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("posix")]
 
 STEPS_BETWEEN_MEETINGS = 20
-LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "1 2 3 4").split()]
+LONG_SEEDS = long_seeds("1 2 3 4")
 LONG_ROUNDS = int(os.environ.get("PKN_LIFE_ROUNDS", "3"))
 LONG_STEPS = {
     watch_page: 3,

@@ -1,0 +1,32 @@
+"""All acts, in an order in which each finds its subject."""
+
+from __future__ import annotations
+
+from tests.life.whole.acts import (
+    computers,
+    deleting,
+    discussing,
+    drafts,
+    feeds,
+    files,
+    finding,
+    people,
+    writing,
+)
+from tests.life.whole.acts.act import Act
+
+_MODULES = (writing, discussing, files, drafts, finding, feeds, deleting, people, computers)
+ACTS = list({act: None for module in _MODULES for act in vars(module).values() if isinstance(act, Act)})
+
+SEQUELS = {
+    writing.publish_for_everybody: [discussing.tell_far_author],
+    discussing.suggest: [discussing.accept_suggestion],
+    discussing.suggest_in_vain: [discussing.decline_suggestion],
+    discussing.ask: [discussing.pass_on],
+    discussing.pass_on: [discussing.answer_far_asker_with_note],
+    discussing.answer_far_asker_with_note: [discussing.keep_note],
+    discussing.keep_note: [discussing.reply_onward],
+    deleting.trash: [deleting.restore_from_trash],
+    people.remove_member: [people.add_member],
+}
+"""Without these, chance seldom reaches the end of a long story."""

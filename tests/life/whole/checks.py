@@ -1,0 +1,187 @@
+"""All computers meet, and each is compared with the ledger and with the others."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import combinations
+from typing import Any
+
+from tests.life.common import markers_on_disk
+from tests.life.whole.computer import Computer
+from tests.life.whole.ledger import Group, Role, Word, team
+from tests.life.whole.life import Life
+from tests.life.whole.view import View, audience_of
+from tests.life.whole.world import members_by_group
+from tests.support.inside_node import settle
+
+Doubt = tuple[str, object]
+"""A finding with its details, which more time may still cure."""
+_PATIENCE_SECONDS = (70, 600)
+"""Longer than the short and the long pauses after which a daemon tries again."""
+_IDLE_SECONDS = 70
+"""Longer than the pause between two rounds of a mailbox."""
+_MAX_IDLE_TURNS = 2000
+"""Turns of the event loop for each computer in that time. A fifth of this is usual."""
+
+
+def meet(life: Life, patience: tuple[int, ...] = _PATIENCE_SECONDS) -> None:
+    life.story.tell("all meet")
+    meeting = Meeting(life)
+    for seconds in patience:
+        if not (doubts := {finding for finding, _ in meeting.doubts() if life.story.is_new(finding)}):
+            break
+        life.story.tell(f"all wait for {seconds} s, because of {min(doubts)}")
+        settle(seconds)
+        meeting = Meeting(life)
+    for doubt in meeting.doubts():
+        life.story.report(*doubt)
+    meeting.close()
+
+
+def check_rest(life: Life) -> None:
+    """After a meeting the daemons write nothing, and hardly wake."""
+    computers = life.world.computers.values()
+
+    def written() -> object:
+        records = [
+            computer.asked_of_disk("SELECT count(*), max(rowid) FROM record") for computer in computers
+        ]
+        return records, life.world.network.mail()
+
+    # The first pause lets work end that the daemons put off.
+    for _ in range(3):
+        before = written()
+        turns = life.world.network.count_turns(_IDLE_SECONDS)
+        if written() == before and turns < _MAX_IDLE_TURNS * len(computers):
+            life.story.tell(f"all rest, in {turns} turns of the loop")
+            return
+    life.story.report("spin: the daemons do not come to rest", f"{turns} turns; {before} became {written()}")
+
+
+class Meeting:
+    def __init__(self, life: Life) -> None:
+        self._life = life
+        self._ledger = life.ledger
+        self._beliefs = life.world.gather()
+        self._members = members_by_group(self._beliefs)
+        self._views = {computer: View(computer, life.ledger) for computer in life.world.computers.values()}
+        self._disks = {computer: markers_on_disk(computer.home) for computer in self._views}
+        for leak in self._leaks():
+            life.story.report(*leak)
+
+    def doubts(self) -> Iterator[Doubt]:
+        yield from self._losses()
+        yield from self._remains()
+        yield from self._wrong_members()
+        yield from self._different_members()
+        yield from self._different_items()
+
+    def close(self) -> None:
+        """Let the excuses end: a word is gone now, or is owed as before."""
+        for word in self._ledger.words.values():
+            word.places = self._places_at_writer(word)
+            word.is_owed = word.is_owed and bool(word.places)
+            word.excuse = None
+            word.eraser = None
+            word.handlers.clear()
+        self._life.writers.clear()
+        self._ledger.begin_epoch(self._members)
+
+    def _leaks(self) -> Iterator[Doubt]:
+        words = self._ledger.words
+        for computer, view in self._views.items():
+            on_disk = {
+                words[text]: str(path) for text, path in self._disks[computer].items() if text in words
+            }
+            lines = [line for writer, line in self._life.story.logged if writer is computer]
+            in_log = dict.fromkeys(self._ledger.find(lines), "the log")
+            for word, place in (in_log | on_disk | view.mentioned).items():
+                if not self._ledger.may_hold(computer, word):
+                    yield f"leak: {computer} has {word.text}", f"in {place}; it is for {word.groups}"
+        for text, path in markers_on_disk(self._life.world.network.drive).items():
+            yield f"leak: the mailbox has {text}", path
+
+    def _places_at_writer(self, word: Word) -> set[str]:
+        views = [self._views[computer] for computer in self._beliefs if computer.person == word.writer]
+        return set().union(*(view.reachable.get(word, ()) for view in views))
+
+    def _losses(self) -> Iterator[Doubt]:
+        for word in self._ledger.words.values():
+            if not self._ledger.may_be_lost(word) and not self._places_at_writer(word):
+                yield f"loss: {word.writer} cannot reach {word.text}", f"a {word.role.name} in {word.items}"
+
+    def _remains(self) -> Iterator[Doubt]:
+        """Erased words may stay with their writer, with former members, and with readers of a copy."""
+        for word in self._ledger.words.values():
+            if word.erased_in is None or word.groups != {word.erased_in}:
+                continue
+            for computer in self._computers_in(word.erased_in):
+                place = self._views[computer].mentioned.get(word) or self._disks[computer].get(word.text)
+                if place and computer.person not in word.keepers:
+                    yield f"remains: {computer} has the erased {word.text}", f"in {place}"
+
+    def _computers_in(self, group: Group) -> list[Computer]:
+        return [computer for computer, beliefs in self._beliefs.items() if group.names[0] in beliefs.teams]
+
+    def _wrong_members(self) -> Iterator[Doubt]:
+        for group, members in self._members.items():
+            if surplus := members - self._ledger.members[group] - set(group.names):
+                yield f"members: no act brought {sorted(surplus)} into {group}", ""
+        for group, changes in self._ledger.changes.items():
+            if len(changes) == 1 and changes[0]:
+                person, is_member = changes[0]
+                if (person in self._members[group]) != is_member:
+                    yield f"members: the change of {person} in {group} has no effect", self._members[group]
+
+    def _different_members(self) -> Iterator[Doubt]:
+        for (first, its), (second, theirs) in combinations(self._beliefs.items(), 2):
+            if first.person == second.person and its != theirs:
+                yield f"disagreement: {first} and {second} on people", f"{its} and {theirs}"
+            for name in its.teams.keys() & theirs.teams.keys():
+                if its.teams[name] != theirs.teams[name]:
+                    details = f"{first} has {its.teams[name]}, and {second} has {theirs.teams[name]}"
+                    yield f"disagreement: on the members of {name}", details
+
+    def _different_items(self) -> Iterator[Doubt]:
+        for name in sorted(self._life.world.teams):
+            members = self._computers_in(team(name))
+            with_past = [
+                member for member in members if (team(name), member.person) not in self._ledger.without_past
+            ]
+            yield from self._compare(with_past, lambda item, name=name: audience_of(item) == name)
+        own = [computer for computer in self._beliefs if computer.person == "Carla"]
+        yield from self._compare(own, self._is_carlas_alone)
+
+    def _is_carlas_alone(self, item: Any) -> bool:
+        return self._life.owner_of(item) == "Carla" and not self._life.in_team(item) and not item["feed"]
+
+    def _compare(self, computers: list[Computer], is_shared) -> Iterator[Doubt]:
+        items = [self._views[computer].items for computer in computers]
+        for item_id in {item_id for listed in items for item_id, item in listed.items() if is_shared(item)}:
+            states = [self._state_of(listed.get(item_id)) for listed in items]
+            if fields := sorted(
+                {name for state in states for name in state if state[name] != states[0].get(name)}
+            ):
+                told = {
+                    computer: [state.get(name) for name in fields]
+                    for computer, state in zip(computers, states, strict=True)
+                }
+                yield f"disagreement: on {item_id}", f"in {fields}: {told}"
+
+    def _state_of(self, item: Any) -> dict[str, object]:
+        def shared_words(text: str | None) -> list[str]:
+            return sorted(word.text for word in self._ledger.find(text) if word.role is not Role.SECRET)
+
+        if item is None:
+            return {"is_listed": False}
+        return {
+            "is_listed": True,
+            "heads": sorted(item["heads"]),
+            "title": item["title"],
+            "text": shared_words(item["text"]),
+            "folder": item["folder"],
+            "is_trashed": bool(item["trashed"]),
+            "comments": sorted(
+                (comment["id"], shared_words(comment["text"])) for comment in item["comments"]
+            ),
+        }

@@ -1,0 +1,70 @@
+"""Each of three faults is planted in the daemon, and a meeting has to find it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from pknd.library.deleting.kept_words import ErasedWorkSaver
+from pknd.storage.store.engine.erasure import Eraser
+from tests.life.whole.acts.deleting import erase_item
+from tests.life.whole.checks import meet
+from tests.life.whole.ledger import Role, team
+from tests.life.whole.life import Life
+from tests.life.whole.living import living
+
+pytestmark = pytest.mark.slow
+
+
+def write_page(life: Life) -> tuple[str, str]:
+    """Let Carla write in Bea's team. Return the word of its line, and that of its hidden passage."""
+    carla = life.world.computers["Carla"]
+    line = life.word(carla, Role.LINE)
+    secret = life.word(carla, Role.SECRET)
+    text = f"# Pump\n\nIt has {line}.\n\n%% {secret} %%\n"
+    life.made(
+        carla, life.send(carla, "POST", "items", text=text, audience="works", kind="page"), team("works")
+    )
+    meet(life, patience=())
+    return line, secret
+
+
+def erase_page(life: Life) -> None:
+    assert not life.story.findings
+    erase_item.take(life, life.world.computers["Bea"])
+    meet(life, patience=())
+
+
+def test_a_published_hidden_passage_is_a_leak(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pknd.library.contents.hidden_comments.comment_spans", lambda *_: [])
+    with living(tmp_path, seed=1) as life:
+        _, secret = write_page(life)
+    assert list(life.story.findings) == [f"leak: Bea has {secret}"]
+
+
+def test_an_erasure_without_a_rescue_is_a_loss(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    plan_saving = ErasedWorkSaver._plan_saving
+
+    def save_nothing(saver, db, item):
+        plan = plan_saving(saver, db, item)
+        return plan and replace(plan, drafts=[])
+
+    monkeypatch.setattr(ErasedWorkSaver, "_plan_saving", save_nothing)
+    with living(tmp_path, seed=1) as life:
+        line, _ = write_page(life)
+        erase_page(life)
+    assert f"loss: Carla cannot reach {line}" in life.story.findings
+
+
+def test_traces_of_an_erasure_are_found_on_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    # The write-ahead log then keeps the earlier images of its pages.
+    monkeypatch.setattr(Eraser, "_checkpoint", lambda *_: True)
+    monkeypatch.setattr(
+        "pknd.storage.store.engine.page_file.PageFile.erase_unused", lambda file, _: file.size
+    )
+    with living(tmp_path, seed=1) as life:
+        line, _ = write_page(life)
+        erase_page(life)
+    assert list(life.story.findings) == [f"remains: Bea has the erased {line}"]

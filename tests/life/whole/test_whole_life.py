@@ -1,0 +1,37 @@
+"""Six people take all acts at random. No word leaks or is lost, members agree, and erased words go."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from tests.life.common import long_seeds
+from tests.life.whole.living import living, tour, wander
+from tests.life.whole.routes import EXEMPT, routes_of, writing_routes
+
+pytestmark = pytest.mark.slow
+
+LONG_STEPS = int(os.environ.get("PKN_LIFE_STEPS", "300"))
+
+
+@pytest.mark.longest
+@pytest.mark.timeout(900)
+def test_a_short_life_takes_every_act_and_every_writing_route(tmp_path: Path) -> None:
+    with living(tmp_path, seed=1) as life:
+        impossible = tour(life)
+    assert list(life.story.findings) == []
+    assert impossible == []
+    assert writing_routes() - routes_of(life.requests) == set(EXEMPT), (
+        "add an act, or an exemption with its reason"
+    )
+
+
+@pytest.mark.long
+@pytest.mark.timeout(LONG_STEPS * 8 + 300)
+@pytest.mark.parametrize("seed", long_seeds("2 3 4 5"))
+def test_a_long_life(tmp_path: Path, seed: int) -> None:
+    with living(tmp_path, seed) as life:
+        wander(life, LONG_STEPS)
+    assert list(life.story.findings) == []

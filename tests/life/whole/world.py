@@ -1,0 +1,153 @@
+"""Six people on seven computers, with two teams and a section.
+
+Anna and Bea are Carla's friends, and Carla has a laptop too. Dora's team "lab" has Anna, Carla and Eve, and
+its section "board" lacks Anna. Bea's team "works" has Carla. Sam knows Anna's address, and has no friend.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from contextlib import suppress
+from itertools import combinations
+from pathlib import Path
+from typing import NamedTuple
+
+from tests.life.whole.computer import Computer, Refused
+from tests.life.whole.ledger import Group, friends_of, team
+from tests.life.whole.network import Network
+from tests.support.inside_node import Background, settle
+from tests.support.machines import join
+
+MAILBOX_TEAM = "lab"
+SECTION = "board"
+_RELAY_SECONDS = 45
+"""Members wait up to this long before they post the work of a computer without the mailbox."""
+
+
+class Beliefs(NamedTuple):
+    """A computer's teams with the role of each member, and the people whom it trusts or blocks."""
+
+    teams: dict[str, dict[str, str]]
+    opinions: dict[str, str]
+
+
+class World:
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.computers = {
+            name: Computer(name, folder) for name in ("Anna", "Bea", "Carla", "Dora", "Eve", "Sam")
+        }
+        self.network = Network(folder, self.computers.values())
+        self.people: dict[str, str] = {}
+        """The person who has each key."""
+        self.teams = {MAILBOX_TEAM, SECTION, "works"}
+
+    def begin(self) -> None:
+        anna, bea, carla, dora, eve, sam = self.computers.values()
+        Background.current().run(self.network.open())
+        for pair in ((anna, carla), (bea, carla), (anna, dora), (carla, dora), (anna, sam), (carla, carla)):
+            self.network.introduce(*(computer.person for computer in pair))
+        for computer in self.computers.values():
+            self.start(computer)
+        for friend in (anna, bea):
+            friend.ask("POST", f"people/{carla.key}/trust", petname=carla.name)
+            carla.ask("POST", f"people/{friend.key}/trust", petname=friend.name)
+        self._found_team("works", bea, carla)
+        self._found_team(MAILBOX_TEAM, dora, anna, carla)
+        dora.ask("POST", f"circles/{MAILBOX_TEAM}/admin", people=[carla.key])
+        self.use_mailbox(dora)
+        link = dora.ask("POST", "invitations", circle=MAILBOX_TEAM)["invitation"]
+        self.network.exchange_mail()
+        eve.ask("POST", "joins", invitation=link, mailbox=self.network.place)
+        self.network.exchange_mail()
+        dora.ask("POST", f"circles/{SECTION}/new", people=[carla.key, eve.key], team=MAILBOX_TEAM)
+        self.add_computer("Laptop", carla)
+
+    def _found_team(self, name: str, founder: Computer, *guests: Computer) -> None:
+        founder.ask("POST", f"circles/{name}/new")
+        link = founder.ask("POST", "invitations", circle=name)["invitation"]
+        for guest in guests:
+            guest.ask("POST", "joins", invitation=link)
+        settle()
+
+    def close(self) -> None:
+        for computer in self.computers.values():
+            computer.stop()
+        Background.current().run(self.network.close())
+
+    def add_computer(self, label: str, first: Computer, invitation: str | None = None) -> None:
+        new = Computer(label, self.folder, person=first.person)
+        Background.current().run(join(new.inside, first.inside, invitation))
+        self.computers[label] = new
+        self.start(new)
+
+    def start(self, computer: Computer) -> None:
+        if not computer.is_on:
+            computer.switch_on()
+            self.people[computer.key] = computer.person
+            self.network.connect(computer)
+
+    def key_of(self, person: str) -> str:
+        return self.computers[person].key
+
+    def honest(self) -> list[Computer]:
+        """Return the computers that have not been removed."""
+        return [computer for computer in self.computers.values() if computer.removed_in is None]
+
+    def use_mailbox(self, computer: Computer) -> None:
+        route = f"circles/{MAILBOX_TEAM}/mailbox"
+        if not computer.get(route).get("address"):
+            with suppress(Refused):
+                computer.ask("PUT", route, place=self.network.place)
+
+    def beliefs(self, computer: Computer) -> Beliefs:
+        people = computer.ask("GET", "people")["people"]
+        opinions = {
+            self.people[person["id"]]: person["trust"]
+            for person in people
+            if person["trust"] in ("trusted", "blocked")
+        }
+        return Beliefs(self.teams_at(computer), opinions)
+
+    def teams_at(self, computer: Computer) -> dict[str, dict[str, str]]:
+        teams = {}
+        for circle in computer.ask("GET", "circles")["circles"]:
+            name = circle["name"].rpartition("/")[2]
+            if circle["joined"] and name in self.teams:
+                members = circle["members"] if circle["owner_left"] else [circle["owner"], *circle["members"]]
+                teams[name] = {self.people[member["id"]]: _role_of(member) for member in members}
+        return teams
+
+    def gather(self) -> dict[Computer, Beliefs]:
+        """Switch all computers on, connect them, and let them finish their work."""
+        for computer in self.computers.values():
+            self.network.plug_in(computer)
+            self.start(computer)
+        settle()
+        for computer in self.computers.values():
+            teams = self.teams_at(computer)
+            for members in teams.values():
+                for pair in combinations(members, 2):
+                    self.network.introduce(*pair)
+            if MAILBOX_TEAM in teams and computer.label == computer.person:
+                self.use_mailbox(computer)
+            self.network.connect(computer)
+        settle(_RELAY_SECONDS)
+        self.network.exchange_mail()
+        return {computer: self.beliefs(computer) for computer in self.honest()}
+
+
+def members_by_group(beliefs: dict[Computer, Beliefs]) -> dict[Group, set[str]]:
+    members: defaultdict[Group, set[str]] = defaultdict(set)
+    for computer, (teams, opinions) in beliefs.items():
+        friends = {person for person, opinion in opinions.items() if opinion == "trusted"}
+        members[friends_of(computer.person)] |= {computer.person, *friends}
+        for name, roles in teams.items():
+            members[team(name)] |= set(roles)
+    return members
+
+
+def _role_of(member) -> str:
+    if member["admin"]:
+        return "admin"
+    return "reader" if member["reader"] else "writer"
