@@ -46,3 +46,33 @@ def test_only_a_note_on_its_subject_makes_a_question_search_again(tmp_path, monk
         assert hint() == first_hint
         bea.pkn("edit", walnuts, "--title", "Frost and medlars", "--append", "Frost will soften medlars too.")
         assert "Frost and medlars" in hint()
+
+
+@pytest.mark.parametrize(
+    ("other_notes", "question", "title", "text"),
+    [
+        (
+            "Sow row{} in March.",
+            "Kartoffeln Tomaten?",
+            "Kartoffeln und Tomaten",
+            "Die Kartoffeln und die Tomaten sind nicht für das gleiche Beet, weil sie krank werden.",
+        ),
+        ("שורה {} נזרעת בחודש מרץ", "מחשב מדפסת?", "המחשב והמדפסת", "המחשב והמדפסת נמצאים בחדר הגדול"),
+    ],
+    ids=["language", "prefixes"],
+)
+def test_a_note_with_new_spellings_changes_the_hint(tmp_path, other_notes, question, title, text):
+    (notes := tmp_path / "notes").mkdir()
+    for number in range(40):
+        (notes / f"{number}.md").write_text(f"# Bed {number}\n\n{other_notes.format(number)}\n")
+    dora, bea = InsideNode("Dora", tmp_path), InsideNode("Bea", tmp_path)
+    with running(dora, bea):
+        dora.pkn("team", "new", "works")
+        bea.pkn("join", dora.pkn("invite", "--team", "works")["invitation"])
+        bea.pkn("import", str(notes), "--to", "private", "--yes")
+        dora.pkn("ask", question, "--to", "works")
+        settle()
+        assert not bea.pkn("questions")["questions"][0]["hint"]
+        bea.publish(f"# {title}\n\n{text}", "--to", "private")
+        settle()
+        assert title in bea.pkn("questions")["questions"][0]["hint"]

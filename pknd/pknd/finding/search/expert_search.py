@@ -43,7 +43,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.index import IndexReader, languages
 from pknd.storage.store.records.deleting.kept_copies import is_rescued
 from pknd.storage.store.records.items.places import folder_moves, place_of
 from pknd.storage.store.records.items.states import owner_of
@@ -307,7 +307,8 @@ class ExpertSearch:
         The result is cached until the user's people change, or a record comes that may affect it.
         """
         changes = self._env.store.changes.count(Topic.PEOPLE, Topic.EMBEDDED, Topic.SETTINGS)
-        stamp = (changes, self._semantic_search.helps_suggestions)
+        # A question is stemmed in every language of the index.
+        stamp = (changes, self._semantic_search.helps_suggestions, frozenset(languages(db)))
 
         def guess() -> tuple[Guesses, list[Collection[int]] | None]:
             item = body_of(question.record)

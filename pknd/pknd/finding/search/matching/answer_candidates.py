@@ -108,13 +108,20 @@ class AnswerSearch:
         self._db = db
         self._index = index
         self._embedding = embedding
-        self._parsed = _parse_question(db, index, title, lang)
+        # The language of a short question is often guessed wrongly.
+        self._langs = {lang, *index.languages()}
+        self._typed_query = _parse_title(title, self._langs)
+        self._parsed = None
+        if self._typed_query is not None:
+            self._parsed = _look_up_terms(db, index, _with_spellings(self._typed_query, self._langs, index))
 
     def required_words(self) -> list[Collection[int]] | None:
         """List the stems of each word, of which a matching note has some. None if it may match by meaning."""
-        if self._parsed is None or self._embedding is not None:
+        if self._typed_query is None or self._embedding is not None:
             return None
-        return list({term.stems for term in self._parsed.query.terms})
+        # A new note may have a spelling that the index lacks so far.
+        query = _with_spellings(self._typed_query, self._langs, index=None)
+        return list({term.stems for term in query.terms})
 
     def find_notes(self, filters: ItemFilter, is_eligible: Callable[[StoredRecord], bool]) -> list[LocalHit]:
         """List the notes that pass `is_eligible` and may answer the question, the best first."""
@@ -208,17 +215,18 @@ def _as_hit(note: StoredRecord, score: float) -> LocalHit:
     return LocalHit(note, score, True, Rank(score, 1.0, 1.0, 1.0))
 
 
-def _parse_question(
-    db: sqlite3.Connection, index: IndexReader, title: str, lang: str
-) -> _ParsedQuestion | None:
-    # The language of a short question is often guessed wrongly.
-    langs = {lang, *index.languages()}
+def _parse_title(title: str, langs: Collection[str]) -> Query | None:
     try:
-        query = parse_query(straighten_quotes(title).translate(_OPERATORS_TO_SPACES_TABLE), langs)
+        return parse_query(straighten_quotes(title).translate(_OPERATORS_TO_SPACES_TABLE), langs)
     except BadQuery:
         return None
-    query = with_affixed_forms(query, langs, index)
-    query = with_accent_variants(query, langs, index)
+
+
+def _with_spellings(query: Query, langs: Collection[str], index: IndexReader | None) -> Query:
+    return with_accent_variants(with_affixed_forms(query, langs, index), langs, index)
+
+
+def _look_up_terms(db: sqlite3.Connection, index: IndexReader, query: Query) -> _ParsedQuestion:
     # Asking and passing on must not make a word more common, nor the notes seem longer.
     lengths = dict(db.execute(_QUESTION_LENGTHS_SQL).fetchall())
     question_docs = index.filter_documents(np.array([*lengths], np.uint32))
