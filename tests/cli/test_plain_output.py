@@ -145,7 +145,7 @@ def test_a_team_is_called_a_team(
 
 
 def test_rare_tips_come_before_the_advice_to_ask(daemon: FakeDaemon, screen: Screen) -> None:
-    result = QueryResult("drag", True, 0, 0, 0, 2.5, (), askable=("trusted",), meaning_may_help=True)
+    result = QueryResult("drag", True, 1, 0, 0, 2.5, (), askable=("trusted",), meaning_may_help=True)
     result = replace(result, did_you_mean=(Suggestion("drag", "drab", 1),))
     daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})
     daemon.on("GET", "/v1/network", Peers((PEER,), (), Announcement.SEEN))
