@@ -27,8 +27,10 @@ from pknd.faces.web.phone.access import PHONE_PORT
 from pknd.faces.web.phone.certificate import ensure_certificate
 from pknd.faces.web.server import all_routes
 from pknd.storage.config.settings import parse_value
+from tests.support.apart import awake
 from tests.support.inside import Inside
 from tests.support.page import Browser, anna, browser, browser_of, published
+from tests.support.removed import removed_laptop
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, wiki
 from tests.support.wiki import page as team_page
@@ -178,6 +180,17 @@ async def test_a_code_outlasts_previews_and_works_once_for_minutes(anna):
         assert sorted(status for status, _ in answers) == [200, 403]
         with pytest.raises(aiohttp.ClientError):
             await first.session.get(first.address.replace("https", "http"))
+
+
+@pytest.mark.slow
+async def test_a_removed_computer_pairs_a_phone_for_reading(tmp_path):
+    laptop = await removed_laptop(Inside("Anna", tmp_path))
+    async with awake(laptop), phone_of(laptop, pairs=False) as phone:
+        status, page = await posted(phone, "/pair/wrong")
+        assert status == 403 and UNPAIRED in page
+        assert (await posted(phone, code_of(laptop)))[0] == 200
+        assert (await phone.get("/mine"))[0] == 200
+        assert (await phone.send("/folder/new"))[0] == 409
 
 
 async def test_removal_ends_streams_and_the_last_one_closes_the_port(anna, browser):

@@ -23,7 +23,7 @@ def phone_application(face: Face, acts: Mutations) -> web.Application:
     """Make the web application for phones. A route without `phone` gets a handler that refuses."""
     routes = [
         get("/pair/{code}", _show_pairing_form, phone=True, cookieless=True),
-        post("/pair/{code}", _pair_browser, phone=True, cookieless=True),
+        post("/pair/{code}", _pair_browser, phone=True, cookieless=True, when_removed=True),
     ]
     routes += (
         route if route.phone else replace(route, handler=_refuse_computer_only_route)
