@@ -13,6 +13,7 @@ from pkn_protocol.control.feeds import AddFeedRequest, EntryFilter, SeenEntries
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pkn_protocol.control.summaries import ListFilter
+from pknd.transfer.feeds import refresher
 from tests.support.authoring import PAGE, hits, keep, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
@@ -99,6 +100,54 @@ async def test_machines_that_read_a_feed_apart_show_each_entry_once(tmp_path: Pa
                     assert not (await one.transfer.feeds.list_feeds()).feeds
                     [left] = (await one.library.items.list_items(ListFilter())).items
                     assert (left.title, left.feed) == ("Entry 3", "Wind")
+
+
+async def test_a_later_merge_on_another_machine_hides_no_edit_of_a_comment(
+    tmp_path: Path, monkeypatch
+) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+
+    async def comment(machine: Inside) -> None:
+        await refreshed(machine.daemon)
+        entry = (await entries(machine))["Entry 1"]
+        await machine.daemon.library.remarks.comment(entry, CommentRequest("First thought"))
+        await settle()
+
+    async def comments(machine: Inside):
+        await settle(seconds=60)
+        return (await seen(machine.daemon, (await entries(machine))["Entry 1"])).comments
+
+    async def postpone(*_) -> None:
+        pass
+
+    async with serving() as site:
+        site.answers["/rss"] = feed(1)
+        async with desk.running():
+            await join(laptop, desk)
+            async with laptop.running():
+                await settle()
+                await desk.daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
+                await settle()
+            site.answers["/rss"] = feed(2)
+            await comment(desk)
+        # The machines part after each has both items, and before either has merged them.
+        with monkeypatch.context() as patch:
+            patch.setattr(refresher, "merge_twins", postpone)
+            async with laptop.running():
+                await comment(laptop)
+                async with desk.running():
+                    await meet(desk, laptop)
+                    await settle(seconds=60)
+        async with desk.running():
+            for moved in await comments(desk):
+                await desk.daemon.library.items.edit(moved.id, EditRequest(text="Second thought"))
+        async with laptop.running():
+            assert [moved.text for moved in await comments(laptop)] == ["First thought"] * 2
+            async with desk.running():
+                await meet(desk, laptop)
+                for machine in (desk, laptop):
+                    assert [moved.text for moved in await comments(machine)] == ["Second thought"] * 2
 
 
 async def test_work_on_one_entry_on_unconnected_machines_ends_up_in_one_item(tmp_path: Path) -> None:

@@ -65,6 +65,11 @@ class UnsignedRecord:
     extra: dict[str, Value] | None = None
     expires: int | None = None
     after: int = 0
+    repeats_older: bool = False
+    """Whether it only repeats the record of the time `after`. It is then dated just after that one.
+
+    So it cannot hide an edit that another device has made meanwhile.
+    """
     body: Body = field(default_factory=Unknown)
     hidden: Sequence[Insertion] = ()
     """The private passages that were cut from its text."""
@@ -139,7 +144,7 @@ def sign_draft(
 ) -> Record:
     """Sign a record. Raises DomainError if it would be invalid."""
     if time is None:
-        time = time_after(env.now(), [draft.after])
+        time = draft.after + 1 if draft.repeats_older else time_after(env.now(), [draft.after])
     try:
         return sign_own(
             env,
