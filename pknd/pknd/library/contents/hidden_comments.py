@@ -206,6 +206,13 @@ def copy_hidden_comments(original: str, changed: str, media_type: str | None) ->
     return _insert_comments(after, list(_relocate_comments(comments, before, after)), media_type) or changed
 
 
+def append_hidden_comments(text: str, comments: Iterable[bytes], media_type: str | None) -> str:
+    """Add hidden comments to a text that has none: at its end, or at its top if code would expose them."""
+    shared = text.encode("utf-8", "replace")
+    insertions = [(len(shared), _comment_as_line(comment)) for comment in comments]
+    return _insert_comments(shared, insertions, media_type) or text
+
+
 def _insert_comments(shared: bytes, comments: Sequence[Insertion], media_type: str | None) -> str | None:
     """Insert hidden comments into the text `shared`, so that they still count as comments.
 

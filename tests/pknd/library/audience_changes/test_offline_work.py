@@ -10,6 +10,7 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.work import ImportRequest, RetractRequest
 from pknd.faces.news_links import news_address
+from pknd.formats.capture.syntax.comments import without_comments
 from tests.support.apart import Apart, awake, visit
 from tests.support.audience_changes import PICTURE, change_audience, imported, lists
 from tests.support.authoring import seen, text_of
@@ -263,11 +264,13 @@ async def test_a_writer_who_became_a_reader_keeps_the_edit_that_missed_the_move(
         assert "counter" in str(draft.text)
 
 
-@pytest.mark.parametrize(("to", "first"), [("board", "Ben"), ("public", "Ben"), ("public", "Cy")])
-async def test_both_writers_of_a_shared_draft_get_it_when_it_missed_the_move(tmp_path, to, first):
+@pytest.mark.parametrize(
+    ("to", "first", "open_fence"), [("board", "Ben", ""), ("public", "Ben", "```\n"), ("public", "Cy", "")]
+)
+async def test_both_writers_of_a_shared_draft_get_it_when_it_missed_the_move(tmp_path, to, first, open_fence):
     async with wiki(tmp_path, "Ann", "Ben", "Cy") as (ann, ben, cy):
         await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest(("Ben", "Cy")))
-        item = await page(ann, TEXT)
+        item = await page(ann, TEXT + open_fence)
         await change(cy, item, "blue.", "blue. %%Or green?%%")
         await settle()
         for person in (ben, cy):
@@ -297,6 +300,7 @@ async def test_both_writers_of_a_shared_draft_get_it_when_it_missed_the_move(tmp
             [draft] = await drafts(person)
             assert draft.item == moved.item and "cables" in str(draft.text) and "plugs" in str(draft.text)
             assert ("Or green?" in str(draft.text)) == (person is cy)
+            assert "Or green?" not in without_comments(str(draft.text))
 
 
 async def test_a_draft_returns_to_the_old_page_when_the_import_that_moved_it_is_undone(tmp_path):
