@@ -130,7 +130,7 @@ class FeedService:
         await self._news.wait_until_caught_up()
 
         def read_feeds(db: sqlite3.Connection) -> Feeds:
-            counts = entry_counts(db)
+            counts = entry_counts(db, now=self._env.now())
             return Feeds(tuple(self._to_api_feed(feed, counts) for feed in all_feeds(db)))
 
         return await self._env.store.read(read_feeds)
@@ -292,7 +292,7 @@ class FeedService:
             ]
 
         feeds_and_is_new = await self._env.store.write(add_feeds)
-        counts = await self._env.store.read(entry_counts)
+        counts = await self._env.store.read(lambda db: entry_counts(db, now=self._env.now()))
         return AddedFeeds(
             tuple(self._to_api_feed(feed, counts) for feed, is_new in feeds_and_is_new if is_new),
             tuple(self._to_api_feed(feed, counts) for feed, is_new in feeds_and_is_new if not is_new),
@@ -320,7 +320,7 @@ class FeedService:
 
     async def _describe_feed(self, feed: StoredFeed) -> Feed:
         await self._news.wait_until_caught_up()
-        counts = await self._env.store.read(entry_counts)
+        counts = await self._env.store.read(lambda db: entry_counts(db, now=self._env.now()))
         return self._to_api_feed(feed, counts)
 
     def _to_api_feed(self, feed: StoredFeed, counts: dict[int, tuple[int, int]]) -> Feed:

@@ -147,6 +147,10 @@ async def test_entries_expire_unless_somebody_wants_them(
         # The feed has dropped the second one, and still lists the third.
         site.answers["/rss"] = served(entry(3), entry(4), mark="2")
         await refreshed(daemon)
+        # An expired entry stays on disk for some days, but counts no longer.
+        ann.offset = 91 * DAY_MS
+        [feed] = (await daemon.transfer.feeds.list_feeds()).feeds
+        assert feed.entries == len(await entries_of(daemon)) == 3
         await keep_up(ann, 91)
         after = await entries_of(daemon)
         assert after.keys() == {"Entry 1", "Entry 3", "Entry 4"}

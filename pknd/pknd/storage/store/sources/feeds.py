@@ -286,11 +286,14 @@ def update_listed_entries(db: sqlite3.Connection, feed: int, guids: Collection[b
     db.execute("DELETE FROM feed_entry WHERE feed = ? AND NOT listed AND expires <= ?", (feed, now))
 
 
-def entry_counts(db: sqlite3.Connection) -> dict[int, tuple[int, int]]:
-    """Map each feed to the number of its stored entries and the number of unread ones."""
+def entry_counts(db: sqlite3.Connection, *, now: int) -> dict[int, tuple[int, int]]:
+    """Map each feed to the number of its unexpired entries and the number of unread ones."""
     rows = db.execute(
         f"SELECT feed, count(*), sum({_IS_ENTRY_UNREAD_SQL}) FROM feed_entry AS record"  # noqa: S608
-        " WHERE EXISTS (SELECT 1 FROM item_state WHERE item = record.item AND live) GROUP BY feed"
+        " WHERE EXISTS (SELECT 1 FROM item_state CROSS JOIN record AS head ON head.rowid = item_state.record"
+        " WHERE item_state.item = record.item AND live AND (head.expires IS NULL OR head.expires > ?))"
+        " GROUP BY feed",
+        (now,),
     )
     return {feed: (total, unread) for feed, total, unread in rows}
 
