@@ -1,4 +1,4 @@
 -- An edit that missed a move no longer brings the old item back. Computing a state now queues such edits.
 DROP TRIGGER notice_came;
-INSERT OR REPLACE INTO stale_item SELECT DISTINCT record.item, 1 FROM record
-    WHERE is_notice AND EXISTS (SELECT 1 FROM record AS edit WHERE edit.item = record.item AND edit.head);
+INSERT OR REPLACE INTO stale_item SELECT DISTINCT item, 1 FROM record CROSS JOIN item_state USING (item)
+    WHERE is_notice AND (live OR trashed NOT NULL);
