@@ -48,11 +48,11 @@ def test_an_edit_of_a_revived_page_becomes_a_draft_with_the_upgrade(tmp_path, is
         [moved] = ann.pkn("list")["items"]
         with running(cy):
             cy.connect(ann)
-            wait_for("the move", lambda: cy.asked_of_disk("SELECT 1 FROM record WHERE is_notice"))
+            wait_for("the move", lambda: bool(cy.asked_of_disk("SELECT 1 FROM record WHERE is_notice")))
             wait_for("both pages", lambda: audiences(cy) == ["public", "works"])
             wait_for("the new text", lambda: has_text(cy, moved["item"], TEXT))
             edit = parse_cid(cy.pkn("edit", item, "-", text=MISSED_TEXT.replace("blue", "green"))["id"])
-            wait_for("Cy's edit", lambda: ann.asked_of_disk("SELECT 1 FROM record WHERE id = ?", edit))
+            wait_for("Cy's edit", lambda: bool(ann.asked_of_disk("SELECT 1 FROM record WHERE id = ?", edit)))
             if is_trashed:
                 cy.pkn("retract", item, "--trash", "--yes")
         assert audiences(ann) == ["public"]
