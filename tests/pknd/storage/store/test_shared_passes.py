@@ -59,6 +59,8 @@ async def test_a_friends_later_deletions_wait_for_one_pass(tmp_path: Path, cause
         elif cause == "restart":
             await ben.stop()
             await ben.start()
+            # A pass waits until the store is idle, and a daemon writes for a moment after its start.
+            await settle()
         elif cause == "own retraction":
             await retract(ben, own)
         elif cause == "team's comment":
