@@ -201,7 +201,7 @@ class AlertKind(Enum):
         "mailbox-work-vanished",
         Urgency.LOSS,
         "A former member's work was deleted from the mailbox before an admin accepted it.",
-        "if you want it, restore the files or ask them for it",
+        "if you want it, restore the mailbox's deleted files from its storage's bin, or ask them for it",
     )
     MAILBOX_OLD_PLACE_LOST = (
         "mailbox-old-place-lost",

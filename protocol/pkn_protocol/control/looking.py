@@ -52,9 +52,10 @@ class OngoingSearch:
         if self.failed:
             clauses.append(f"{summarise_names(self.failed, _MAX_NAMES)} gave no whole answer")
         if not self.awaited:
-            return (
-                clauses if self.ended else [*clauses, "everybody has been asked, and new notes still count"]
-            )
+            if self.ended:
+                return clauses
+            nobody_left = "everybody has been asked" if clauses else "there is nobody to ask"
+            return [*clauses, f"{nobody_left}, and new notes still count"]
         awaited = summarise_names(self.awaited, _MAX_NAMES)
         if self.ended:
             clauses.append(f"{awaited} never answered")

@@ -151,7 +151,9 @@ def _draft_moved_remarks(db: sqlite3.Connection, kept: Cid, twin: Cid) -> list[U
         return [stored.record for stored in remarks_by_author(db, item, kind, head.author) if stored.shown]
 
     drafts = [
-        draft("comment", item=kept, replaces=_next_replaces(old), body=body, after=old.time, repeats_older=True)
+        draft(
+            "comment", item=kept, replaces=_next_replaces(old), body=body, after=old.time, repeats_older=True
+        )
         for old, body in _moved_comments(db, remarks(twin, "comment"), twin, head)
     ]
     for kind in ("rating", "tagging"):
