@@ -57,8 +57,7 @@ function stateOf (records, { admin, circle }) {
   const { level, late } = lateOf([...counting.values()], drops.filter(one => one.author === admin), links)
   for (const id of late) counting.delete(id)
   const replaced = reached(links, [...counting.keys()].flatMap(id => links.get(id)))
-  const newest = [...counting.values()].filter(one => !replaced.has(one.id)).sort(compare).reverse()
-  const heads = newest.some(one => one.item && one.moved === true && one.author === owner) ? [] : newest
+  const heads = [...counting.values()].filter(one => !replaced.has(one.id)).sort(compare).reverse()
 
   function positionOf (id) {
     const inherited = greatest((links.get(id) ?? []).map(positionOf))
@@ -78,7 +77,7 @@ function stateOf (records, { admin, circle }) {
     heads: heads.map(one => one.id),
     path: position?.path ?? null,
     rank: position?.rank ?? null,
-    trashed: isEnded || (heads.length > 0 && heads.every(one => trash.map(String).includes(one.id)))
+    trashed: isEnded || heads.every(one => trash.map(String).includes(one.id))
   }
 }
 

@@ -47,10 +47,6 @@ class _Story:
         fields = {"owner": _author(BEN) if replaces else None} | fields
         return self._add(person, self.kind, Item(title, payload=payload, **fields), replaces, {})
 
-    def notice(self, person: int, *replaces: int) -> _Story:
-        body = Item("Handbook (moved)", owner=_author(BEN))
-        return self._add(person, self.kind, body, replaces, {"moved": True})
-
     def drop(
         self, person: int, *named: int, about: int, over: tuple[int, ...] = (), **marks: Value
     ) -> _Story:
@@ -88,7 +84,7 @@ class _Story:
             "heads": [ids[number] for number in heads],
             "merged": [ids[number] for number in merged],
             "beside": [ids[number] for number in heads if number not in (*merged, *late)],
-            **({"text": self.texts[merged[0]] if merged else None, "tags": []} | usual | answers),
+            **({"text": self.texts[merged[0]], "tags": []} | usual | answers),
         }
 
     def _links(self, numbers: tuple[int, ...]) -> list[Value]:
@@ -158,8 +154,6 @@ def _erasures() -> list[dict[str, Any]]:
         .edit(BEN, "back\n", 0, 1)
         .trash(BEN)
         .case("an ended item never returns", 1, ended="moved", **ended),
-        _edited().notice(BEN, 0).case("an edit that missed a notice is no head", title="", path=None),
-        _edited().notice(BEN, 0).edit(BEN, _BASE, 2, 1).case("a version after a notice undoes the move", 3),
         _ended(BEN, ended="erased").trash(BEN, 1).case("a writer ends no item", 1, **ended),
         _ended().trash(ANNA, 1).case("a placeholder of release 0.4", 1, ended="erased", **ended),
         _Story()

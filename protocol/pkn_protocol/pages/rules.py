@@ -73,14 +73,17 @@ def compute_item_state(
         return state, set()
     oldest_version = next(iter(valid_versions.values()))
     state = state._replace(creator=rights.owner or oldest_version.author, created_at=oldest_version.time)
-    heads = _find_heads(history, valid_versions, rights)
+    heads = [
+        cid
+        for cid in _find_heads(history, valid_versions, rights)
+        if not _is_owners_move_notice(valid_versions[cid], rights)
+    ]
     owner_or_admin_versions = [
         version for version in valid_versions.values() if rights.is_by_owner_or_admin(version)
     ]
     # Only the owner or an admin turns an item into a page, or a page into another kind.
     state = state._replace(kind=(owner_or_admin_versions or list(valid_versions.values()))[-1].kind)
-    # An edit that missed the move does not bring the item back. It becomes its writer's draft.
-    if not heads or any(_is_owners_move_notice(valid_versions[cid], rights) for cid in heads):
+    if not heads:
         return state, set(valid_versions)
     positions = _compute_positions(history, order, valid_versions)
     position, trash_setting = _resolve_placements(

@@ -87,7 +87,10 @@ class ItemState(NamedTuple):
     missing_replaced: tuple[Cid, ...] = ()
     """The versions that are not stored, but that a drop (a deletion record) lists as replaced."""
     has_move_notice: bool = False
-    """True if the owner has moved the item, and a later version has brought it back."""
+    """True if the owner has written a version that redirects to the item's successor.
+
+    Such a notice is not a head. So the notice, and some of its ancestors, may not be ancestors of any head.
+    """
     ended: str | None = None
     """Either "erased" or "moved", if an admin has erased the item or moved it away.
 

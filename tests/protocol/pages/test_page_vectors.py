@@ -66,15 +66,12 @@ def test_records_give_their_state(vector: dict[str, Any]) -> None:
         lambda record: cid_text(record.id) in texts,
     )
     state, _ = compute_item_state(records[0].item_id, reversed(records), known)
-    text = None
-    if state.heads:
-        text = run_merge(state.text_merge.plan, lambda cid: texts.get(cid_text(cid))).merged.text
     found = {
         "owner": state.owner and state.owner.hex(),
         "heads": list(map(cid_text, state.heads)),
         "merged": list(map(cid_text, state.text_merge.merged)),
         "beside": list(map(cid_text, state.text_merge.unmerged)),
-        "text": text,
+        "text": run_merge(state.text_merge.plan, lambda cid: texts.get(cid_text(cid))).merged.text,
         "title": state.text_merge.title,
         "tags": list(state.text_merge.tags),
         "path": state.path,

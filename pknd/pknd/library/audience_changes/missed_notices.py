@@ -1,7 +1,7 @@
 """Background loop that withdraws the edits which the user made without knowing that the item had moved.
 
 When an item gets more readers, a copy replaces it, and the old item's last version is a "This has moved"
-notice. An edit that is concurrent with the notice is shown to no reader. The edit was not written for
+notice. An edit that is concurrent with the notice would keep the old item alive. The edit was not written for
 the new readers, so it becomes a private draft (SPEC, Records, Moved items).
 """
 
@@ -16,7 +16,8 @@ from typing import NamedTuple
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.pages.history import authors_of
 from pkn_protocol.pages.missed import find_edits_missing_move
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.deleting.erasing import ErasureService
@@ -39,7 +40,7 @@ from pknd.storage.store.records.items.audience_changes import (
     unchecked_notices,
 )
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.settings import SAVED_MISSED_VERSION
 
 _NEW_COPY_WAIT_SECONDS = 10.0
@@ -48,7 +49,7 @@ _NEW_COPY_WAIT_SECONDS = 10.0
 The copy may never come: a mailbox (a team's files on a shared drive) does not deliver public items.
 """
 _MAX_SYNC_WAIT_SECONDS = 60.0
-"""Longest wait for the sync with peers to catch up."""
+"""Longest wait for the sync with peers to catch up. Until then, the old item still appears in lists."""
 
 
 class _Withdrawal(NamedTuple):
@@ -73,8 +74,7 @@ class MissedNotices:
 
     async def run(self, caught_up: Callable[[float], Awaitable[object]]) -> None:
         store = self._env.store
-        # The removal of a device leaves its edits to the others.
-        wakeup = store.changes.wakeup(Topic.NOTICES, Topic.PEOPLE)
+        notices_wakeup = store.changes.wakeup(Topic.NOTICES)
         while True:
             if notices := await store.read(unchecked_notices):
                 # The new items may be on their way, or a version that undoes the move.
@@ -89,19 +89,13 @@ class MissedNotices:
                 except DomainError as error:
                     if error.code == ErrorCode.NO_ROOM:
                         raise
-                    # The edit's text may not have arrived. The notice stays queued.
+                    # The edit's text may not have arrived. The edit stays where it is.
                     log.failure("items.edit_not_kept", error)
-                await store.write(partial(self._mark_checked_if_done, notice=notice))
-            await wakeup.wait()
-
-    def _mark_checked_if_done(self, db: sqlite3.Connection, notice: Cid) -> None:
-        """Take a notice off the queue, unless an edit still waits for this device or another one."""
-        versions = self._find_missed_versions(db, notice)
-        if all(SAVED_MISSED_VERSION.of(version.record.id).exists(db) for version in versions):
-            mark_notice_checked(db, notice)
+                await store.write(partial(mark_notice_checked, notice=notice))
+            await notices_wakeup.wait()
 
     async def _withdraw_missed_edits(self, notice: Cid) -> None:
-        if (plan := await self._env.store.read(partial(self._plan_withdrawal, notice=notice))) is None:
+        if (plan := await self._env.store.read(partial(self._plan_withdrawal, cid=notice))) is None:
             return
         signed_copies = await self._publisher.sign(plan.copies)
         moving_author = plan.erasure.state.owner or self._env.keys.author
@@ -122,53 +116,43 @@ class MissedNotices:
         except DomainError as error:
             if error.code == ErrorCode.NO_ROOM:
                 raise
-            # The user may no longer write there. The edit stays in the old item's history.
+            # The user may no longer write there. The edit stays on the old item.
             log.failure("items.edit_not_taken_back", error)
             await self._publisher.commit(signed_copies, in_transaction=save_drafts)
 
-    def _find_missed_versions(self, db: sqlite3.Connection, notice: Cid) -> list[StoredRecord]:
-        """List the versions that the user wrote or co-wrote, and that an item's notice does not follow."""
-        stored_notice = get_record(db, notice)
-        if stored_notice is None or not stored_notice.shown:
-            return []
-        item = stored_notice.record.item_id
-        if state_of(db, item).heads:
-            return []
-        seen = MissedEdits(db, self._env, item, ()).ids_before_notice
-        return [
-            version
-            for version in stored_versions(db, item)
-            if version.shown
-            and version.record.id not in seen
-            and self._env.keys.author in authors_of(version.record)
-        ]
-
-    def _plan_withdrawal(self, db: sqlite3.Connection, notice: Cid) -> _Withdrawal | None:
-        keys = self._env.keys
-        removed = self._publisher.people.removed_devices
-        devices = {keys.device, *(device for author, device in removed if author == keys.author)}
-        versions = {
-            version.record.id: version
-            for version in self._find_missed_versions(db, notice)
-            if version.record.author != keys.author or version.record.by in devices
-            if not SAVED_MISSED_VERSION.of(version.record.id).exists(db)
-        }
-        if not versions:
+    def _plan_withdrawal(self, db: sqlite3.Connection, cid: Cid) -> _Withdrawal | None:
+        if (notice := get_record(db, cid)) is None:
             return None
-        item = next(iter(versions.values())).record.item_id
-        edits = MissedEdits(db, self._env, item, ())
-        history = load_full_history(db, item)
+        keys = self._env.keys
+        state = state_of(db, notice.record.item_id)
+        if not (state.heads and notice.shown and notice.record.author == state.owner):
+            return None
+        history = load_full_history(db, state.item)
+        history_up_to_notice = history.upto([cid])
+        current_history = history.upto(state.heads)
+        own_versions = {
+            version.record.id: version
+            for version in load_versions(db, current_history - history_up_to_notice)
+            if version.record.by == keys.device or _is_cowriter(keys.author, version.record)
+        }
+        is_move_undone = cid in history.ancestors_of(history.versions)
+        if is_move_undone or not own_versions:
+            return None
+        edits = MissedEdits(db, self._env, state.item, ())
         drafts = []
         copies = []
-        for edit in find_edits_missing_move(history, versions, edits.ids_before_notice, keys.author, devices):
-            if successor_items(db, item) and (draft := edits.draft_of(edit)):
+        for edit in find_edits_missing_move(
+            history, own_versions, history_up_to_notice, keys.author, {keys.device}
+        ):
+            if successor_items(db, state.item) and (draft := edits.draft_of(edit)):
                 drafts.append(draft)
             else:
-                copies.append(self._draft_private_copy(versions[edit.head]))
-        records = (version.record for version in versions.values())
-        signed = tuple(record for record in records if record.author == keys.author)
+                copies.append(self._draft_private_copy(own_versions[edit.head]))
+        signed = tuple(
+            version.record for version in own_versions.values() if version.record.by == keys.device
+        )
         return _Withdrawal(
-            Erasure(edits.state, DeletionOutcome.TAKEN_BACK, signed), drafts, copies, list(versions)
+            Erasure(state, DeletionOutcome.TAKEN_BACK, signed), drafts, copies, list(own_versions)
         )
 
     def _draft_private_copy(self, version: StoredRecord) -> UnsignedVersion:
@@ -179,6 +163,10 @@ class MissedNotices:
         copy = draft_copy(self._env.store, version, PRIVATE, self._publisher.people)
         parsed = replace(copy.parsed, title=private_copy_title(copy.parsed.title, version.record.item_id))
         return replace(copy, parsed=parsed, is_rescued=True).with_fields(was=(), handle=None)
+
+
+def _is_cowriter(person: AuthorId, version: Record) -> bool:
+    return person != version.author and person in authors_of(version)
 
 
 def _do_notices_have_successors(db: sqlite3.Connection, notices: list[Cid]) -> bool:

@@ -50,7 +50,7 @@ from pknd.storage.store.private_drafts import (
 )
 from pknd.storage.store.records.deleting.drops import drops_of
 from pknd.storage.store.records.deleting.kept_records import SavedRecord
-from pknd.storage.store.records.items.audience_changes import current_item_id, replacement_of
+from pknd.storage.store.records.items.audience_changes import current_item_id, replacement_of, successor_items
 from pknd.storage.store.records.items.hidden_comments import hidden_records
 from pknd.storage.store.records.items.late_versions import late_versions
 from pknd.storage.store.records.items.links import linked_ids
@@ -132,7 +132,7 @@ class MissedEdits:
         return [draft for edit in edits if (draft := self.draft_of(edit))]
 
     @property
-    def ids_before_notice(self) -> set[Cid]:
+    def _ids_before_notice(self) -> set[Cid]:
         """The owner's "This has moved" notices, and the versions that they follow."""
         notices = filter(is_move_notice, self._history.versions.values())
         return self._history.upto(notice.id for notice in notices if notice.author == self.state.owner)
@@ -140,9 +140,10 @@ class MissedEdits:
     def _find_withdrawn_edits(self) -> list[MissedEdit]:
         """Find the edits that the user co-wrote, and that their author took back for missing a move."""
         db = self._db
-        if replacement_of(db, self.state.item) is None or not (seen := self.ids_before_notice):
+        if not successor_items(db, self.state.item) or not (seen := self._ids_before_notice):
             return []
-        authors = {backup.record.id: backup.record.author for backup in self._backups}
+        # A drop with `about` is an erasure, on an old page that people went on using.
+        authors = {drop.record.id: drop.record.author for drop in self._drops if drop.about is None}
         withdrawn = {
             backup.record.id
             for backup in self._backups

@@ -15,6 +15,7 @@ from enum import Enum, auto
 from pkn_protocol.live.batches import clock_covers, is_same_draft, read_draft_clock
 from pkn_protocol.live.drafts import DraftContent, find_added_passages, make_eraser, merge_draft
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.drops import Drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
@@ -24,6 +25,7 @@ from pknd.library.live.point import draft_point_of, read_live_state, with_live_s
 from pknd.library.versions.item_text import (
     ItemText,
     current_text,
+    load_full_history,
     load_versions,
     merge_version_texts,
     read_merged_text,
@@ -97,7 +99,7 @@ class DraftRebaser:
             # It would bring back an earlier version that is erased by now. Only the typing is carried over.
             base = origin
             draft = replace(draft, base=base, place="edit", fields={**draft.fields, "origin": ""})
-        if page.is_gone:
+        if page.is_gone or self._has_missed_move(draft):
             if (successor := self._find_successor()) is None:
                 return draft, RebaseStatus.WAITS if page.awaits_text else RebaseStatus.ENDED
             state = state_of(self._db, successor)
@@ -191,10 +193,23 @@ class DraftRebaser:
         text_merge = self.page.state.text_merge
         if draft.base is None or draft.base.versions == text_merge.merged:
             return False
-        if draft.base.item != self.page.state.item:
+        if draft.base.item != self.page.state.item or self._has_missed_move(draft):
             return False
         page_text = read_merged_text(self._db, self._files, text_merge)
         return page_text is not None and is_same_content(self._to_draft_content(page_text), draft.content)
+
+    def _has_missed_move(self, draft: PrivateDraft) -> bool:
+        """Tell whether a draft was made from an edit that missed the page's move.
+
+        The old page may still show that edit, within the version of a colleague who built on it. The
+        colleague's computer will take that version back, so its words do not count as published.
+        """
+        state = self.page.state
+        if draft.cause is not DraftCause.LATE or not state.has_move_notice:
+            return False
+        history = load_full_history(self._db, state.item)
+        last_versions = (history.versions[cid] for cid in history.newest(history.versions))
+        return any(version.author == state.owner and is_move_notice(version) for version in last_versions)
 
     def _is_outdated(self, base: DraftBase) -> bool:
         state = self.page.state

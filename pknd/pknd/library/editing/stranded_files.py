@@ -18,7 +18,7 @@ from pknd.library.publishing.attachments import is_only_attached
 from pknd.library.publishing.uploads import linked_file_names
 from pknd.library.versions.item_text import load_full_history
 from pknd.storage.store.private_drafts import DraftCause, private_drafts, put_private_draft
-from pknd.storage.store.records.items.audience_changes import current_item_id, redirect_notice_of
+from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.links import linked_ids, linking_items
 from pknd.storage.store.records.items.states import state_of
 
@@ -45,7 +45,7 @@ def find_stranded_files(db: sqlite3.Connection, page: Cid, me: AuthorId) -> dict
 
 def _is_used(db: sqlite3.Connection, file: Cid, page: Cid) -> bool:
     """Tell whether any item links to a file, apart from colleagues' edits that missed the move of `page`."""
-    old_pages = {item for item in state_of(db, page).earlier_items if redirect_notice_of(db, item)}
+    old_pages = {item for item in state_of(db, page).earlier_items if state_of(db, item).has_move_notice}
     return any(
         item not in old_pages or _linked_before_move(db, item, file) for item in linking_items(db, file)
     )

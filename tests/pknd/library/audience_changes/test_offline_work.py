@@ -218,7 +218,7 @@ async def test_a_second_computer_keeps_its_imported_edit_and_its_new_file(tmp_pa
             assert f"](pkn:{plan}) |" in str(shown.text) and f"(pkn:{plan}#hall)" in str(shown.text)
 
 
-async def test_an_edit_that_outruns_the_move_does_not_bring_the_old_page_back(tmp_path):
+async def test_an_edit_that_outruns_the_move_shows_the_old_page_until_its_writer_hears_of_it(tmp_path):
     async with wiki(tmp_path, "Ann", "Ben", "Cy") as (ann, ben, cy):
         item = await page(ann, TEXT)
         for person in (ben, cy):
@@ -235,12 +235,12 @@ async def test_an_edit_that_outruns_the_move_does_not_bring_the_old_page_back(tm
         await ann.start()
         await meet(cy, ann)
         for person in (ann, cy):
-            await lists(person.daemon, "Router:public")
-            assert await text_of(person.daemon, item) == TEXT
+            await lists(person.daemon, "Router:public", f"Router:{CIRCLE}")
+            assert await text_of(person.daemon, item) == TEXT.replace("desk", "counter")
 
         await ben.start()
         await meet(ben, ann)
-        await settle()
+        await lists(ann.daemon, "Router:public")
         [draft] = await drafts(ben)
         assert "counter" in str(draft.text) and not await drafts(cy)
 
@@ -301,6 +301,39 @@ async def test_both_writers_of_a_shared_draft_get_it_when_it_missed_the_move(tmp
             assert draft.item == moved.item and "cables" in str(draft.text) and "plugs" in str(draft.text)
             assert ("Or green?" in str(draft.text)) == (person is cy)
             assert "Or green?" not in without_comments(str(draft.text))
+
+
+async def test_a_cowriter_gets_the_draft_while_a_colleague_keeps_the_old_page_alive(tmp_path):
+    async with wiki(tmp_path, "Ann", "Ben", "Cy", "Di") as (ann, ben, cy, di):
+        item = await page(ann, TEXT)
+        await settle()
+        for person in (ben, cy, di):
+            await person.stop()
+        moved = await change_audience(ann.daemon, item, "public")
+        await ann.stop()
+        for person in (ben, cy, di):
+            await person.start()
+        await meet(ben, cy)
+        async with editor(ben, item) as publisher, editor(cy, item) as cowriter:
+            await settle()
+            cowriter.type("cables")
+            publisher.type("plugs")
+            await settle()
+            await publisher.done()
+            await settle()
+        await change(di, item, "blue", "red")
+        await meet(di, ben)
+        await settle()
+        await di.stop()
+
+        await ann.start()
+        for person in (cy, ben):
+            await meet(person, ann)
+            await settle(15)
+        for person in (ben, cy):
+            await lists(person.daemon, "Router:public", f"Router:{CIRCLE}")
+            [draft] = await drafts(person)
+            assert draft.item == moved.item and "cables" in str(draft.text)
 
 
 async def test_a_draft_returns_to_the_old_page_when_the_import_that_moved_it_is_undone(tmp_path):

@@ -6,15 +6,13 @@ import sqlite3
 from collections.abc import Iterable, Sequence
 from itertools import islice
 
-from pkn_protocol.pages.history import authors_of
-from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.items.distinct_versions import distinct_rows_sql
 from pknd.storage.store.rows import insert_rows, select_from_values
-from pknd.storage.store.settings import OWNER, OWNER_SQL, WITHDRAWN_ITEM
+from pknd.storage.store.settings import OWNER_SQL, WITHDRAWN_ITEM
 
 _REPLACEMENT_CLAIMS_SQL = (
     "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
@@ -156,22 +154,11 @@ def restored_original(db: sqlite3.Connection, item: Cid) -> Cid | None:
     return None if row is None else Cid(row[0])
 
 
-def queue_missed_edits(db: sqlite3.Connection, versions: Sequence[Record]) -> None:
-    """Queue a moved item for a check if the user wrote on it, and one of its `versions` missed the move."""
-    replaced_ids = {cid for version in versions for cid in version.replaces}
-    newest = [version for version in versions if version.id not in replaced_ids]
-    notice = next(filter(is_move_notice, newest), None)
-    if notice is None or all(map(is_move_notice, newest)):
-        return
-    me = OWNER.get(db)
-    if any(me in authors_of(version) for version in versions):
-        db.execute(
-            "INSERT OR IGNORE INTO unchecked_notice SELECT rowid FROM record WHERE id = ?", (notice.id,)
-        )
-
-
 def unchecked_notices(db: sqlite3.Connection) -> list[Cid]:
-    """List the redirect notices that may have been written without knowledge of one of the user's edits."""
+    """List the redirect notices from other devices that this device has yet to check.
+
+    Such a notice may have been written without knowledge of an edit that was made on this device.
+    """
     return [
         cid
         for (cid,) in db.execute("SELECT id FROM unchecked_notice CROSS JOIN record ON record.rowid = record")

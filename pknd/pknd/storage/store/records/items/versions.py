@@ -30,7 +30,7 @@ from pkn_protocol.search.believed import is_text
 from pkn_protocol.text.sketch import Sketch
 from pknd.storage.store.index.index import add_document, remove_document
 from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.items.audience_changes import queue_missed_edits, transfer_source_files
+from pknd.storage.store.records.items.audience_changes import transfer_source_files
 from pknd.storage.store.records.items.late_versions import put_late_versions
 from pknd.storage.store.records.items.owners import proven_owner
 from pknd.storage.store.records.items.places import put_state
@@ -114,8 +114,6 @@ def refresh_item(
     )
     put_late_versions(db, item, {stored.rowid for stored in records if stored.record.id in late_ids})
     _store_state(db, state, representative)
-    if not state.heads:
-        queue_missed_edits(db, [stored.record for stored in records if stored.record.id in effective_ids])
 
 
 def mark_stale_for_batch(db: sqlite3.Connection, counts: Mapping[Cid, int]) -> None:
