@@ -112,7 +112,9 @@ def go(page: Page, address: str) -> None:
     try:
         page.goto(address)
     except Error as error:
-        if "interrupted by another navigation" not in error.message and "ERR_ABORTED" not in error.message:
+        # Playwright may also miss the interruption, and wait for a load that never comes.
+        signs = ("interrupted by another navigation", "ERR_ABORTED", "Timeout")
+        if not any(sign in error.message for sign in signs):
             raise
         page.wait_for_load_state()
         page.goto(address)
