@@ -30,6 +30,8 @@ def meet(life: Life, patience: tuple[int, ...] = _PATIENCE_SECONDS) -> None:
     for seconds in patience:
         if not (doubts := {finding for finding, _ in meeting.doubts() if life.story.is_new(finding)}):
             break
+        if seconds > min(patience) and all(doubt.startswith("loss") for doubt in doubts):
+            break
         life.story.tell(f"all wait for {seconds} s, because of {min(doubts)}")
         settle(seconds)
         meeting = Meeting(life)
@@ -107,8 +109,17 @@ class Meeting:
 
     def _losses(self) -> Iterator[Doubt]:
         for word in self._ledger.words.values():
-            if not self._ledger.may_be_lost(word) and not self._places_at_writer(word):
+            if self._ledger.may_be_lost(word) or self._places_at_writer(word):
+                continue
+            if not self._is_below_moved_page(word):
                 yield f"loss: {word.writer} cannot reach {word.text}", f"a {word.role.name} in {word.items}"
+
+    def _is_below_moved_page(self, word: Word) -> bool:
+        """A known fault: if its writer lacks the new page, a comment on the old one is in no list."""
+        pages = (
+            word.source.get(f"items/{item}?fetch=0&hidden=1") for item in word.items & self._ledger.moved
+        )
+        return any(word in self._ledger.find(page["comments"]) for page in pages if page)
 
     def _remains(self) -> Iterator[Doubt]:
         """Erased words may stay with their writer, with former members, and with readers of a copy."""

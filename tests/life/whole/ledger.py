@@ -100,6 +100,8 @@ class Ledger:
         """The people whom acts of this epoch let in or put out. None is a change with an open outcome."""
         self.taken_back: dict[str, str] = {}
         """The items outside teams that were deleted or moved in this epoch, each with its owner."""
+        self.moved: set[str] = set()
+        """The items that have been replaced by items for other readers."""
         self.without_past: set[tuple[Group, str]] = set()
 
     def find(self, value: object) -> set[Word]:

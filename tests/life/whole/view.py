@@ -77,6 +77,7 @@ class View:
             self._note([item | {"source_file": None}, text], f"item {item_id}")
             for word in self._ledger.find(text):
                 self.reachable[word].add(item_id)
+            waiting += item["earlier"]
             notes = (comment["note"] for comment in item["comments"])
             waiting += [note["id"] for note in notes if note and note["id"]]
 

@@ -6,6 +6,7 @@ from tests.life.whole.acts.act import act, is_by, is_not_by, is_text, need, with
 from tests.life.whole.computer import Computer
 from tests.life.whole.ledger import Role, Word
 from tests.life.whole.life import Audience, Life
+from tests.life.whole.view import audience_of
 from tests.support.inside_node import settle
 
 FOLDERS = ("shop", "yard", "shop/old")
@@ -124,7 +125,7 @@ def move_to_folder(life: Life, at: Computer) -> None:
 def change_readers(life: Life, at: Computer) -> None:
     is_anybodys = life.maybe(0.3)
     item = life.pick_item(at, life.in_team if is_anybodys else is_by(at))
-    audience = life.pick_audience(at)
+    audience = life.pick_audience(at, but=[audience_of(item)])
     keep = life.maybe(0.2)
     copies = life.carried_words(at, item)
     words = life.all_words(at, item)
@@ -132,15 +133,17 @@ def change_readers(life: Life, at: Computer) -> None:
     reply = life.send(
         at, "POST", route, audience=audience.name, keep=keep, confirmed=True, others=life.maybe(0.7)
     )
-    if reply["published"]:
-        life.made(at, reply["published"], audience.group, copies=copies)
+    need(reply["published"] and not reply["published"]["unchanged"])
+    life.made(at, reply["published"], audience.group, copies=copies)
     if not keep:
+        life.ledger.moved.add(item["item"])
         life.removed(at, item, words, spared=copies)
 
 
 @act(1.5)
 def change_readers_of_folder(life: Life, at: Computer) -> None:
     folder = life.chance.choice(FOLDERS)
+    need(any(not life.in_team(item) for item in at.get(f"items?mine=1&folder={folder}").get("items", ())))
     audience = life.pick_audience(at, but=life.world.teams)
     before = own_items(life, at)
     life.send(at, "POST", "readers/folder", folder=folder, audience=audience.name, confirmed=True)
