@@ -50,7 +50,9 @@ class Role(Enum):
     COMMENT = auto()
     FILE = auto()
     SECRET = auto()
-    """In a hidden passage, beside a credential, or in an ignored file. No copy carries it to anybody."""
+    """In a hidden passage, or in an ignored file. No copy carries it to anybody."""
+    KEPT_BACK = auto()
+    """In a file with a credential or for its writer alone. Only an act on that one item shares it."""
     LABEL = auto()
     """A tag, a file's name or another small remark, which pkn does not rescue."""
 
@@ -126,7 +128,7 @@ class Ledger:
     def grant(self, words: Iterable[Word], group: Group) -> None:
         people = set(group.names) if group.kind == "only" else self.members[group]
         for word in words:
-            if word.role is not Role.SECRET:
+            if word.role not in (Role.SECRET, Role.KEPT_BACK):
                 word.groups.add(group)
                 word.allowed |= people
 

@@ -37,6 +37,8 @@ class Conversation:
         self.asker = asker
         self.items = [question]
         self.groups = {group}
+        self.is_withdrawn = False
+        """Whether an act has deleted, trashed or moved the question, or one of its versions."""
         self.onward: set[Word] = set()
         """The comments whose writers agreed that all sides read them."""
 
@@ -188,6 +190,8 @@ class Life:
             word.handlers.add(at)
             # This computer had not heard of an erasure, or its user has kept the word.
             word.erased_in = None
+            if item and word.role is Role.KEPT_BACK and set(groups) - {only(at.person)}:
+                word.role = Role.LINE
             for group in groups:
                 self.ledger.grant([word], group)
         if item:
@@ -220,8 +224,14 @@ class Life:
             if word.writer == at.person:
                 word.excuse = "its writer deleted it"
 
+    def withdrew(self, item: Any) -> None:
+        conversation = self.conversation_of(item)
+        if conversation and conversation.items[0] == item["item"]:
+            conversation.is_withdrawn = True
+
     def removed(self, at: Computer, item: Any, words: set[Word], *, spared: Iterable[Word] = ()) -> None:
         """Note that an item with these words was deleted or moved. A move carries the `spared` along."""
         self.deleted(at, words.difference(spared))
+        self.withdrew(item)
         if not self.in_team(item) and self.owner_of(item) == at.person:
             self.ledger.taken_back[item["item"]] = at.person

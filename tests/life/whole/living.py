@@ -28,9 +28,11 @@ from tests.support.page import _renderer
 
 T = TypeVar("T")
 STEPS_BETWEEN_MEETINGS = 100
-_HASTY_SHARE = 0.6
+_HASTY_SHARE = 0.75
 """The share of steps after which the next act does not wait for the daemons."""
 _MAX_TOUR_ROUNDS = 4
+_MAX_TRIES = 4
+"""The computers at which a drawn act is tried."""
 _MAX_DRAWS_PER_STEP = 5
 
 
@@ -70,22 +72,24 @@ def _http_date() -> str:
     return formatdate(computer.inside.now() / 1000 if computer else None, usegmt=True)
 
 
-def take(life: Life, act: Act, *, may_wake: bool = True) -> bool:
+def take(life: Life, act: Act, *, insist: bool = True) -> bool:
     """Take an act at the first computer where it succeeds. Computers that are off tend to stay so."""
     life.story.step += 1
     # A choice that timing has changed does not change the choices of all later steps.
     life.chance = random.Random(f"{life.seed} {life.story.step}")
     computers = [computer for computer in life.world.computers.values() if act.suits(computer)]
     computers.sort(key=lambda computer: life.chance.random() + 0.6 * (not computer.is_on))
+    if not insist:
+        first, *others = computers
+        computers = [first, *(computer for computer in others if computer.is_on)][:_MAX_TRIES]
     for computer in computers:
-        if computer.is_on or may_wake or computer is computers[0]:
-            life.world.start(computer)
-            life.new_words = set()
-            try:
-                act.take(life, computer)
-            except (NothingToDo, Refused):
-                continue
-            return True
+        life.world.start(computer)
+        life.new_words = set()
+        try:
+            act.take(life, computer)
+        except (NothingToDo, Refused):
+            continue
+        return True
     return False
 
 
@@ -115,7 +119,7 @@ def wander(life: Life, steps: int) -> None:
     for _ in range(steps * _MAX_DRAWS_PER_STEP):
         is_sequel = sequels and chance.random() < 0.4
         act = sequels.pop(0) if is_sequel else chance.choices(ACTS, weights)[0]
-        if not take(life, act, may_wake=False):
+        if not take(life, act, insist=False):
             continue
         taken[act.name] += 1
         sequels += SEQUELS.get(act, ())

@@ -20,6 +20,8 @@ from tests.support.machines import join
 
 MAILBOX_TEAM = "lab"
 SECTION = "board"
+GO_BETWEEN = "Carla"
+"""She passes questions on, and has several computers."""
 _RELAY_SECONDS = 45
 """Members wait up to this long before they post the work of a computer without the mailbox."""
 

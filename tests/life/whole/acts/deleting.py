@@ -15,6 +15,7 @@ from tests.life.whole.view import audience_of, whole_text
 def trash(life: Life, at: Computer) -> None:
     item = life.pick_item(at, life.in_team)
     life.send(at, "DELETE", f"items/{item['item']}?trash=1")
+    life.withdrew(item)
     life.wrote(at, item["item"], copies=life.shown_words(item))
 
 
@@ -91,6 +92,8 @@ def erase_word(life: Life, at: Computer) -> None:
         at, "POST", "retract", words=secret.text, circle=audience_of(item), others=True, anyway=True
     )
     life.deleted(at, doomed)
+    for carrier in (item, *carriers):
+        life.withdrew(carrier)
     if is_complete and reply["items"] and not reply["left"]:
         _expect_erased(life, at, item, {secret})
 

@@ -18,6 +18,7 @@ from tests.life.whole.acts.writing import publish_for
 from tests.life.whole.computer import Computer
 from tests.life.whole.ledger import Role, Word, only
 from tests.life.whole.life import Conversation, Life
+from tests.life.whole.world import GO_BETWEEN
 
 
 def _remark(life: Life, at: Computer, item: Any, opening: str, **body: Any) -> None:
@@ -196,7 +197,7 @@ def ask(life: Life, at: Computer) -> None:
     life.conversations[reply["item"]] = Conversation(at.person, reply["item"], audience.group)
 
 
-@act(3, "Carla")
+@act(3, GO_BETWEEN)
 def pass_on(life: Life, at: Computer) -> None:
     item = life.pick_item(at, is_question, is_not_by(at), lambda item: item["item"] in life.conversations)
     conversation = life.conversations[item["item"]]

@@ -35,8 +35,8 @@ def _save_note(life: Life, at: Computer, folder: Path) -> None:
     life.story.tell(f"{at} saves {sorted(word.text for word in life.new_words)} in {folder}")
 
 
-def _secret_text(life: Life, at: Computer) -> str:
-    return f"# Pump {life.word(at, Role.SECRET)}\n\nOnly I know of {life.word(at, Role.SECRET)}.\n"
+def _secret_text(life: Life, at: Computer, role: Role = Role.KEPT_BACK) -> str:
+    return f"# Pump {life.word(at, role)}\n\nOnly I know of {life.word(at, role)}.\n"
 
 
 def _note_files(life: Life, at: Computer, *groups: Group) -> None:
@@ -95,7 +95,7 @@ def follow_folder(life: Life, at: Computer) -> None:
     audience = life.pick_audience(at)
     folder = _new_folder(life, at)
     _save(folder / ".pknignore", "ignored.md\n")
-    _save(folder / "ignored.md", _secret_text(life, at))
+    _save(folder / "ignored.md", _secret_text(life, at, Role.SECRET))
     life.send(at, "POST", "folders", path=str(folder), audience=audience.name, rest_s=0.5, pages=life.maybe())
     _note_files(life, at, audience.group)
     at.folders[folder] = {audience.group}
@@ -153,6 +153,6 @@ def unfollow_folder(life: Life, at: Computer) -> None:
     need(at.followed)
     assert at.followed
     life.send(at, "DELETE", "folders", path=str(at.followed))
-    _save(at.followed / "later.md", _secret_text(life, at))
+    _save(at.followed / "later.md", _secret_text(life, at, Role.SECRET))
     del at.folders[at.followed]
     at.followed = None
