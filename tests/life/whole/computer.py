@@ -51,6 +51,7 @@ class Computer(InsideNode):
         self.folders: dict[Path, set[Group]] = {}
         """The folders that it has imported, each with the readers that were ever chosen for it."""
         self.followed: Path | None = None
+        self.read_versions: dict[str, object] = {}
 
     def __repr__(self) -> str:
         return self.label
@@ -74,6 +75,7 @@ class Computer(InsideNode):
     def switch_on(self) -> None:
         self.start()
         self.process = object()
+        self.read_versions = {}
         status = self.ask("GET", "status")
         self.key = status["id"]
         self.device = status["device"]

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TypeVar
 from unittest.mock import patch
 
+from pknd.library.items import Items
 from pknd.storage.store.engine.readers import ReaderPool
 from tests.life.common import NothingToDo
 from tests.life.whole.acts.act import Act
@@ -48,6 +49,7 @@ def living(folder: Path, seed: int) -> Iterator[Life]:
         with (
             patch("pknd.faces.web.face.Renderer", _renderer),
             patch.object(ReaderPool, "read", _read_in_loop),
+            patch.object(Items, "_find_similar_items", _find_nothing_similar),
             patch("aiohttp.web_response.rfc822_formatted_time", _http_date),
         ):
             life.world.begin()
@@ -64,6 +66,11 @@ async def _read_in_loop(pool: ReaderPool, work: Callable[[sqlite3.Connection], T
     """Read without a change of threads, which costs more than most reads. Other tasks still get a turn."""
     await asyncio.sleep(0)
     return pool.read_blocking(work)
+
+
+def _find_nothing_similar(*_: object) -> tuple[()]:
+    """This search is half the cost of showing an item, and names only items of the same computer."""
+    return ()
 
 
 def _http_date() -> str:

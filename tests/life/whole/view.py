@@ -40,9 +40,19 @@ def whole_text(computer: Computer, item: Any) -> list[object]:
     for history in (*histories, *item["earlier"]):
         for version in computer.get(f"items/{history}/history").get("versions", ()):
             if version["id"] != item["id"] or len(item["heads"]) > 1:
-                old = computer.get(f"items/{quote(version['ref'], safe='')}?fetch=0&hidden=1")
-                parts.append([*shown_text(old), old["hidden_comments"]] if old else version["title"])
+                parts.append(_read_version(computer, version))
     return parts
+
+
+def _read_version(computer: Computer, version: Any) -> object:
+    """A version never changes, so each run of a daemon shows it only once."""
+    if version["id"] in computer.read_versions:
+        return computer.read_versions[version["id"]]
+    old = computer.get(f"items/{quote(version['ref'], safe='')}?fetch=0&hidden=1")
+    text = [*shown_text(old), old["hidden_comments"]] if old else version["title"]
+    if old and old["have_payload"]:
+        computer.read_versions[version["id"]] = text
+    return text
 
 
 class View:
