@@ -31,6 +31,7 @@ T = TypeVar("T")
 STEPS_BETWEEN_MEETINGS = 100
 _HASTY_SHARE = 0.75
 """The share of steps after which the next act does not wait for the daemons."""
+_TRAVELLERS = 3
 _MAX_TOUR_ROUNDS = 4
 _MAX_TRIES = 4
 """The computers at which a drawn act is tried."""
@@ -123,6 +124,7 @@ def wander(life: Life, steps: int) -> None:
     taken: Counter[str] = Counter()
     sequels: list[Act] = []
     began = time.process_time()
+    _part(life, chance)
     for _ in range(steps * _MAX_DRAWS_PER_STEP):
         is_sequel = sequels and chance.random() < 0.4
         act = sequels.pop(0) if is_sequel else chance.choices(ACTS, weights)[0]
@@ -136,11 +138,20 @@ def wander(life: Life, steps: int) -> None:
             break
         if taken.total() % STEPS_BETWEEN_MEETINGS == 0:
             meet(life)
+            _part(life, chance)
     _finish(life)
     seconds = (time.process_time() - began) / taken.total()
     print(
         f"seed {life.seed}: {taken.total()} steps of {seconds:.2f} s of CPU, {len(taken)} acts: {dict(taken)}"
     )
+
+
+def _part(life: Life, chance: random.Random) -> None:
+    """Let some computers go offline, so that their acts cross those of the others."""
+    travellers = chance.sample(list(life.world.computers.values()), _TRAVELLERS)
+    life.story.tell(f"{travellers} go offline")
+    for computer in travellers:
+        life.world.network.unplug(computer)
 
 
 def _finish(life: Life) -> None:

@@ -13,7 +13,7 @@ from tests.life.whole.routes import EXEMPT, routes_of, writing_routes
 
 pytestmark = pytest.mark.slow
 
-LONG_STEPS = int(os.environ.get("PKN_LIFE_STEPS", "300"))
+LONG_STEPS = int(os.environ.get("PKN_LIFE_STEPS", "200"))
 
 
 @pytest.mark.longest

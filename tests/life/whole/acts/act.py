@@ -61,7 +61,7 @@ def is_not_by(computer: Computer) -> Callable[[Any], bool]:
 
 def within_reach(computer: Computer) -> list[Any]:
     """Return the listed items, and those that a search finds at peers."""
-    hits = computer.ask("POST", "query", query="pump", each=True, limit=50, timeout_ms=PATIENT_MS)["hits"]
+    hits = computer.ask("POST", "query", query="pump", each=True, limit=15, timeout_ms=PATIENT_MS)["hits"]
     return list({item["item"]: item for item in (*hits, *computer.listed())}.values())
 
 

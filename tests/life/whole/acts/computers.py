@@ -33,14 +33,14 @@ def kill_after_edit(life: Life, at: Computer) -> None:
         at.kill()
 
 
-@act(5)
+@act(4)
 def go_offline(life: Life, at: Computer) -> None:
     need(not at.is_offline)
     life.story.tell(f"{at} goes offline")
     life.world.network.unplug(at)
 
 
-@act(2.5)
+@act(4)
 def come_online(life: Life, at: Computer) -> None:
     need(at.is_offline)
     life.story.tell(f"{at} comes online")

@@ -57,7 +57,7 @@ def comment(life: Life, at: Computer) -> None:
         _remark(life, at, item, "And", mark=life.chance.choice([None] * 6 + ["out-of-date", "still-true"]))
 
 
-@act(2, "Anna", "Bea", "Dora")
+@act(1, "Anna", "Bea", "Dora")
 def tell_far_author(life: Life, at: Computer) -> None:
     _remark(
         life, at, life.pick_item(at, is_text, lambda item: item["through"], among=within_reach(at)), "Mind"
