@@ -23,7 +23,7 @@ SECTION = "board"
 GO_BETWEEN = "Carla"
 """She passes questions on, and has several computers."""
 _RELAY_SECONDS = 45
-"""Members wait up to this long before they post the work of a computer without the mailbox."""
+"""Members wait up to this long before they post the work of others to the mailbox."""
 
 
 class Beliefs(NamedTuple):
@@ -131,7 +131,7 @@ class World:
             for members in teams.values():
                 for pair in combinations(members, 2):
                     self.network.introduce(*pair)
-            if MAILBOX_TEAM in teams and computer.label == computer.person:
+            if MAILBOX_TEAM in teams:
                 self.use_mailbox(computer)
             self.network.connect(computer)
         settle(_RELAY_SECONDS)
