@@ -8,7 +8,7 @@ from pathlib import Path
 from tests.life.whole.acts.act import act, need
 from tests.life.whole.acts.writing import note_moves, own_items
 from tests.life.whole.computer import Computer
-from tests.life.whole.ledger import Group, Role
+from tests.life.whole.ledger import Group, Role, friends_of
 from tests.life.whole.life import Life
 from tests.support.inside_node import settle
 from tests.support.page import KEY
@@ -67,7 +67,8 @@ def import_folder(life: Life, at: Computer) -> None:
     readers = {life.chance.choice(["audience", "choice"]): audience.name}
     life.send(at, "POST", "import", paths=[str(folder)], pages=life.maybe(), **readers)
     _note_files(life, at, audience.group)
-    at.folders[folder] = {audience.group}
+    # A script's `audience` counts for one import. A person's `choice` counts for later files too.
+    at.folders[folder] = {audience.group} if "choice" in readers else {audience.group, friends_of(at.person)}
 
 
 @act(1.5)
