@@ -175,7 +175,10 @@ class Meeting:
         return self._life.owner_of(item) == "Carla" and not self._life.in_team(item) and not item["feed"]
 
     def _compare(self, computers: list[Computer], is_shared) -> Iterator[Doubt]:
-        items = [self._views[computer].items for computer in computers]
+        views = [self._views[computer] for computer in computers]
+        items = [
+            {item_id: view.items[item_id] for item_id in view.listed & view.items.keys()} for view in views
+        ]
         for item_id in {item_id for listed in items for item_id, item in listed.items() if is_shared(item)}:
             states = [self._state_of(listed.get(item_id)) for listed in items]
             if fields := sorted(

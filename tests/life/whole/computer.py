@@ -20,7 +20,7 @@ RUNNING: ContextVar[Computer | None] = ContextVar("computer", default=None)
 """The computer whose task runs. It tells who wrote a line of the log, and who dials."""
 PATIENT_MS = 5000
 """The timeout for answers of peers, which come late on a busy machine."""
-_FAULTS = ("internal", "store-damaged")
+_DAMAGED = "store-damaged"
 
 
 class Refused(Exception):
@@ -115,7 +115,8 @@ class Computer(InsideNode):
         try:
             reply = list(self.control.stream(method, f"/v1/{route}", body=body or None))[-1]
         except pkn_client.Error as error:
-            assert error.code not in _FAULTS, f"{self} fails at {method} {route}: {error}"
+            # An internal error is in the log too, which makes it a finding.
+            assert error.code != _DAMAGED, f"{self} fails at {method} {route}: {error}"
             raise Refused(f"{error.code}: {error.message}") from error
         if "event" in reply:
             return reply.get("summary") or reply.get("result") or reply
@@ -133,7 +134,7 @@ class Computer(InsideNode):
             with self.control.content(f"/v1/items/{item}/payload", [("timeout_ms", "100")]) as content:
                 return b"".join(content.pieces()).decode("latin-1")
         except pkn_client.Error as error:
-            assert error.code not in _FAULTS, f"{self} fails at the content of {item}: {error}"
+            assert error.code != _DAMAGED, f"{self} fails at the content of {item}: {error}"
             return ""
 
     def listed(self, *options: str) -> list[Any]:

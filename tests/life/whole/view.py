@@ -78,6 +78,7 @@ class View:
 
     def _read_items(self) -> None:
         waiting = [item["item"] for item in self._computer.listed("trash", "attachments")]
+        self.listed = set(waiting)
         while waiting:
             item_id = waiting.pop()
             if item_id in self.items or not (item := self._open(item_id)):
