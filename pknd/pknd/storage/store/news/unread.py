@@ -106,6 +106,10 @@ _TRASH_EVENTS = (TRASHED, RESTORED, REVIVED, OWN_REVIVED)
 _MOVE_EVENTS = (MOVED_IN, MOVED_OUT, REFILED)
 _HAS_STATE = "EXISTS (SELECT 1 FROM item_state WHERE item_state.item = record.item AND ({}))"
 _ITEM_EXISTS = _HAS_STATE.format("live OR trashed NOT NULL OR ended NOT NULL")
+_HAS_VERSION = _HAS_STATE.format(
+    "(SELECT kind FROM record AS one WHERE one.rowid = item_state.record) <> 'drop'"
+)
+"""SQL condition: a line can show the item. A former member gets an erasure, but no page "Erased"."""
 _IS_COMMENT_ON_MOVED_ITEM = (
     "(record.kind = 'comment'"
     " AND NOT EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND one.head) AND EXISTS"
@@ -118,7 +122,8 @@ _IS_ERASED = (
 )
 # An event is news only while it still holds. An erasure also covers the move to the trash that goes with it.
 _EVENT_STILL_APPLIES = (
-    f"CASE news.event WHEN '{LATE}' THEN {_ITEM_EXISTS} WHEN '{ERASED}' THEN {_ITEM_EXISTS}"
+    f"CASE news.event WHEN '{LATE}' THEN {_ITEM_EXISTS}"
+    f" WHEN '{ERASED}' THEN {_ITEM_EXISTS} AND {_HAS_VERSION}"
     f" WHEN '{TRASHED}' THEN {_HAS_STATE.format('trashed = record.time')} AND NOT {_IS_ERASED}"
     f" ELSE {_HAS_STATE.format('live')} END"
 )
