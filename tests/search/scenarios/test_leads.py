@@ -259,6 +259,8 @@ def test_a_list_that_was_emptied_meanwhile_ends_at_the_next_meeting_but_a_copy_s
 def test_a_thousand_invented_people_displace_nobody_and_bring_ten_matches(chain, tmp_path, monkeypatch):
     # The deadline is there to name a hang. On a busy machine, a thousand authors take over a minute.
     monkeypatch.setattr("tests.support.settling.DEADLINE_SECONDS", 240.0)
+    # Matches from the middle of so long a sync would use up the day's ten, and the quota may then evict them.
+    monkeypatch.setattr("pknd.finding.looking.arrivals._SYNC_SECONDS", 240.0)
     anna, _, bea, _ = chain
     anna.pkn("config", "set", "max_disk", "16 MiB")
     anna.pkn("watch", "pills", "--save", "pills")
