@@ -21,5 +21,6 @@ def test_a_former_member_reads_her_news_after_her_page_was_erased(tmp_path):
         dora.pkn("team", "remove", "lab", "Anna", "--yes")
         settle()
         dora.pkn("erase", page, "--others", "--yes")
-        settle(10)
+        # The rescue first waits for the page that remains, which a former member never gets.
+        settle(130)
         assert [line["item"]["title"] for line in anna.pkn("news")["lines"]] == ["Pump (kept)"]
