@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from tests.support.harness import CommandFailed, running, trust_each_other
-from tests.support.inside_node import InsideNode, settle
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.links import await_shared_pass
 
 pytestmark = pytest.mark.slow
 
@@ -105,11 +106,7 @@ def test_people_converse_on_a_question_and_who_was_away_sees_it_all(three: Three
         for node in three:
             assert seen_by(node, question) == expected
         assert chiara.pkn("show", question)["comments"][0]["id"] == reply
-        # After a pass over the disk, others' deletions wait a hundred times as long as it took.
-        for _ in range(60):
-            if not chiara.files_with(b"close to the ball"):
-                break
-            settle(60)
+        Background.current().run(await_shared_pass(b"close to the ball", chiara.inside))
         assert chiara.files_with(b"close to the ball") == []
 
 
