@@ -64,6 +64,11 @@ def referral_in(record: Record) -> Referral | None:
     return body.referral if only_member(audience) or (body.relays and name_in(audience)) else None
 
 
+def referral_opening(asker: str) -> str:
+    """Return the first line of a forwarded question. An empty line and the quoted question follow it."""
+    return f"{asker} asks:"
+
+
 def is_enclosure(record: Record) -> bool:
     """Tell whether a record is an enclosure: a note for one person that is attached to a comment."""
     is_onward_note = record.kind == "note" and isinstance(record.body, Item) and record.body.onward

@@ -29,6 +29,7 @@ from pkn_protocol.records.referrals import (
     audience_kind_of,
     may_pass_on,
     referral_in,
+    referral_opening,
 )
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
@@ -206,7 +207,8 @@ class Referrals:
         )
         quoted_question = "".join(f"> {line}\n" for line in (text or item.title).splitlines())
         asker = public_name(self._publisher.people, record.author)
-        parsed = capture_markdown(f"{asker} asks:\n\n{quoted_question}\n{note}".strip(), fallback_title="")
+        markdown = f"{referral_opening(asker)}\n\n{quoted_question}\n{note}".strip()
+        parsed = capture_markdown(markdown, fallback_title="")
         content = replace(parsed, kind=ItemKind.QUESTION, title=item.title, lang=item.lang)
         return UnsignedVersion(content, audience, is_by_others=True).with_fields(
             links=(record.item_id,),

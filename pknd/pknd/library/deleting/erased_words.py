@@ -9,10 +9,12 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
+from itertools import takewhile
 
 from pkn_protocol.control.verdicts import mark_note
 from pkn_protocol.pages.history import VersionHistory, authors_of, body_of, mergeable_type
 from pkn_protocol.pages.rules import is_move_notice
+from pkn_protocol.questions.thread import strip_fallback_text
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
@@ -20,7 +22,7 @@ from pkn_protocol.records.hidden import Insertion, about_of, inserted, read_inse
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Comment, Record, Share
 from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, text_without_quote
-from pkn_protocol.records.referrals import is_automatic, status_of
+from pkn_protocol.records.referrals import is_automatic, original_of, referral_in, referral_opening, status_of
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_of
 from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.text.ancestry import run_merge
@@ -83,6 +85,8 @@ class ErasedWorkFinder:
             if self.deletion_of(version).kind != DROP
             and not self._contains_my_erased_lines(version)
             and not self._was_moved_out_by_other(version)
+            # The whole text of a passed-on question has the asker's words.
+            and not referral_in(version)
         ]
         item_ids = [self.item, *successor_items(db, self.item)]
         self._states = [state for item in item_ids if (state := state_of(db, item)).heads]
@@ -150,9 +154,9 @@ class ErasedWorkFinder:
             for record in self.lost_records
             if not record.is_item and self._backups[record.id].is_current and status_of(record) is None
         )
-        return [
-            text for remark in current if not parse_sign_off(remark) and (text := self._remark_text(remark))
-        ]
+        # A go-between signs the copies that she forwards, but their words are other people's.
+        own = (remark for remark in current if not parse_sign_off(remark) and original_of(remark) is None)
+        return [text for remark in own if (text := self._remark_text(remark))]
 
     def hidden_comments(self) -> list[str]:
         """List the user's `<!-- -->` comments that only the deleted versions contain."""
@@ -304,7 +308,24 @@ class ErasedWorkFinder:
                 foreign_lines |= _stripped_lines(
                     line for number, line in enumerate(self._lines(source)) if number in numbers
                 )
+            foreign_lines |= self._lines_by_asker(source)
         return foreign_lines
+
+    def _lines_by_asker(self, version: Record) -> set[str]:
+        """Collect the title and the lines that a passed-on question took from its original.
+
+        Only the oldest text is searched, since what later versions add is by their writers.
+        """
+        referral = referral_in(version)
+        if referral is None or any(self._text(parent) for parent in version.replaces):
+            return set()
+        lines = (self._text(version.id) or "").split("\n")
+        if version.replaces:
+            # The first version is gone, and edits may have divided the quotation.
+            quoted = [line for line in lines if line.startswith(">")]
+        else:
+            quoted = list(takewhile(str.strip, lines[2:]))
+        return _stripped_lines([body_of(version).title, referral_opening(referral.asker), *quoted])
 
     def _can_attribute_lines(self, version: Record) -> bool:
         """Tell whether this machine has enough earlier texts to tell who wrote each line of `version`."""
@@ -351,6 +372,7 @@ class ErasedWorkFinder:
         if not isinstance(body, Comment):
             return body.note if isinstance(body, Share) else ""
         text = text_without_quote(body, self._with_hidden_comments(remark, body.text))
+        text = strip_fallback_text(body, text)
         if (patch := patch_of(remark)) is None:
             return (
                 ""

@@ -8,6 +8,7 @@ from dataclasses import replace
 from markupsafe import Markup
 
 from pkn_protocol.control.items import ItemDetail, TextState
+from pkn_protocol.records.referrals import referral_opening
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import Face
@@ -60,7 +61,7 @@ def without_preamble(item: ItemDetail) -> ItemDetail:
 
     If the rest only quotes the question's title, the text becomes just that title.
     """
-    preamble = f"{item.speaker} asks:\n\n"
+    preamble = f"{referral_opening(item.speaker or '')}\n\n"
     if item.conversation is None or not (item.speaker and item.text and item.text.startswith(preamble)):
         return item
     text = item.text.removeprefix(preamble)

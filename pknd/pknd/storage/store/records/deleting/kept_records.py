@@ -17,7 +17,7 @@ from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.referrals import is_automatic, is_enclosure, is_kept_note
+from pkn_protocol.records.referrals import is_automatic, is_enclosure, is_kept_note, referral_in
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.storage.store.contents.blocks import is_complete, set_complete
@@ -71,6 +71,8 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
     own_records = _read_records(db, item, _TEXT_RECORD_KINDS_SQL, me)
     if is_automatic(retraction) and _is_sent_or_kept_note(db, item):
         lost = [stored for stored in own_records if _is_lost_with_note(stored.record, retraction)]
+    elif is_automatic(retraction) and _is_referral(db, item):
+        lost = [*own_records, *_cowritten_versions(db, item, me)]
     elif me == retraction.author:
         unseen_version_ids = unseen_versions(
             retraction, [stored.record for stored in own_records if stored.record.is_item]
@@ -89,6 +91,11 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
 def _is_sent_or_kept_note(db: sqlite3.Connection, item: Cid) -> bool:
     note = get_record(db, item)
     return note is not None and (is_enclosure(note.record) or is_kept_note(note.record))
+
+
+def _is_referral(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether an item is a passed-on question. An erasure may have deleted its first version."""
+    return any(referral_in(version.record) for version in _read_records(db, item, "'question'"))
 
 
 def _is_lost_with_note(own_record: Record, retraction: Record) -> bool:
