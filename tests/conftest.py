@@ -157,6 +157,17 @@ def pytest_runtest_logfinish() -> None:
     # Not imported above: most tests need no daemon.
     if nodes := sys.modules.get("tests.support.inside_node"):
         nodes.Background.end_if_unused()
+    _free_ended_daemons()
+
+
+def _free_ended_daemons() -> None:
+    """Keep the heap small. A full collection stops all daemons of a test, for seconds if hundreds are left."""
+    if web_app := sys.modules.get("aiohttp.web_app"):
+        # aiohttp keeps the last 1,024 handlers, and with each one its whole daemon.
+        web_app._cached_build_middleware.cache_clear()
+    _, _, middle_collections = gc.get_count()
+    if middle_collections:
+        gc.collect()
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:

@@ -20,7 +20,7 @@ from pkn_cli.root import pkn
 from pknd.storage.home import open_home
 from pknd.storage.store.engine.lock import HomeLock
 from tests.support import settling
-from tests.support.harness import AnyNode
+from tests.support.harness import WAIT_SECONDS, AnyNode
 from tests.support.inside import Inside
 
 T = TypeVar("T")
@@ -118,6 +118,8 @@ class InsideNode(AnyNode):
             _one_command,
             patch.object(os, "environ", dict(self.environment)),
             patch.multiple(sys, stdin=given, stdout=out, stderr=errors),
+            # All daemons share one loop and one core, which must not make one of them pass for stopped.
+            patch("pkn_client.transport.PROBE_SECONDS", WAIT_SECONDS),
         ):
             try:
                 pkn.main(words)
