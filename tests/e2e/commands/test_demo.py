@@ -139,7 +139,9 @@ def test_on_a_terminal_the_demo_stays_and_takes_commands_as_each_person(tmp_path
         os.write(master, b"pkn id\n")
         assert "Carla" in read_until(master, "fingerprint.*\n(?s:.*)demo> ")
         os.write(master, b"dora list\n")
-        read_until(master, "Begin with one of anna, carla, bea")
+        read_until(master, "Begin with one of anna, carla, bea(?s:.*)demo> ")
+        # Python misses a signal that comes between its prompt and its wait for a key.
+        wait_for("the prompt to wait", lambda: psutil.Process(demo.pid).status() == psutil.STATUS_SLEEPING)
         demo.send_signal(signal.SIGHUP)
         read_until(master, "folder is deleted")
     os.close(master)
