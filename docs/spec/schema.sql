@@ -1049,9 +1049,18 @@ CREATE TRIGGER news_change_4 AFTER UPDATE ON record WHEN EXISTS (SELECT 1 FROM n
 CREATE TRIGGER news_change_5 AFTER DELETE ON record WHEN EXISTS (SELECT 1 FROM news WHERE about = old.item)
     BEGIN INSERT INTO news_change (item) VALUES (old.item); END;
 CREATE TRIGGER notice_came AFTER INSERT ON record WHEN new.is_notice AND EXISTS (
-    SELECT 1 FROM record WHERE item = new.item AND id <> item AND signer <> new.signer
-    AND signer = (SELECT value FROM setting WHERE key = 'device')
+    SELECT 1 FROM record WHERE item = new.item AND id <> item AND (
+        signer <> new.signer AND signer = (SELECT value FROM setting WHERE key = 'device')
+        OR kind = 'comment' AND author <> new.author AND author = (SELECT value FROM setting WHERE key = 'owner')
+    )
 ) BEGIN INSERT INTO unchecked_notice VALUES (new.rowid); END;
+CREATE TRIGGER own_comment_came AFTER INSERT ON record
+    WHEN new.kind = 'comment' AND new.author = (SELECT value FROM setting WHERE key = 'owner')
+BEGIN
+    INSERT INTO unchecked_notice SELECT rowid FROM record
+        WHERE item = new.item AND kind IN ('note', 'page') AND +is_notice AND +author <> new.author
+        AND rowid NOT IN (SELECT record FROM unchecked_notice);
+END;
 CREATE TRIGGER place_arrived AFTER INSERT ON record WHEN new.kind = 'place' AND new.item NOT NULL
     AND (new.sets_trash OR EXISTS (SELECT 1 FROM setting WHERE key > 'watched:' AND key < 'watched;'))
 BEGIN INSERT INTO arrival (record) VALUES (new.rowid); END;

@@ -111,15 +111,8 @@ class Meeting:
         for word in self._ledger.words.values():
             if self._ledger.may_be_lost(word) or self._places_at_writer(word):
                 continue
-            if not self._is_below_moved_page(word) and not self._went_with_referral(word):
+            if not self._went_with_referral(word):
                 yield f"loss: {word.writer} cannot reach {word.text}", f"a {word.role.name} in {word.items}"
-
-    def _is_below_moved_page(self, word: Word) -> bool:
-        """A known fault: if its writer lacks the new page, a comment on the old one is in no list."""
-        pages = (
-            word.source.get(f"items/{item}?fetch=0&hidden=1") for item in word.items & self._ledger.moved
-        )
-        return any(word in self._ledger.find(page["comments"]) for page in pages if page)
 
     def _went_with_referral(self, word: Word) -> bool:
         """A known fault: a passed-on question ends with the original, and only a team rescues its answers."""

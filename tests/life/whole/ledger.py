@@ -100,10 +100,6 @@ class Ledger:
         """Everybody whom some computer may take for a member in this epoch."""
         self.changes: defaultdict[Group, list[tuple[str, bool] | None]] = defaultdict(list)
         """The people whom acts of this epoch let in or put out. None is a change with an open outcome."""
-        self.taken_back: dict[str, str] = {}
-        """The items outside teams that were deleted or moved in this epoch, each with its owner."""
-        self.moved: set[str] = set()
-        """The items that have been replaced by items for other readers."""
         self.without_past: set[tuple[Group, str]] = set()
 
     def find(self, value: object) -> set[Word]:
@@ -121,9 +117,7 @@ class Ledger:
         return computer.person in word.allowed
 
     def may_be_lost(self, word: Word) -> bool:
-        """Outside teams pkn rescues nothing: an item goes with the comments and edits of its guests."""
-        owners = {self.taken_back[item] for item in word.items & self.taken_back.keys()}
-        return not word.is_owed or word.excuse is not None or bool(owners - {word.writer})
+        return not word.is_owed or word.excuse is not None
 
     def grant(self, words: Iterable[Word], group: Group) -> None:
         people = set(group.names) if group.kind == "only" else self.members[group]
@@ -152,4 +146,3 @@ class Ledger:
         self.epoch += 1
         self.members = defaultdict(set, {group: set(people) for group, people in members.items()})
         self.changes.clear()
-        self.taken_back.clear()

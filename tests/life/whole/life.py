@@ -233,5 +233,3 @@ class Life:
         """Note that an item with these words was deleted or moved. A move carries the `spared` along."""
         self.deleted(at, words.difference(spared))
         self.withdrew(item)
-        if not self.in_team(item) and self.owner_of(item) == at.person:
-            self.ledger.taken_back[item["item"]] = at.person

@@ -3,6 +3,9 @@
 When an item gets more readers, a copy replaces it, and the old item's last version is a "This has moved"
 notice. An edit that is concurrent with the notice would keep the old item alive. The edit was not written for
 the new readers, so it becomes a private draft (SPEC, Records, Moved items).
+
+The user's comments stay on the old item, to which only the copy leads. Without that copy they are in no list,
+so they are saved in a private note.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from functools import partial
 from typing import NamedTuple
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.pages.history import authors_of
+from pkn_protocol.pages.history import VersionHistory, authors_of
 from pkn_protocol.pages.missed import find_edits_missing_move
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
@@ -34,8 +37,10 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.deleting.kept_copies import KeptCopy, register_copy
+from pknd.storage.store.records.deleting.kept_records import save_comments_after_move
 from pknd.storage.store.records.items.audience_changes import (
     mark_notice_checked,
+    replacement_or_trashed,
     successor_items,
     unchecked_notices,
 )
@@ -91,7 +96,7 @@ class MissedNotices:
                         raise
                     # The edit's text may not have arrived. The edit stays where it is.
                     log.failure("items.edit_not_kept", error)
-                await store.write(partial(mark_notice_checked, notice=notice))
+                await store.write(partial(_finish_check, cid=notice))
             await notices_wakeup.wait()
 
     async def _withdraw_missed_edits(self, notice: Cid) -> None:
@@ -135,8 +140,9 @@ class MissedNotices:
             for version in load_versions(db, current_history - history_up_to_notice)
             if version.record.by == keys.device or _is_cowriter(keys.author, version.record)
         }
-        is_move_undone = cid in history.ancestors_of(history.versions)
-        if is_move_undone or not own_versions:
+        # A comment on the old item has the notice checked again.
+        are_saved = all(SAVED_MISSED_VERSION.of(version).exists(db) for version in own_versions)
+        if are_saved or _is_undone(history, cid):
             return None
         edits = MissedEdits(db, self._env, state.item, ())
         drafts = []
@@ -163,6 +169,23 @@ class MissedNotices:
         copy = draft_copy(self._env.store, version, PRIVATE, self._publisher.people)
         parsed = replace(copy.parsed, title=private_copy_title(copy.parsed.title, version.record.item_id))
         return replace(copy, parsed=parsed, is_rescued=True).with_fields(was=(), handle=None)
+
+
+def _finish_check(db: sqlite3.Connection, cid: Cid) -> None:
+    """Have the user's comments on the old item saved, unless a new item leads to them."""
+    mark_notice_checked(db, cid)
+    if (notice := get_record(db, cid)) is None:
+        return
+    item = notice.record.item_id
+    if not notice.shown or notice.record.author != state_of(db, item).owner:
+        return
+    has_new_item = successor_items(db, item) or replacement_or_trashed(db, item)
+    if not has_new_item and not _is_undone(load_full_history(db, item), cid):
+        save_comments_after_move(db, notice.record)
+
+
+def _is_undone(history: VersionHistory, notice: Cid) -> bool:
+    return notice in history.ancestors_of(history.versions)
 
 
 def _is_cowriter(person: AuthorId, version: Record) -> bool:

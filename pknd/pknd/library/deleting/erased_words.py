@@ -23,6 +23,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Comment, Record, Share
 from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, text_without_quote
 from pkn_protocol.records.referrals import is_automatic, original_of, referral_in, referral_opening, status_of
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_of
 from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.text.ancestry import run_merge
@@ -84,7 +85,7 @@ class ErasedWorkFinder:
             for version in self._lost_versions
             if self.deletion_of(version).kind != DROP
             and not self._contains_my_erased_lines(version)
-            and not self._was_moved_out_by_other(version)
+            and not self._keeps_only_own_lines(version)
             # The whole text of a passed-on question has the asker's words.
             and not referral_in(version)
         ]
@@ -148,6 +149,16 @@ class ErasedWorkFinder:
             known_lines |= _stripped_lines(lines) - foreign
         return "\n".join(own_lines).strip("\n")
 
+    def own_titles(self) -> list[str]:
+        """List the titles that the user gave to another person's item outside circles, and that are gone."""
+        remaining = {state.text_merge.title for state in self._states}
+        titles = (
+            self.own_field(version, body_of(version).title)
+            for version in self._lost_versions
+            if name_in(version.audience or "") is None and self._keeps_only_own_lines(version)
+        )
+        return [title for title in dict.fromkeys(titles) if title and title not in remaining]
+
     def comments(self) -> list[str]:
         current = (
             record
@@ -205,11 +216,18 @@ class ErasedWorkFinder:
         own_titles = [
             self.own_field(version, body_of(version).title) for version in reversed(self._lost_versions)
         ]
+        safe_titles = (*current_titles, *self._titles_before_move(), *own_titles)
         titles = (body_of(version).title for version in reversed(self._history.versions.values()))
         return next(
-            filter(None, (*current_titles, *own_titles, *(title for title in titles if title in kept_text))),
+            filter(None, (*safe_titles, *(title for title in titles if title in kept_text))),
             None,
         )
+
+    def _titles_before_move(self) -> list[str]:
+        """List the last titles of an item that a notice has ended, and whose versions are still stored."""
+        notices = filter(is_move_notice, map(self.deletion_of, self.lost_records))
+        versions = (get_record(self._db, cid) for notice in notices for cid in notice.replaces)
+        return [body_of(version.record).title for version in versions if version and version.record.is_item]
 
     def find_borrowed_lines(self) -> dict[Cid, list[int]]:
         """Find the lines that other people wrote, in each remaining version that also has the user's lines.
@@ -249,13 +267,14 @@ class ErasedWorkFinder:
             if own_lines & _stripped_lines(lines := self._lines(head))
         }
 
-    def _was_moved_out_by_other(self, version: Record) -> bool:
-        """Tell whether another person deleted a version by moving its item out of the circle.
+    def _keeps_only_own_lines(self, version: Record) -> bool:
+        """Tell whether only the user's own lines of a retracted version are kept, and not its whole text.
 
-        In that case only the user's own lines are kept, and not the whole text.
+        That is so if another person moved the item out of its circle, or retracted an item of no circle.
         """
         deleting_record = self.deletion_of(version)
-        return deleting_record.author != self._me and "ended" in deleting_record.extra
+        is_outside_circles = name_in(version.audience or "") is None
+        return deleting_record.author != self._me and (is_outside_circles or "ended" in deleting_record.extra)
 
     def _contains_my_erased_lines(self, version: Record) -> bool:
         """Tell whether another person's version is known to contain lines of the user's erased versions."""

@@ -8,10 +8,12 @@ from dataclasses import replace
 from hashlib import blake2b
 
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.records.referrals import is_automatic
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import HANDLE_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
@@ -40,6 +42,7 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
     sections = [*texts[:1], *(f"## Another version\n\n{text}" for text in texts[1:])]
     if lines := finder.own_lines():
         sections.append(f"## Your lines\n\n{_wrap_in_code_fence(lines)}")
+    sections += [f"## Your title\n\n{title}" for title in finder.own_titles() if title not in lines]
     sections += [f"## Your comment\n\n{text}" for text in comments]
     if hidden := [
         comment for comment in finder.hidden_comments() if not any(comment in text for text in texts)
@@ -84,6 +87,10 @@ def _format_erased_by_line(lost_record: Record, finder: ErasedWorkFinder, people
         re.sub(r"[^\w .-]", "", label)
         for label in (people.label(eraser), audience_label(people, lost_record.audience or PUBLIC))
     )
+    if is_move_notice(finder.deletion_of(lost_record)):
+        return f"> {name} moved this page, and the new one had not reached you. This copy is private."
+    if name_in(lost_record.audience or "") is None:
+        return f"> {name} took back the item on which you wrote this. This copy is private."
     if finder.deletion_of(lost_record).extra.get("ended") == ENDED_MOVED:
         return f"> {name} moved this page out of {circle}. This copy of your words is private."
     return f"> {name} erased this from {circle}. This copy is private."

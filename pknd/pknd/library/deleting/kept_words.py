@@ -9,6 +9,7 @@ import sqlite3
 from collections.abc import Collection, Sequence
 from functools import partial
 
+from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -218,7 +219,7 @@ class ErasedWorkSaver:
             others_lines_by_version,
             missed_drafts,
             edits.state.late_versions,
-            edits.has_moved,
+            edits.has_moved or is_move_notice(deletion),
             edits.find_stranded_files(self._publisher.people),
             is_automatic(deletion),
         )

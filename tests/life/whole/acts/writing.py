@@ -136,7 +136,6 @@ def change_readers(life: Life, at: Computer) -> None:
     need(reply["published"] and not reply["published"]["unchanged"])
     life.made(at, reply["published"], audience.group, copies=copies)
     if not keep:
-        life.ledger.moved.add(item["item"])
         life.removed(at, item, words, spared=copies)
 
 

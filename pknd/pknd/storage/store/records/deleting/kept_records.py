@@ -30,6 +30,7 @@ from pknd.storage.store.records.discussion.sign_offs import sign_offs_on
 from pknd.storage.store.records.fields import (
     NAMED_IDS,
 )
+from pknd.storage.store.records.items.owners import proven_owner
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import refresh_stale_items
 from pknd.storage.store.records.lookup import (
@@ -40,7 +41,7 @@ from pknd.storage.store.records.lookup import (
     get_record,
     stored_from_row,
 )
-from pknd.storage.store.settings import OWNER
+from pknd.storage.store.settings import OWNER, SAVED_MOVED_COMMENT
 
 _TEXT_RECORD_KINDS_SQL = f"{ITEM_KIND_LIST}, 'comment', 'share'"
 """SQL for the kinds of records in which a person writes words."""
@@ -79,11 +80,7 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
         )
         lost = [stored for stored in own_records if stored.record.id in unseen_version_ids]
     else:
-        lost = [
-            stored
-            for stored in (*own_records, *_cowritten_versions(db, item, me))
-            if name_in(stored.record.audience or "") is not None
-        ]
+        lost = [*own_records, *_cowritten_versions(db, item, me)]
     if lost:
         _save_copies(db, retraction, lost, with_versions=any(stored.record.is_item for stored in lost))
 
@@ -104,6 +101,24 @@ def _is_lost_with_note(own_record: Record, retraction: Record) -> bool:
         return True
     is_copy_of_others = body_of(own_record).derived_from is not None
     return not is_copy_of_others and own_record.id not in (read_seen(retraction) or ())
+
+
+def save_comments_after_move(db: sqlite3.Connection, notice: Record) -> None:
+    """Copy the user's comments on an item that another person's "This has moved" notice has ended.
+
+    The comments are not deleted, so each is marked and copied only once.
+    """
+    me = OWNER.get(db)
+    comments = [
+        stored
+        for stored in _read_records(db, notice.item_id, "'comment'", me)
+        if stored.shown and not SAVED_MOVED_COMMENT.of(stored.record.id).exists(db)
+    ]
+    if notice.author == me or not comments:
+        return
+    _save_copies(db, notice, comments, with_versions=False)
+    for comment in comments:
+        SAVED_MOVED_COMMENT.of(comment.record.id).put(db, b"")
 
 
 def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]) -> None:
@@ -149,14 +164,15 @@ def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]
 
 
 def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]) -> None:
-    """Copy an item's records before a `drop` record in a circle deletes any of the user's records.
+    """Copy an item's records before a `drop` record deletes any of the user's records.
 
     Also copy them if the drop deletes a version on which one of the user's versions is based. After that
     deletion, nothing else could tell the user's own lines from the lines that the user's version inherited.
     """
-    if name_in(drop.audience or "") is None:
-        return
     me = OWNER.get(db)
+    # Outside circles, nobody else can delete the user's own item.
+    if name_in(drop.audience or "") is None and proven_owner(db, drop.item_id) == me:
+        return
     own_records = [
         *_read_records(db, drop.item_id, _TEXT_RECORD_KINDS_SQL, me),
         *_cowritten_versions(db, drop.item_id, me),
@@ -236,7 +252,10 @@ def _read_records(
 
 
 def _cowritten_versions(db: sqlite3.Connection, item: Cid, me: bytes | None) -> list[StoredRecord]:
-    """List other people's versions that name the user as a co-writer, or that inherited the user's lines."""
+    """List other people's versions that name the user as a co-writer, or that inherited the user's lines.
+
+    Outside circles, a version names the user only for an accepted suggestion, which itself has the words.
+    """
     rows = db.execute(
         f"SELECT {COLUMNS}, rowid IN (SELECT record FROM borrowed_lines) AS is_heir"  # noqa: S608
         " FROM record WHERE item = ?1 AND +understood AND +author <> ?2"
@@ -247,7 +266,7 @@ def _cowritten_versions(db: sqlite3.Connection, item: Cid, me: bytes | None) -> 
     return [
         version
         for version, inherits_lines in candidates
-        if inherits_lines or me in authors_of(version.record)
+        if inherits_lines or (me in authors_of(version.record) and name_in(version.record.audience or ""))
     ]
 
 
