@@ -161,7 +161,7 @@ def pytest_runtest_logfinish() -> None:
 
 
 def _free_ended_daemons() -> None:
-    """Keep the heap small. A full collection stops all daemons of a test, for seconds if hundreds are left."""
+    """Keep the heap small. A full collection stops all daemons, for seconds if hundreds are left."""
     if web_app := sys.modules.get("aiohttp.web_app"):
         # aiohttp keeps the last 1,024 handlers, and with each one its whole daemon.
         web_app._cached_build_middleware.cache_clear()
