@@ -6,12 +6,12 @@ makes a `PersonName` from a reply, and words that. These names may be petnames, 
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
 from pkn_protocol.control.kinds import Trust
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ MAX_CLAIMED_CHARS = 64
 _KEY_IN_NAME = slice(8, 20)
 """The part of a did:key that stands beside a name. Commands accept it."""
 _KEY_CHARS = 10
-_QUOTATION_MARKS = re.compile("[\"“”„‟″‶〝〞〟＂❝❞ʺˮ˝]|['‘’′ʼ`´]{2,}")
+_QUOTATION_MARKS = lazy_pattern("[\"“”„‟″‶〝〞〟＂❝❞ʺˮ˝]|['‘’′ʼ`´]{2,}")
 
 
 def quote_name(name: str) -> str:

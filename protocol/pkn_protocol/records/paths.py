@@ -7,17 +7,18 @@ import unicodedata
 
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.caches import word_cache
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records import limits
 
 TOP = "/"
 MAX_FOLDER_DEPTH = 32
 """Limit on the levels of a path, so that a peer cannot create arbitrarily deep folder trees."""
 # Backslashes, control characters, line ends, surrogates, and marks that reverse the text's direction.
-UNFIT = re.compile("[\\\\\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+UNFIT = lazy_pattern("[\\\\\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 """Matches the characters that a path must not contain."""
 FRONT_PAGE_RANK = "00000front"
 """The sort key (rank) that makes an item the front page of its folder, whatever the item's name."""
-_RANK_PATTERN = re.compile("[0-9a-z]*[1-9a-z]")
+_RANK_PATTERN = lazy_pattern("[0-9a-z]*[1-9a-z]")
 
 
 def is_rank(text: str) -> bool:

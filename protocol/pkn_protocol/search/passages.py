@@ -9,6 +9,7 @@ from math import fsum
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.caches import word_cache
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.search.phrases import has_phrases as has_phrases
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.analysis import Word
@@ -34,7 +35,7 @@ For more tokens, a single pass over the whole text is quicker.
 _MAX_CACHED_TOKEN_CHARS = 32
 """The analysis of tokens up to this length is cached, since the hits of one search share many tokens."""
 _SPACE = re.compile(r"\s")
-_WHITESPACE_EXCEPT_SPACE = re.compile(r"[^\S ]")
+_WHITESPACE_EXCEPT_SPACE = lazy_pattern(r"[^\S ]")
 _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
 
 

@@ -13,6 +13,7 @@ from hashlib import sha256
 from unicodedata import category
 
 from pkn_protocol.caches import WordDict, word_cache
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.languages import LANGUAGES, STEMMERS, STOP_WORDS, UNSTEMMED, analysed_as
 from pkn_protocol.text.normal import normal_form, normal_form_with_places, without_accents
 from pkn_protocol.text.snowball import stemmer
@@ -33,7 +34,7 @@ _MAX_CACHED_HASHES = 16_384
 
 _TOKEN = re.compile(r"\S+")
 _ASCII_WORD = re.compile("[0-9a-z]+")
-UNSPACED = re.compile(
+UNSPACED = lazy_pattern(
     # Thai, Hangul, Han and Kana with their marks of iteration and length.
     "[\u0e00-\u0e7f\u1100-\u11ff\u3005-\u3007\u3021-\u3029\u3031-\u3035\u303b\u303c\u3041-\u30ff\u3131-\u318e"
     "\u31f0-\u31ff\u3400-\u4dbf\u4e00-\u9fff\ua960-\ua97f\uac00-\ud7ff\uf900-\ufaff\U0001aff0-\U0001afff"

@@ -39,22 +39,22 @@ _MAX_COMPOUND_PARTS = 4
 Longer compounds are addresses and paths, which people type with their separators.
 """
 _COMPOUND_SEPARATOR_CHARS = "-_.'’‐‑"
-_COMPOUND_SEPARATOR_PATTERN = re.compile(f"[{_COMPOUND_SEPARATOR_CHARS}]")
+_COMPOUND_SEPARATOR_PATTERN = lazy_pattern(f"[{_COMPOUND_SEPARATOR_CHARS}]")
 # These begin only where a word does. A try from each letter of a long word would take quadratic time.
-_COMPOUND_WORD_PATTERN = re.compile(rf"(?<![^\W_])[^\W_]++(?:[{_COMPOUND_SEPARATOR_CHARS}][^\W_]+)+")
-_THOUSANDS_GROUPS_PATTERN = re.compile(r"\d{1,3}([.,'’])\d{3}(?:\1\d{3})*")
-_PUNCTUATED_NUMBER_PATTERN = re.compile(r"(?<!\d)\d++(?:[-.,'’]\d+)+")
+_COMPOUND_WORD_PATTERN = lazy_pattern(rf"(?<![^\W_])[^\W_]++(?:[{_COMPOUND_SEPARATOR_CHARS}][^\W_]+)+")
+_THOUSANDS_GROUPS_PATTERN = lazy_pattern(r"\d{1,3}([.,'’])\d{3}(?:\1\d{3})*")
+_PUNCTUATED_NUMBER_PATTERN = lazy_pattern(r"(?<!\d)\d++(?:[-.,'’]\d+)+")
 _LETTERS = re.compile(r"[^\W_]+")
-_NEGATION_CONTRACTION_PATTERN = re.compile("(?i)(?:don)?['’]t")
-_CAMEL_CASE = re.compile(r"(?<![^\W_])[a-z]{2,}(?:[A-Z][a-z]{2,})+(?![^\W_])")
-_CAMEL_CASE_PART = re.compile("[A-Z]?[a-z]+")
+_NEGATION_CONTRACTION_PATTERN = lazy_pattern("(?i)(?:don)?['’]t")
+_CAMEL_CASE = lazy_pattern(r"(?<![^\W_])[a-z]{2,}(?:[A-Z][a-z]{2,})+(?![^\W_])")
+_CAMEL_CASE_PART = lazy_pattern("[A-Z]?[a-z]+")
 _IDEOGRAPH = lazy_pattern("[\u3400-\u4dbf\u4e00-\u9fff\uac00-\ud7a3\uf900-\ufaff\U00020000-\U0003ffff]")
-_EMOJI = re.compile(
+_EMOJI = lazy_pattern(
     "[\U0001f1e6-\U0001f1ff]{2}"
     "|[\u231a-\u23ff\u2600-\u27bf\u2b00-\u2bff\U0001f300-\U0001f3fa\U0001f400-\U0001faff]"
 )
 # Vowel points, signs of recitation, tatweel, and the dots that writers of Hindi and Bengali leave out.
-_VOWEL_POINTS = re.compile(
+_VOWEL_POINTS = lazy_pattern(
     "[\u0591-\u05bd\u05bf\u05c1\u05c2\u05c4\u05c5\u05c7\u0610-\u061a\u0640\u064b-\u065f\u0670\u06d6-\u06dc"
     "\u06df-\u06e8\u06ea-\u06ed\u0711\u0730-\u074a\u08d3-\u08e1\u08e3-\u08ff\u093c\u09bc]+"
 )
@@ -65,14 +65,14 @@ _LETTER_VARIANTS = str.maketrans(
 
 People use these variants interchangeably, depending on keyboard and habit.
 """
-_HEBREW_AND_LATER_SCRIPTS = re.compile("[^\x00-\u058f][^!-\u058f]*")
+_HEBREW_AND_LATER_SCRIPTS = lazy_pattern("[^\x00-\u058f][^!-\u058f]*")
 """Matches words in Hebrew and in the scripts that follow Hebrew in Unicode.
 
 No earlier script has vowel points or digits of its own.
 """
-_DIGIT_PATTERN = re.compile(r"\d")
+_DIGIT_PATTERN = lazy_pattern(r"\d")
 _UMLAUTS = str.maketrans({"ä": "ae", "ö": "oe", "ü": "ue"})
-_UMLAUT_DIGRAPH_PATTERN = re.compile("(?<![aeiou])([aou])e(?![aeiou])")
+_UMLAUT_DIGRAPH_PATTERN = lazy_pattern("(?<![aeiou])([aou])e(?![aeiou])")
 _MIN_UMLAUT_CHARS = 5
 """Minimum length of a word in which ae, oe or ue is read as an umlaut.
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Iterator
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.conflicts import BEGIN_MARKER, END_MARKER, MIDDLE_MARKER
 
 HEADING_WEIGHT = 0.3
@@ -17,22 +18,22 @@ _FREQUENCY_BY_HEADING_LENGTH = {1: 8, 2: 3, 3: 2}
 A word says most about a section if it is the entire heading.
 """
 _MAX_HEADING_CHARS = 300
-_FRONT_MATTER = re.compile(r"(---|\+\+\+)[ \t\r]*+\n.{0,8000}?\n\1", re.DOTALL)
+_FRONT_MATTER = lazy_pattern(r"(---|\+\+\+)[ \t\r]*+\n.{0,8000}?\n\1", re.DOTALL)
 # Using the block scanner would cost a newcomer a fifth more. `test_one_reading.py` checks these rules against
 # the renderer's. They miss headings within lists and quotes.
 _LIST_MARKER = r"(?:[-*+:]|\d{1,9}[.)]) ++"
-_HEADING_OR_FENCE = re.compile(
+_HEADING_OR_FENCE = lazy_pattern(
     rf"\n(?:(?P<margin> {{0,3}}+(?>{_LIST_MARKER})*+)"
     r"(?P<fence>`{3,}+(?![^\n`]*+`)|~{3,}+)"
     r"| {0,3}+(?:#{1,6}+[ \t](?P<words>[^\n]*+)|(?:={2,}+|-{2,}+)[ \t\r]*+(?![^\n])))"
 )
 _CLOSING_FENCE = re.compile(r"\n([ \t]*+)(`{3,}+|~{3,}+)[ \t\r]*+(?![^\n])")
 _CLOSING_FENCE_OR_LINE = re.compile(rf"{_CLOSING_FENCE.pattern}|\n( *+)\S")
-_LIST_ITEM = re.compile(
+_LIST_ITEM = lazy_pattern(
     rf"\n( ?{_LIST_MARKER})[^\n]*+(?>(?:\n[^\W\d]|(?>\n[ \t\r]*+(?=\n))*+\n(?:  |\t))[^\n]*+)*+"
 )
 """Matches a whole list item, including its indented lines, blank lines and continuation lines."""
-_SETEXT_HEADING_START = re.compile(r" {0,3}+(?![-*+] |\d++[.)] |```|[-=*_]{3})[^\s#>|<~]")
+_SETEXT_HEADING_START = lazy_pattern(r" {0,3}+(?![-*+] |\d++[.)] |```|[-=*_]{3})[^\s#>|<~]")
 
 
 def find_headings(text: str) -> Iterator[tuple[int, int, str]]:

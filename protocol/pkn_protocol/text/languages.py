@@ -10,6 +10,7 @@ from itertools import repeat
 from struct import Struct
 
 from pkn_protocol.caches import word_cache
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.letters import LATIN_LANGUAGES, lane, table, triples
 from pkn_protocol.text.stop_words import STOP_WORDS as STOP_WORDS
 from pkn_protocol.text.telltales import guess_by_telltale_words
@@ -93,9 +94,9 @@ _FREQUENT_WORD_SCORE = 6
 """The score that a frequent word adds to its language, on the scale of the module `letters`."""
 _DEFAULT_LANGUAGE_SCORE = 6
 _MIN_SCORE_MARGIN = 4
-_FENCED_CODE = re.compile(r"```.*?(?:```|\Z)", re.DOTALL)
-_INLINE_CODE_TAG_OR_URL = re.compile(r"`[^`\n]*`|<[^<>]*>|https?://\S+")
-_WORD_PATTERN = re.compile(r"[^\W\d_]+")
+_FENCED_CODE = lazy_pattern(r"```.*?(?:```|\Z)", re.DOTALL)
+_INLINE_CODE_TAG_OR_URL = lazy_pattern(r"`[^`\n]*`|<[^<>]*>|https?://\S+")
+_WORD_PATTERN = lazy_pattern(r"[^\W\d_]+")
 _LANGUAGE_SCORES_STRUCT = Struct(f"<{len(LATIN_LANGUAGES)}H")
 """The layout of the integer that holds the scores of all languages, with 16 bits for each."""
 _NON_LETTERS_TO_SPACES = {code: " " for code in range(128) if not chr(code).isalpha()}

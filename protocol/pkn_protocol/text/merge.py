@@ -11,14 +11,15 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeVar
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.conflicts import BEGIN_MARKER, END_MARKER, MIDDLE_MARKER, find_conflicts, split_lines
 from pkn_protocol.text.diff3 import Conflict, diff3, narrowed
 from pkn_protocol.text.matching import TooDifferent, lines_of
 from pkn_protocol.text.neighbours import merge_neighbours
 from pkn_protocol.values import value_class
 
-_CONFLICT_MARKER = re.compile(rf"^(?:{BEGIN_MARKER}|{END_MARKER})(?: .*)?$", re.MULTILINE)
-_SENTENCE_BOUNDARY = re.compile(r"(?<=[.!?…])(?= )|(?<=[。！？\n])")
+_CONFLICT_MARKER = lazy_pattern(rf"^(?:{BEGIN_MARKER}|{END_MARKER})(?: .*)?$", re.MULTILINE)
+_SENTENCE_BOUNDARY = lazy_pattern(r"(?<=[.!?…])(?= )|(?<=[。！？\n])")
 _CONFLICT_PLACEHOLDER = "\0 no version has this line"
 
 _Value = TypeVar("_Value")

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from functools import lru_cache
 from unicodedata import category, combining, normalize
 
 from pkn_protocol.aliases import add_aliases
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.unassigned import UNASSIGNED
 
 # Invisible inside words: soft hyphen, joiners, marks of direction, selectors of glyph variants. U+200B (zero
 # width space) is not among them: it stands between the words of some languages.
-_INVISIBLE_CHARS_PATTERN = re.compile(
+_INVISIBLE_CHARS_PATTERN = lazy_pattern(
     "[\u00ad\u034f\u061c\u180b-\u180d\u180f\u200c-\u200f\u2060\ufe00-\ufe0f\ufeff\U000e0100-\U000e01ef]+"
 )
-_COMBINING_ACCENTS = re.compile("[\u0300-\u036f]+")
+_COMBINING_ACCENTS = lazy_pattern("[\u0300-\u036f]+")
 # Letters that NFD does not decompose, though people type them without the stroke or as two letters.
 _PLAIN_LETTER_TRANSLATIONS = str.maketrans(
     {"æ": "ae", "đ": "d", "ħ": "h", "ı": "i", "ł": "l", "ø": "o", "œ": "oe", "ŧ": "t"}
@@ -26,7 +26,7 @@ MAX_COMBINING_MARKS = 32
 Real text has fewer than ten.
 """
 _HALFWIDTH_MARKS = "\uff9e\uff9f"
-_JOINING_HANGUL_PATTERN = re.compile("[\u1161-\u1175\u11a8-\u11c2]")
+_JOINING_HANGUL_PATTERN = lazy_pattern("[\u1161-\u1175\u11a8-\u11c2]")
 
 
 def normal_form(text: str) -> str:

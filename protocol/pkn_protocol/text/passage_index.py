@@ -17,18 +17,19 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.file_formats import PAGE_BREAK
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.headings import find_headings
 from pkn_protocol.text.whole import TextStems, whole_stems
 from pkn_protocol.text.word_hashes import HASH_BYTES, word_hashes
 
 _MIN_PASSAGE_CHARS = 140
 _SOFT_MAX_PASSAGE_CHARS = 400
-_PASSAGE_END = re.compile(r"[.!?\n](?:(?<=[^\d\n][.!?])\s++|(?<=\n)(?:\s*\n|(?=[ \t]*+[-*+|\d])))")
+_PASSAGE_END = lazy_pattern(r"[.!?\n](?:(?<=[^\d\n][.!?])\s++|(?<=\n)(?:\s*\n|(?=[ \t]*+[-*+|\d])))")
 """The end of a sentence, a paragraph, a list item or a row."""
-_WHITESPACE_PATTERN = re.compile(r"\s+")
-_MARKUP_REMAINDER_PATTERN = re.compile(r"""[^\[\]<>]{0,200}+(?:\]|(?<=["/-])>)\S*+\s*+""")
+_WHITESPACE_PATTERN = lazy_pattern(r"\s+")
+_MARKUP_REMAINDER_PATTERN = lazy_pattern(r"""[^\[\]<>]{0,200}+(?:\]|(?<=["/-])>)\S*+\s*+""")
 """Matches the rest of a link, tag or comment, which must stay in one passage."""
-_CLAUSE_END = re.compile("[、。，：；（）]")
+_CLAUSE_END = lazy_pattern("[、。，：；（）]")
 _PASSAGE_EDGE_HASH_BYTES = 8 * HASH_BYTES
 """Bytes of word hashes that are kept at the edge of a passage without markup, next to one with markup.
 

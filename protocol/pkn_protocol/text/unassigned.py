@@ -12,7 +12,7 @@ The second is the range's length minus one.
 
 from __future__ import annotations
 
-import re
+from pkn_protocol.patterns import lazy_pattern
 
 _ENCODED_RANGES = (
     "oo-1 7-3 8-0 2-0 l-0 b2-0 13-1 1f-1 4-0 1k-7 s-3 7-a 7j-0 1p-1 2u-d 1o-1 1e-1 g-0 t-1 2-0 c-4 "
@@ -62,5 +62,5 @@ def _decode_ranges() -> list[tuple[int, int]]:
     return ranges
 
 
-UNASSIGNED = re.compile("[" + "".join(f"\\U{a:08x}-\\U{b:08x}" for a, b in _decode_ranges()) + "]")
+UNASSIGNED = lazy_pattern("[" + "".join(f"\\U{a:08x}-\\U{b:08x}" for a, b in _decode_ranges()) + "]")
 """Matches one code point that Unicode 14.0 does not assign."""

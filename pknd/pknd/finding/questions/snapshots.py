@@ -13,6 +13,7 @@ from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.patterns import lazy_pattern
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.syntax.blocks import StretchKind
@@ -23,14 +24,14 @@ from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
 from pknd.library.links.targets import item_id_in_link, local_hrefs
 
 OMITTED_LINK_TEXT = "(link left out)"
-_HEADING = re.compile(r"^ {0,3}(?:(#{1,6})[ \t].*|[^\s#>*+|-].*\n {0,3}(=+|--+)[ \t]*$)", re.MULTILINE)
-_TAG_LINE = re.compile(r"^(?>#[^\W\d][\w/-]*+[ \t,]*+)++(?:\n|\Z)", re.MULTILINE)
+_HEADING = lazy_pattern(r"^ {0,3}(?:(#{1,6})[ \t].*|[^\s#>*+|-].*\n {0,3}(=+|--+)[ \t]*$)", re.MULTILINE)
+_TAG_LINE = lazy_pattern(r"^(?>#[^\W\d][\w/-]*+[ \t,]*+)++(?:\n|\Z)", re.MULTILINE)
 _INLINE_LINK_END_PATTERN = re.compile(r""">?\s*+(?:"[^"]*"|'[^']*'|\([^()]*\))?[^()\n]*+\)""")
 _REST_OF_LINE = re.compile(".*")
-_URL_FRAGMENT_PATTERN = re.compile(r"(?:#[\w%^-]*)?")
+_URL_FRAGMENT_PATTERN = lazy_pattern(r"(?:#[\w%^-]*)?")
 _MAX_LABEL_CHARS = 1000
-_BRACKET = re.compile(r"(?<!\\)[\[\]]")
-_PICTURE_LABEL_PATTERN = re.compile(r"!\[([^\[\]]*+)\](?:\[([^\[\]]*+)\])?")
+_BRACKET = lazy_pattern(r"(?<!\\)[\[\]]")
+_PICTURE_LABEL_PATTERN = lazy_pattern(r"!\[([^\[\]]*+)\](?:\[([^\[\]]*+)\])?")
 _PICTURE_ALT_TEXT_PATTERNS = (
     # In `![label]` and `![label][]` the words also name the definition, so they must stay.
     re.compile(r"!\[(?P<alt>(?>\\.|[^\[\]\\|\n])++)(?:\|[\dx]++)?\](?=\(|\[[^\]])"),

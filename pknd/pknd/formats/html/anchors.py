@@ -10,14 +10,16 @@ import re
 import unicodedata
 from urllib.parse import unquote
 
+from pkn_protocol.patterns import lazy_pattern
+
 HEADING_ID = re.compile(r"\{:? ?(?:#|id=[\"']?)([\w.:-]++)[^{}]*+\}$")
 """Explicit anchor after a heading, such as `{#name}`."""
-_TAG = re.compile(r"<(/?)([a-z][a-z0-9]*+)([^<>]*+)>")
-_ID = re.compile(r'\sid="([^"]*)"')
+_TAG = lazy_pattern(r"<(/?)([a-z][a-z0-9]*+)([^<>]*+)>")
+_ID = lazy_pattern(r'\sid="([^"]*)"')
 _HEADINGS = ("h1", "h2", "h3", "h4", "h5", "h6")
 _BLOCK_ELEMENTS = ("p", "li", "ul", "ol", "blockquote", "pre", "table", "div", "figure", "details", "dl")
-_WORD_SEPARATORS = re.compile(r"[\s_-]+")
-_ACCENTS = re.compile("(?<=[a-z])[\u0300-\u036f]+")
+_WORD_SEPARATORS = lazy_pattern(r"[\s_-]+")
+_ACCENTS = lazy_pattern("(?<=[a-z])[\u0300-\u036f]+")
 _PUNCTUATION = re.compile(r"[^\w\s-]")
 
 

@@ -6,34 +6,37 @@ import html
 import re
 from urllib.parse import quote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.html.anchors import normalise_anchor
 
 _OPTIONS = "#+OPTIONS: H:6 arch:t p:t tags:t ^:{}\n"
 """Show deep headings, archived entries, dates and tags, and leave `snake_case` alone."""
-_LINK_TARGET = re.compile(r"\[\[(?!https?://|mailto:)([^\[\]\n]{1,1000}+)(?=\][\]\[])")
+_LINK_TARGET = lazy_pattern(r"\[\[(?!https?://|mailto:)([^\[\]\n]{1,1000}+)(?=\][\]\[])")
 _STAND_IN = "https://link.invalid/"
-_STAND_IN_USE = re.compile(r'((?:href|src)=")?https://link\.invalid/(\d{1,9})/\w*+(?:\.\w++)?')
-_STAND_IN_IN_MARKDOWN = re.compile(r"(\]\(|<)?https://link\.invalid/(\d{1,9})/\w*+(?:\.\w++)?(>)?")
-_STYLING_TAG = re.compile(r"</?(?:span|div|u|sub|sup)\b[^<>\n]*+>")
-_CODE = re.compile(r"((?<![\\`])(?:```(?s:.*?)(?:```|\Z)|`[^`\n]*+`))")
-_PUNCTUATION = re.compile(r"[\\`*_<>\[\]&$~]")
-_PICTURE_SUFFIX = re.compile(r"\.(?:png|jpe?g|gif|svg|webp)\Z", re.IGNORECASE)
-_SOURCE_BLOCK = re.compile(r"^([ \t]*+#\+begin_src[ \t]++[^\s:]\S*+)[^\n]*+", re.IGNORECASE | re.MULTILINE)
-_PROPERTIES = re.compile(
+_STAND_IN_USE = lazy_pattern(r'((?:href|src)=")?https://link\.invalid/(\d{1,9})/\w*+(?:\.\w++)?')
+_STAND_IN_IN_MARKDOWN = lazy_pattern(r"(\]\(|<)?https://link\.invalid/(\d{1,9})/\w*+(?:\.\w++)?(>)?")
+_STYLING_TAG = lazy_pattern(r"</?(?:span|div|u|sub|sup)\b[^<>\n]*+>")
+_CODE = lazy_pattern(r"((?<![\\`])(?:```(?s:.*?)(?:```|\Z)|`[^`\n]*+`))")
+_PUNCTUATION = lazy_pattern(r"[\\`*_<>\[\]&$~]")
+_PICTURE_SUFFIX = lazy_pattern(r"\.(?:png|jpe?g|gif|svg|webp)\Z", re.IGNORECASE)
+_SOURCE_BLOCK = lazy_pattern(r"^([ \t]*+#\+begin_src[ \t]++[^\s:]\S*+)[^\n]*+", re.IGNORECASE | re.MULTILINE)
+_PROPERTIES = lazy_pattern(
     r"^[ \t]*+:PROPERTIES:[ \t]*+\n((?>[ \t]*+:(?!END:|PROPERTIES:)[^\n]*+\n)*+)[ \t]*+:END:[ \t]*+$",
     re.IGNORECASE | re.MULTILINE,
 )
-_DROPPED_KEYWORD = re.compile(r"^([ \t]*+)#\+(?:caption|subtitle|author|description):([^\n]*+)", re.I | re.M)
+_DROPPED_KEYWORD = lazy_pattern(
+    r"^([ \t]*+)#\+(?:caption|subtitle|author|description):([^\n]*+)", re.I | re.M
+)
 # Versions of pandoc pass an environment on as a block or within a line.
-_EQUATION = re.compile(
+_EQUATION = lazy_pattern(
     r"(?:``` ?\{=latex\}[\s>]*+|`)\\begin\{((?:equation|align|gather|multline|displaymath)\*?)\}"
     r"([^`]*?)\\end\{\1\}(?:[\s>]*+```|`\{=latex\})"
 )
-_EQUATION_MARK = re.compile(r"\\label\{[^{}]*+\}|\\nonumber\b")
-_RAW_HTML = re.compile(r"`(</?[a-z][^`\n]*+)`\{=html\}")
-_RAW_FORMAT = re.compile(r"(?<=`) ?\{=\w++\}")
-_PROPERTY = re.compile(r"^[ \t]*+:([^\s:]++):[ \t]++(\S[^\n]*+)", re.MULTILINE)
-_TECHNICAL_PROPERTY = re.compile(r"(?:CUSTOM_)?ID\Z|(?:ATTACH_)?DIR\Z|header-args|EXPORT_", re.IGNORECASE)
+_EQUATION_MARK = lazy_pattern(r"\\label\{[^{}]*+\}|\\nonumber\b")
+_RAW_HTML = lazy_pattern(r"`(</?[a-z][^`\n]*+)`\{=html\}")
+_RAW_FORMAT = lazy_pattern(r"(?<=`) ?\{=\w++\}")
+_PROPERTY = lazy_pattern(r"^[ \t]*+:([^\s:]++):[ \t]++(\S[^\n]*+)", re.MULTILINE)
+_TECHNICAL_PROPERTY = lazy_pattern(r"(?:CUSTOM_)?ID\Z|(?:ATTACH_)?DIR\Z|header-args|EXPORT_", re.IGNORECASE)
 
 
 class OrgNote:

@@ -15,19 +15,20 @@ from itertools import takewhile
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pkn_protocol.patterns import lazy_pattern
 
 FOLDER_NOTE_NAMES = ("index", "readme")
 """File names, without suffix, of the note that opens when a link points to a folder."""
 _SCHEME = re.compile(r"[a-zA-Z][a-zA-Z0-9+.-]+:")
-_WINDOWS_DRIVE_PATTERN = re.compile(r"[A-Za-z]:(?:[/\\]|%5[Cc])")
+_WINDOWS_DRIVE_PATTERN = lazy_pattern(r"[A-Za-z]:(?:[/\\]|%5[Cc])")
 _FILE_URL_SCHEMES = ("obsidian:", "file:", "dendron:")
-_DATED_POST_NAME_PATTERN = re.compile(r"(\d{4}-\d\d-\d\d)-(.+)$")
-_DATED_POST_URL_PATTERN = re.compile(r"(?:^|/)(\d{4})/(\d\d)/(\d\d)/([^/]+)$")
-_JOURNAL_DATE_NAME_PATTERN = re.compile(r"(\d{4})_(\d\d)_(\d\d)$")
-_NUMERIC_ID_PREFIX = re.compile(r"(\d{12,17})(?!\d)")
-_DENOTE_ID_PREFIX = re.compile(r"\d{8}t\d{6}")
-_WORD_SEPARATORS = re.compile(r"[\s_-]+")
-_WIKI_LINK_SEPARATOR = re.compile(r"\\?\|")
+_DATED_POST_NAME_PATTERN = lazy_pattern(r"(\d{4}-\d\d-\d\d)-(.+)$")
+_DATED_POST_URL_PATTERN = lazy_pattern(r"(?:^|/)(\d{4})/(\d\d)/(\d\d)/([^/]+)$")
+_JOURNAL_DATE_NAME_PATTERN = lazy_pattern(r"(\d{4})_(\d\d)_(\d\d)$")
+_NUMERIC_ID_PREFIX = lazy_pattern(r"(\d{12,17})(?!\d)")
+_DENOTE_ID_PREFIX = lazy_pattern(r"\d{8}t\d{6}")
+_WORD_SEPARATORS = lazy_pattern(r"[\s_-]+")
+_WIKI_LINK_SEPARATOR = lazy_pattern(r"\\?\|")
 
 _FileNumbers = int | tuple[int, ...]
 """The numbers of the files that share one key in a lookup table.

@@ -11,6 +11,7 @@ from itertools import takewhile
 from typing import NamedTuple
 from urllib.parse import unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import MAX_FOLDER_DEPTH, TOP
@@ -33,9 +34,9 @@ from pknd.storage.store.records.visibility import by_known_sql, no_feed_entry_sq
 
 _MAX_LOOKUPS_PER_TEXT = 2000
 """Maximum number of title lookups for one text. The text may come from a stranger, so the work is limited."""
-_NON_ITEM_LINK_PATTERN = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|id:|file:|\^|\d{1,3}\]\])")
+_NON_ITEM_LINK_PATTERN = lazy_pattern(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|id:|file:|\^|\d{1,3}\]\])")
 """Links that name no item: URLs for other programs, and citations such as [[1]]."""
-_FILE_SUFFIX = re.compile(
+_FILE_SUFFIX = lazy_pattern(
     r"\.(?:png|jpe?g|gif|webp|svg|avif|heic|bmp|tiff?|pdf|mp[34]|m4a|ogg|wav|flac|mov|webm|zip|csv"
     r"|docx?|xlsx?|pptx?|od[tsp]|epub|canvas|base)$",
     re.IGNORECASE,

@@ -7,18 +7,19 @@ from collections.abc import Mapping
 from pathlib import Path, PurePosixPath
 from urllib.parse import unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
 
 _MAX_STEM_BYTES, _MAX_SUFFIX_CHARS = 160, 16
 """Maximum lengths of a file name's stem and suffix, chosen so that every file system accepts the name."""
-_FORBIDDEN_CHARS = re.compile(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
-_OPEN_IMAGE_ALT_TEXT_PATTERN = re.compile(r"!\[(?>\\.|[^\[\]\n])*+\Z")
+_FORBIDDEN_CHARS = lazy_pattern(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
+_OPEN_IMAGE_ALT_TEXT_PATTERN = lazy_pattern(r"!\[(?>\\.|[^\[\]\n])*+\Z")
 _MAX_ALT_TEXT_CHARS = 1000
 UPLOAD_PREFIX = "pkn-upload-"
 """Start of the name of the temporary folder that holds a browser upload."""
 UPLOAD_ID_BYTES = 16
-_UPLOAD_FOLDER = re.compile(rf"[/\\]{UPLOAD_PREFIX}[0-9a-f]{{{2 * UPLOAD_ID_BYTES}}}[/\\]")
+_UPLOAD_FOLDER = lazy_pattern(rf"[/\\]{UPLOAD_PREFIX}[0-9a-f]{{{2 * UPLOAD_ID_BYTES}}}[/\\]")
 
 
 def is_uploaded(path: Path) -> bool:

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Mapping
 from functools import lru_cache
 from unicodedata import category, normalize
 
 from pkn_protocol.naming import tame_claimed_name
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.ids import AuthorId
 
 # The Cyrillic and Greek letters that common fonts draw like Latin ones.
@@ -15,10 +15,10 @@ _LATIN_BY_LOOK_ALIKE = str.maketrans(
     "АВЕЅІЈКМНОРСТУХаеѕіјорсухһԁӏԛԝΑΒΕΖΗΙΚΜΝΟΡΤΥΧαινορυı",
     "ABESIJKMHOPCTYXaesijopcyxhdlqwABEZHIKMNOPTYXaivopui",
 )
-_INVISIBLE = re.compile(
+_INVISIBLE = lazy_pattern(
     "[\u034f\u115f\u1160\u17b4\u17b5\u180b-\u180f\u2800\ufe00-\ufe0f\U000e0100-\U000e01ef]"
 )
-_CAPITAL_I_IN_WORD = re.compile("(?<=[a-z])I")
+_CAPITAL_I_IN_WORD = lazy_pattern("(?<=[a-z])I")
 _PUNCTUATION_IN_NAMES = frozenset(" .-'’")
 
 

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import Query, Term, excluded_parts, wanted_text
@@ -25,14 +26,14 @@ from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.storage.store.index.term_vectors import passages_of
 from pknd.storage.store.records.lookup import StoredRecord
 
-_IDENTIFIER_PATTERN = re.compile(r"(?<!\w)\w++(?>[-.@/:+]{1,3}\w++)++|(?<!\w)[^\W_]++(?>_[^\W_]++)++")
-_IDENTIFIER_CHAR_PATTERN = re.compile(r"[\d.@/:_]")
+_IDENTIFIER_PATTERN = lazy_pattern(r"(?<!\w)\w++(?>[-.@/:+]{1,3}\w++)++|(?<!\w)[^\W_]++(?>_[^\W_]++)++")
+_IDENTIFIER_CHAR_PATTERN = lazy_pattern(r"[\d.@/:_]")
 """Characters that show that a word is a code, such as "v1.2".
 
 The hyphen is not among them, because it also joins ordinary words that some people write with a space.
 """
-_COMMAND_OPTION_PATTERN = re.compile(r"(?<!\S)--?\w+")
-_WHOLE_OPTION_PATTERN = re.compile(r"-\w[\w-]*+")
+_COMMAND_OPTION_PATTERN = lazy_pattern(r"(?<!\S)--?\w+")
+_WHOLE_OPTION_PATTERN = lazy_pattern(r"-\w[\w-]*+")
 _MAX_IDENTIFIERS_PER_QUERY = 3
 _MAX_TERMS = 16
 """Maximum number of terms in a query for which codes, such as "v1.2", are matched exactly.

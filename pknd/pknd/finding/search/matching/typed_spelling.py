@@ -14,6 +14,7 @@ from itertools import chain
 from unicodedata import normalize
 
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.query import Query, Term
@@ -39,7 +40,7 @@ _MAX_SCANNED_CHARS = 1024 * 1024
 """Total length of the texts that one query scans, which takes some tens of milliseconds."""
 _ACCENTED_BLOCKS = (range(0xC0, 0x530), range(0x1E00, 0x2000))
 """The code points of the Latin, Greek and Cyrillic letters beyond ASCII."""
-_LATIN_ACCENTED_LETTER = re.compile("[\u00c0-\u024f\u0300-\u036f\u1e00-\u1eff]")
+_LATIN_ACCENTED_LETTER = lazy_pattern("[\u00c0-\u024f\u0300-\u036f\u1e00-\u1eff]")
 
 
 class SpellingCheck:

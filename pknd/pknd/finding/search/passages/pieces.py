@@ -11,6 +11,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from pkn_protocol.file_formats import PAGE_BREAK
+from pkn_protocol.patterns import lazy_pattern
 from pknd.finding.search.passages.sentences import split_sentences
 
 
@@ -53,15 +54,15 @@ _MAX_PARAGRAPH_SEARCH_CHARS = 1000
 
 _REST_OF_LINE = rf"[^\r\n{PAGE_BREAK}]*+"
 _LINE_END = rf"(?:\r\n?|[\n{PAGE_BREAK}]|\Z)"
-_LINE = re.compile(_REST_OF_LINE + _LINE_END)
+_LINE = lazy_pattern(_REST_OF_LINE + _LINE_END)
 _WORD_LINE = rf"[^\W\d_][^|\r\n{PAGE_BREAK}]*+(?![^\r\n{PAGE_BREAK}])"
-_WORD_LINES = re.compile(rf"{_WORD_LINE}(?>\r?\n{_WORD_LINE})*+")
+_WORD_LINES = lazy_pattern(rf"{_WORD_LINE}(?>\r?\n{_WORD_LINE})*+")
 """Matches lines that begin with a letter and so are prose. Reading them at once saves a query much time."""
-_WORD_AFTER_GAP = re.compile(r"\s*+[^\W\d_]")
+_WORD_AFTER_GAP = lazy_pattern(r"\s*+[^\W\d_]")
 _MARGIN = r"[ \t>]*+(?:(?:[-*+]|\d{1,9}[.)]) ++)?"
-_FENCE_MARK = re.compile(r"```|~~~|#\+(?i:begin|end)_")
-_CODE_HINT = re.compile(r"\n(?:[ >]*+(?:```|~~~|#\+)|    |\t)")
-_FENCE = re.compile(
+_FENCE_MARK = lazy_pattern(r"```|~~~|#\+(?i:begin|end)_")
+_CODE_HINT = lazy_pattern(r"\n(?:[ >]*+(?:```|~~~|#\+)|    |\t)")
+_FENCE = lazy_pattern(
     rf"(?P<margin>{_MARGIN})(?P<mark>`{{3,}}+(?![^\r\n`]*+`)|~{{3,}}+|#\+(?i:(?:begin|end)_(?:src|example)))"
     r"(?P<info>[^\r\n]*+)"
 )
@@ -71,7 +72,7 @@ _BLOCK_START = re.compile(
     r"|(?P<heading>#{1,6}[ \t])|(?P<row>\|)|(?P<item>(?:[-*+•]|\d{1,9}[.)])[ \t])"
     r"|(?P<container>!!!|\?\?\?|:::|<)|(?P<definition>\[[^\[\]^]++\]:))?"
 )
-_QUOTE_MARKS = re.compile(r"(?>[ \t]{0,3}> ?)*+")
+_QUOTE_MARKS = lazy_pattern(r"(?>[ \t]{0,3}> ?)*+")
 
 
 def pieces_around(text: str, begin: int, end: int, syntax: Syntax, section_start: int) -> list[Piece]:

@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Sequence
 
 from pkn_protocol.file_formats import document_format, text_format
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.model import Item
 from pknd.finding.search.passages.pieces import Kind, Piece, Syntax
 from pknd.formats.capture.syntax.entities import unescape
@@ -13,11 +14,11 @@ from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
 from pknd.formats.capture.syntax.transcripts import Transcript
 
-_INCOMPLETE_HTML_TAG_PATTERN = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
-_HTML_TAG_PATTERN = re.compile(r"<[^<>]*>")
-_ORG_LINK = re.compile(r"\[\[[^\[\]]*+\]\[([^\[\]]*+)\]\]")
-_CELL_BORDER = re.compile(r"(?<![\\|])\|(?![^\[\]]{0,200}+\]\])")
-_BULLET = re.compile(r"\s*+[-*+•]\s++")
+_INCOMPLETE_HTML_TAG_PATTERN = lazy_pattern(r"\A[^<>]*>|<[^<>]*\Z")
+_HTML_TAG_PATTERN = lazy_pattern(r"<[^<>]*>")
+_ORG_LINK = lazy_pattern(r"\[\[[^\[\]]*+\]\[([^\[\]]*+)\]\]")
+_CELL_BORDER = lazy_pattern(r"(?<![\\|])\|(?![^\[\]]{0,200}+\]\])")
+_BULLET = lazy_pattern(r"\s*+[-*+•]\s++")
 _TAB_COLUMNS = 4
 
 

@@ -5,18 +5,20 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from pkn_protocol.patterns import lazy_pattern
+
 _MIN_WRAPPED_LINE_CHARS, _MAX_WRAPPED_LINE_CHARS = 40, 130
 """The lengths of a line that an editor has wrapped. After another line, a capital begins a new sentence."""
 _MAX_MARKUP_CHARS = 500
 """Length of a sentence from which an unclosed mark, such as a backtick, counts as plain text."""
 
-_GAP = re.compile(r"""[.!?…]["'”’)\]*_]{0,3}+\s++(?![a-z])|[。！？]\s*+|\r?\n[ \t>]*+(?=[^\W\d_a-z])""")
+_GAP = lazy_pattern(r"""[.!?…]["'”’)\]*_]{0,3}+\s++(?![a-z])|[。！？]\s*+|\r?\n[ \t>]*+(?=[^\W\d_a-z])""")
 _INITIAL = r"(?<=\b[^\W\d_])"
 _ITEM_NUMBER = r"(?<=\b\d)(?<![^\n ] \d)(?<![.,]\d)|(?<=\n\d\d)"
 _TITLE_OR_SHORT_FORM = r"(?<=\b(?:Dr|Mr|Ms|St|vs|cf|ca|Nr|No))|(?<=\b(?:Mrs|bzw|Fig))|(?<=\bProf)"
-_ABBREVIATION_STOP = re.compile(rf"(?:{_INITIAL}|{_ITEM_NUMBER}|{_TITLE_OR_SHORT_FORM})\.")
-_INLINE_MARK = re.compile(r"[\[`*_]")
-_OPEN_EMPHASIS = re.compile(r"[*_](?<!\S.)[^\W_][^*_]*+\Z")
+_ABBREVIATION_STOP = lazy_pattern(rf"(?:{_INITIAL}|{_ITEM_NUMBER}|{_TITLE_OR_SHORT_FORM})\.")
+_INLINE_MARK = lazy_pattern(r"[\[`*_]")
+_OPEN_EMPHASIS = lazy_pattern(r"[*_](?<!\S.)[^\W_][^*_]*+\Z")
 
 
 def split_sentences(text: str, start: int, end: int) -> Iterator[tuple[int, int]]:

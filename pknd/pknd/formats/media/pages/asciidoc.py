@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 from urllib.parse import quote, unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.html_markdown import Element
 from pknd.formats.media.pages.labels import LabelIndex, label_key
 from pknd.formats.media.pages.tidying import (
@@ -15,12 +16,12 @@ from pknd.formats.media.pages.tidying import (
     tidy_pandoc_html,
 )
 
-_CONDITIONAL_DIRECTIVE = re.compile(r"(ifdef|ifndef|ifeval|endif)::([^\[]*)\[(.*)\]\s*")
-_ATTRIBUTE = re.compile(r":(!?)([\w-]+)(!?):\s*(.*)")
-_INCLUDE_DIRECTIVE = re.compile(r"include::([^\[]+)\[.*\]\s*")
-_PICTURE = re.compile(r"(?<!\w)(image::?+)(?![/:\s]|\w+://)(?=[^\[\s]{1,500}+\[)")
-_FENCE = re.compile(r"-{4,}|\.{4,}|/{4,}")
-_HEADING = re.compile(r"={1,5} +\S")
+_CONDITIONAL_DIRECTIVE = lazy_pattern(r"(ifdef|ifndef|ifeval|endif)::([^\[]*)\[(.*)\]\s*")
+_ATTRIBUTE = lazy_pattern(r":(!?)([\w-]+)(!?):\s*(.*)")
+_INCLUDE_DIRECTIVE = lazy_pattern(r"include::([^\[]+)\[.*\]\s*")
+_PICTURE = lazy_pattern(r"(?<!\w)(image::?+)(?![/:\s]|\w+://)(?=[^\[\s]{1,500}+\[)")
+_FENCE = lazy_pattern(r"-{4,}|\.{4,}|/{4,}")
+_HEADING = lazy_pattern(r"={1,5} +\S")
 _INCLUDE_LINK_PREFIX = "pkn-included/"
 
 

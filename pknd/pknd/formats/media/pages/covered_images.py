@@ -14,6 +14,7 @@ from itertools import islice
 from pathlib import Path
 from urllib.parse import unquote
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.syntax.html_markdown import Element
 
@@ -21,10 +22,10 @@ _MAX_SHEET_BYTES = 1024 * 1024
 _MAX_LINKED_SHEETS = 16
 _MAX_LABEL_CHARS = 40
 """A styled box with a longer text is a caption or a menu, rather than a cover."""
-_COMMENT = re.compile(r"/\*.*?(?:\*/|\Z)", re.DOTALL)
-_SIMPLE_SELECTOR = re.compile(r"[.#]?[\w-]+")
-_PSEUDO_ELEMENT = re.compile(r"::?(?:before|after)$")
-_RELATIVE_PATH = re.compile(r"(?![/\\])[^:?#]+(?=[?#]|$)")
+_COMMENT = lazy_pattern(r"/\*.*?(?:\*/|\Z)", re.DOTALL)
+_SIMPLE_SELECTOR = lazy_pattern(r"[.#]?[\w-]+")
+_PSEUDO_ELEMENT = lazy_pattern(r"::?(?:before|after)$")
+_RELATIVE_PATH = lazy_pattern(r"(?![/\\])[^:?#]+(?=[?#]|$)")
 _POSITIONED = re.compile(r"position\s*:\s*absolute")
 _FILLED = re.compile(r"(?:background(?:-color|-image)?|backdrop-filter)\s*:\s*+(?!none|transparent)")
 _OBSCURED = re.compile(r"(?<![\w-])(?:filter\s*:[^;]{0,200}?blur|clip(?:-path)?\s*:\s*+(?!none|auto))")

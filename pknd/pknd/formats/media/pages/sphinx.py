@@ -6,16 +6,17 @@ import os
 import re
 from pathlib import Path
 
+from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.html_markdown import Element
 from pknd.formats.media.pages.labels import LabelIndex, label_key
 from pknd.formats.media.pages.tidying import relative_href, replace_element, tidy_pandoc_html
 
-_TOCTREE = re.compile(r"(?m)^( *)\.\. toctree::.*\n((?>\1 +.*\n?| *\n)*+)")
+_TOCTREE = lazy_pattern(r"(?m)^( *)\.\. toctree::.*\n((?>\1 +.*\n?| *\n)*+)")
 _INCLUDE = re.compile(r"(?m)^( *)\.\. (?:literal)?include:: +([^<\s].*)\n(?>\1 +:.*\n)*+")
 _FILE_DIRECTIVE = re.compile(
     r"(?m)^( *)\.\. (?:csv-table|raw)::.*\n(?:\1 +:.*\n)*?\1 +:file: ++(.++)\n(?>\1 +:.*\n)*+"
 )
-_TITLED_TARGET = re.compile(r"(?s)(.*?)(?<!\s)\s*+<([^<>]++)>")
+_TITLED_TARGET = lazy_pattern(r"(?s)(.*?)(?<!\s)\s*+<([^<>]++)>")
 _ROLES_SHOWN_AS_PROSE = frozenset({"term", "abbr", "guilabel", "menuselection", "dfn"})
 
 

@@ -5,11 +5,11 @@ The table gives the order of the imported pages, and the titles of their folders
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Container, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.paths import TOP, UNFIT, path_problem, trail, typed_path
@@ -20,10 +20,10 @@ from pknd.storage.store.records.items.places import FRONT_PAGE_NAMES
 _MAX_LINE_CHARS = 2000
 _HEADING_LEVELS = 6
 _MAX_INDENT = 128
-_HEADING = re.compile(r"(#{1,6}) (.*)")
-_BULLET = re.compile(r"(?:[-*+]|[0-9]+[.)]) +")
-_LINK = re.compile(r"\[(.{0,1000})\]\((?:<([^>]*+)>|(\S{0,1000}))(?: ++\"[^\"]*+\")?\)")
-_LABEL_MARKUP_PATTERN = re.compile(r"\\(\W|_)|</?a\b[^<>]*>|\*\*|`")
+_HEADING = lazy_pattern(r"(#{1,6}) (.*)")
+_BULLET = lazy_pattern(r"(?:[-*+]|[0-9]+[.)]) +")
+_LINK = lazy_pattern(r"\[(.{0,1000})\]\((?:<([^>]*+)>|(\S{0,1000}))(?: ++\"[^\"]*+\")?\)")
+_LABEL_MARKUP_PATTERN = lazy_pattern(r"\\(\W|_)|</?a\b[^<>]*>|\*\*|`")
 
 
 class OutlineEntry(NamedTuple):

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import re
+from pkn_protocol.patterns import lazy_pattern
 
-_SLUG_PATTERN = re.compile(r"[^\W_]+(?:[-_ ][^\W_]+)*")
-_WORD_SEPARATOR_PATTERN = re.compile(r"(?<!\d)(?<!\b\w)-|(?<=\ba)-|(?<=\d)-(?!\d)|_| ")
+_SLUG_PATTERN = lazy_pattern(r"[^\W_]+(?:[-_ ][^\W_]+)*")
+_WORD_SEPARATOR_PATTERN = lazy_pattern(r"(?<!\d)(?<!\b\w)-|(?<=\ba)-|(?<=\d)-(?!\d)|_| ")
 """Word separators in a name. A hyphen is kept in a date, and after one letter as in "e-mail"."""
-_ABBREVIATIONS = re.compile(
+_ABBREVIATIONS = lazy_pattern(
     r"(adr|api|faq|kpi|nda|okr|pdf|rfc|sdk|sla|sop)s?"
     r"|ai|aws|ceo|ci|cli|crm|css|cto|eu|gdpr|hr|html|iso|pr|qa|seo|sql|sre|sso|ui|uk|usa|ux|vpn|q[1-4]"
 )
