@@ -13,6 +13,7 @@ from pkn_protocol.control.feeds import AddFeedRequest, EntryFilter, SeenEntries
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.records.ids import parse_cid
 from pknd.transfer.feeds import refresher
 from tests.support.authoring import PAGE, hits, keep, seen
 from tests.support.feed_texts import entry, rss
@@ -148,6 +149,77 @@ async def test_a_later_merge_on_another_machine_hides_no_edit_of_a_comment(
                 await meet(desk, laptop)
                 for machine in (desk, laptop):
                     assert [moved.text for moved in await comments(machine)] == ["Second thought"] * 2
+
+
+@pytest.mark.parametrize("deleted", ["remaining", "ended"])
+async def test_deleting_one_copy_while_another_machine_merges_loses_nothing_else(
+    tmp_path: Path, monkeypatch, deleted: str
+) -> None:
+    desk = Inside("Anna", tmp_path)
+    laptop = another_machine(desk)
+    words: dict[str, str] = {}
+
+    async def work(machine: Inside, word: str) -> None:
+        await refreshed(machine.daemon)
+        item, library = (await entries(machine))["Entry 1"], machine.daemon.library
+        text = (await seen(machine.daemon, item)).text
+        await library.items.edit(item, EditRequest(text=f"{text}\n\nEdited for {word}"))
+        await library.remarks.comment(item, CommentRequest(f"Tell {word}"))
+        await library.remarks.tag(item, TagRequest((word,)))
+        words[item] = word
+        await settle()
+
+    async def postpone(*_) -> None:
+        pass
+
+    async def listed(machine: Inside):
+        items = (await machine.daemon.library.items.list_items(ListFilter())).items
+        return [await seen(machine.daemon, one.item) for one in items if one.title.startswith("Entry 1")]
+
+    async with serving() as site:
+        site.answers["/rss"] = feed(1)
+        async with desk.running():
+            await join(laptop, desk)
+            async with laptop.running():
+                await settle()
+                await desk.daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
+                await settle()
+            site.answers["/rss"] = feed(2)
+            await work(desk, "ben")
+        with monkeypatch.context() as patch:
+            patch.setattr(refresher, "merge_twins", postpone)
+            async with laptop.running():
+                await work(laptop, "eva")
+                async with desk.running():
+                    await meet(desk, laptop)
+                    await settle(seconds=60)
+                    for item in words:
+                        assert "Edited" in ((await seen(desk.daemon, item)).text or "")
+                gone, other = sorted(words, key=parse_cid, reverse=deleted == "ended")
+                await laptop.daemon.library.items.retract(gone)
+                await laptop.daemon.library.remarks.comment(other, CommentRequest("After the deletion"))
+        async with desk.running():
+            await settle(seconds=60)
+            [merged] = await listed(desk)
+            await desk.daemon.library.remarks.comment(merged.item, CommentRequest("After the merge"))
+            async with laptop.running():
+                await meet(desk, laptop)
+                for _ in range(2):
+                    await settle(seconds=120)
+                for machine in (desk, laptop):
+                    shown = await listed(machine)
+                    [entry] = [one for one in shown if one.title == "Entry 1"]
+                    in_feed = (await machine.daemon.transfer.feeds.list_entries(EntryFilter())).entries
+                    assert entry.item in [one.item.item for one in in_feed]
+                    assert f"Edited for {words[other]}" in (entry.text or "")
+                    assert words[other] in [one.tag for one in entry.tags_by]
+                    comments = [one.text for one in entry.comments]
+                    assert {f"Tell {words[other]}", "After the deletion"} <= set(comments)
+                # A deletion that knows of everything brings nothing back.
+                for one in await listed(laptop):
+                    await laptop.daemon.library.items.retract(one.item)
+                await settle(seconds=120)
+                assert await listed(desk) == await listed(laptop) == []
 
 
 async def test_work_on_one_entry_on_unconnected_machines_ends_up_in_one_item(tmp_path: Path) -> None:

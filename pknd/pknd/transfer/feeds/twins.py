@@ -1,6 +1,7 @@
 """Merging of a feed entry's two items, after the user has worked on both (SPEC, Devices, Feeds).
 
-The item with the greater id moves into the other, so devices that merge at the same time agree.
+The item with the greater id moves into the other, so devices that merge at the same time agree. The move is
+undone if a device that knew nothing of it has deleted the other item.
 """
 
 from __future__ import annotations
@@ -13,17 +14,18 @@ from functools import partial
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.rules import MOVED_FIELD, is_move_notice
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records import limits
 from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Comment, Rating, Record, Retraction, Tagging
+from pkn_protocol.records.model import Comment, Rating, Record, Tagging
 from pkn_protocol.text.matching import TooDifferent
 from pkn_protocol.text.merge import merge_tags, merge_texts, merge_values
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.editing.copies import draft_moved_notice, load_content
+from pknd.library.editing.copies import draft_moved_notice, draft_restoration, load_content
 from pknd.library.editing.edit import apply_edit
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import same_heads, same_remarks
@@ -34,8 +36,10 @@ from pknd.library.versions.successors import find_replaced_ids
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.deleting.retract import retraction_against
 from pknd.storage.store.records.discussion.remarks import first_version_id, remarks_by_author
-from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.audience_changes import replacement_or_trashed
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, stored_versions
 from pknd.storage.store.sources.shared_feeds import twins_both_touched
 from pknd.storage.store.sources.web_pages import saved_page
@@ -53,6 +57,12 @@ async def merge_twins(
                 # More of the other device's work may be on its way.
                 await wait_for_sync()
                 plan = partial(_draft_merge, store=store, people=publisher.people, kept=kept, twin=twin)
+                if drafts := await store.read(plan):
+                    await publisher.publish(drafts)
+            elif await store.read(partial(_find_stranded_notice, kept=kept, twin=twin)):
+                # A device that knew of the merge has deleted `twin` too, and that may be on its way.
+                await wait_for_sync()
+                plan = partial(_draft_return, store=store, people=publisher.people, kept=kept, twin=twin)
                 if drafts := await store.read(plan):
                     await publisher.publish(drafts)
             # A third device may bring remarks long after the merge.
@@ -107,6 +117,26 @@ def _draft_merge(
     return [draft, replace(draft_moved_notice(db, twin_heads, kept), expires=None)]
 
 
+def _find_stranded_notice(db: sqlite3.Connection, kept: Cid, twin: Cid) -> StoredRecord | None:
+    """Return the notice that ended `twin`, if it leads nowhere because `kept` was deleted."""
+    notice = current_version(db, twin)
+    if notice is None or not is_move_notice(notice.record) or replacement_or_trashed(db, twin):
+        return None
+    return notice if retraction_against(db, kept, notice.record.author) else None
+
+
+def _draft_return(
+    db: sqlite3.Connection, store: Store, people: PeopleView, kept: Cid, twin: Cid
+) -> list[UnsignedVersion]:
+    """Draft the version that brings `twin` back as it was before the merge. Its remarks are still there."""
+    if (notice := _find_stranded_notice(db, kept, twin)) is None:
+        return []
+    draft = draft_restoration(store, notice, people)
+    feed_entry = read_feed_entry(draft.base) if draft.base else None
+    preconditions = (same_heads(state_of(db, twin)),)
+    return [replace(draft, expires=None, feed_entry=feed_entry, preconditions=preconditions)]
+
+
 def _is_unedited(heads: list[StoredRecord]) -> bool:
     return all(read_feed_entry(head.record) for head in heads)
 
@@ -158,10 +188,14 @@ def _draft_moved_remarks(db: sqlite3.Connection, kept: Cid, twin: Cid) -> list[U
     ]
     for kind in ("rating", "tagging"):
         for old in remarks(twin, kind):
+            if old.extra.get(MOVED_FIELD) is True:
+                continue
             current = next(iter(remarks(kept, kind)), None)
             replaces = _next_replaces(current) if current else ()
             drafts.append(draft(kind, item=kept, replaces=replaces, body=_joined(old, current, head)))
-            drafts.append(draft("retraction", item=first_version_id(old), body=Retraction()))
+            # It is marked and not deleted, since `twin` may return.
+            marked = draft(kind, item=twin, replaces=_next_replaces(old), body=old.body)
+            drafts.append(replace(marked, extra={MOVED_FIELD: True}, after=old.time, repeats_older=True))
     return drafts
 
 

@@ -18,7 +18,7 @@ from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pknd.storage.store.news.arrivals import queue_arrivals
-from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.feeds import (
@@ -103,7 +103,8 @@ def twins_both_touched(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
 def preferred_duplicates(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
     """List the duplicates that should replace the item that is shown, each in a pair with that item.
 
-    The user has edited, remarked on or deleted only the duplicate, or the shown item was merged into it.
+    The user has edited, remarked on or deleted only the duplicate, or the shown item was merged into it, or
+    only the duplicate is left.
     """
     query = (
         f"SELECT twin, kept, {IS_TOUCHED_BY_USER.format('kept')} FROM feed_twin"  # noqa: S608
@@ -112,8 +113,14 @@ def preferred_duplicates(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
     return [
         (Cid(twin), Cid(kept))
         for twin, kept, is_kept_touched in db.execute(query).fetchall()
-        if not is_kept_touched or kept in state_of(db, twin).earlier_items
+        if not is_kept_touched or _outlives(db, twin, kept)
     ]
+
+
+def _outlives(db: sqlite3.Connection, twin: Cid, kept: Cid) -> bool:
+    """Tell whether `kept` was merged into `twin`, or was deleted while `twin` remains."""
+    state = state_of(db, twin)
+    return kept in state.earlier_items or (bool(state.heads) and current_version(db, kept) is None)
 
 
 def show_preferred_duplicates(db: sqlite3.Connection) -> None:
