@@ -36,6 +36,7 @@ from pknd.library.sources.files import (
     merges_edits,
 )
 from pknd.library.versions.editors import controls_item, is_own, may_edit
+from pknd.library.versions.item_text import load_versions
 from pknd.library.versions.successors import find_replaced_ids
 from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.audiences import audience_label, choose_audience, clamp_audience, widens_audience
@@ -146,6 +147,7 @@ class FilePlan:
     caution: str | None = None  # tells the user of an item in the trash, or one that they cannot edit
     preconditions: tuple[Precondition, ...] = ()
     is_exported: bool = False  # pkn wrote the file from `source`
+    merged_versions: tuple[Cid, ...] = ()  # the further versions that pkn wrote the file from
     lacks_hidden_comments: bool = False  # as a file of a team's export does
     is_relocated: bool = False  # the source gets its new path before anything is written
 
@@ -346,7 +348,7 @@ def draft_file_version(
         lineage = state.lineage if is_own(state, people.me) else ()
         return replace(draft, parsed=parsed).with_fields(was=lineage), warning
     file_version = (get_record(db, source.record) or current).record
-    own_versions = own_heads(db, state, people.me)
+    own_versions = [head for head in own_heads(db, state, people.me) if head.id not in plan.merged_versions]
     title = parsed.title
     if file_version.id in state.late_versions:
         file_version = current.record
@@ -388,12 +390,13 @@ def draft_file_version(
             # An export states every title, so only a changed one is the user's choice.
             parsed = replace(parsed, title=body_of(newest_version).title, is_title_given=None)
         if plan.lacks_hidden_comments and parsed.data is not None:
-            text = with_earlier_comments(
-                db, files, [get_record(db, file_version.id) or current], parsed.text or "", people.me
-            )
+            exported = [get_record(db, file_version.id) or current, *load_versions(db, plan.merged_versions)]
+            text = with_earlier_comments(db, files, exported, parsed.text or "", people.me)
             if text != parsed.text:
                 parsed = replace(parsed, text=text, data=(data := text.encode()), size=len(data))
         replaced_ids = versions_replaced_by_file(db, files, state, source, people.me)
+        if plan.merged_versions:
+            replaced_ids = find_replaced_ids(db, [*replaced_ids, *plan.merged_versions])
         return replace(draft, parsed=parsed, replaces=replaced_ids), None
     elif own_versions and not is_published_from_file(db, item, newest_version.id):
         next_step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})

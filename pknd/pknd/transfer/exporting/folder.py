@@ -10,7 +10,7 @@ import asyncio
 import os
 import stat
 import threading
-from collections.abc import AsyncIterator, Iterable, Mapping
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from hashlib import sha256
@@ -131,19 +131,20 @@ class ExportFolder:
         *,
         time: int,
         fields: ExportedFields | None = None,
-        version: Cid | None = None,
+        versions: Sequence[Cid] = (),
     ) -> None:
         """Write a file of the export.
 
         An existing file is left alone if it has these bytes already, or if the user made or changed it.
-        `time` becomes the file's modification time, in ms.
+        `time` becomes the file's modification time, in ms. `versions` are those whose merged text the file
+        has, newest first.
 
         Raises:
             DomainError: the file cannot be written.
         """
         with self._write_lock:
             if not self._is_aborted:
-                self._write(path, item, content, time, fields, version)
+                self._write(path, item, content, time, fields, versions)
 
     def begin(self) -> None:
         """Mark the export as unfinished, so that no import reads its files before their manifests.
@@ -182,7 +183,7 @@ class ExportFolder:
         content: bytes | Iterable[bytes],
         time: int,
         fields: ExportedFields | None,
-        version: Cid | None,
+        versions: Sequence[Cid],
     ) -> None:
         target = self.root / path
         try:
@@ -198,9 +199,10 @@ class ExportFolder:
             manifest_entry = ManifestEntry("" if item is None else cid_text(item), digest, fields)
             if item is not None:
                 manifest_entry = self._last_copy_checker.with_origin(manifest_entry)
-            if version is not None:
+            if versions:
                 # The item may have got a newer version since its text was read.
-                manifest_entry = replace(manifest_entry, version=cid_text(version))
+                newest, *others = map(cid_text, versions)
+                manifest_entry = replace(manifest_entry, version=newest, merged=tuple(others))
             disk_digest = _hash_file(target)
             if path in self._previous_files:
                 manifest_entry = replace(manifest_entry, original=self._previous_files[path].original)

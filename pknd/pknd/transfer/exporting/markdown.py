@@ -138,7 +138,7 @@ class MarkdownExport:
         item = body_of(version.record)
         version_warning = fetcher.version_warnings.get(exported.row, "")
         if has_front_matter(exported):
-            data = store.read_blocking(
+            data, versions = store.read_blocking(
                 partial(
                     self._render_markdown,
                     exported=exported,
@@ -148,7 +148,7 @@ class MarkdownExport:
                     version_warning=version_warning,
                 )
             )
-            folder.write(exported.path, exported.item, data, time=exported.time)
+            folder.write(exported.path, exported.item, data, time=exported.time, versions=versions)
         elif merged_item_text := store.read_blocking(lambda db: merged_text(db, store.files, version)):
             data = store.read_blocking(
                 lambda db: merged_item_text.with_hidden_comments(db, store.files, view.me)
@@ -159,6 +159,7 @@ class MarkdownExport:
                 data,
                 time=exported.time,
                 fields=_export_fields(exported, version, item, view),
+                versions=merged_item_text.ids,
             )
         elif item.payload is not None and (
             hidden_comments := store.read_blocking(lambda db: insertions_of(db, version.record))
@@ -191,8 +192,11 @@ class MarkdownExport:
         layout: ExportLayout,
         view: PeopleView,
         version_warning: str,
-    ) -> bytes:
-        """Render an item's file: its front matter, its text, and the remarks on it."""
+    ) -> tuple[bytes, tuple[Cid, ...]]:
+        """Render an item's file: its front matter, its text, and the remarks on it.
+
+        Also return the versions that the text is made of.
+        """
         item = body_of(version.record)
         files = self._env.store.files
         shared_text, merged_item_text, item_by_link, linked_item_ids = read_shared_text(db, files, version)
@@ -224,7 +228,8 @@ class MarkdownExport:
             remarks = f"{remarks or REMARKS_SEPARATOR}\n## Other versions\n\n{version_warning}\n"
         if not remarks and REMARKS_SEPARATOR in text:
             remarks = REMARKS_SEPARATOR
-        return (fields + text + remarks).encode("utf-8", "replace")
+        versions = merged_item_text.ids if merged_item_text else (version.record.id,)
+        return (fields + text + remarks).encode("utf-8", "replace"), versions
 
 
 async def write_items(

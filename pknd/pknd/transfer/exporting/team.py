@@ -131,22 +131,16 @@ class TeamExport:
         file = self._team_layouts[exported.item].files[exported.item]
         payload = body_of(version.record).payload
         write_file = partial(
-            folder.write, exported.path, exported.item, time=exported.time, version=version.record.id
+            folder.write, exported.path, exported.item, time=exported.time, versions=(version.record.id,)
         )
         if has_front_matter(exported):
-            write_file(
-                store.read_blocking(
-                    partial(
-                        self._render_markdown,
-                        exported,
-                        version,
-                        file,
-                        fetcher.version_warnings.get(exported.row, ""),
-                    )
-                )
+            version_warning = fetcher.version_warnings.get(exported.row, "")
+            data, versions = store.read_blocking(
+                partial(self._render_markdown, exported, version, file, version_warning)
             )
+            write_file(data, versions=versions)
         elif merged_item_text := store.read_blocking(lambda db: merged_text(db, store.files, version)):
-            write_file(merged_item_text.text.encode(), fields=file.fields)
+            write_file(merged_item_text.text.encode(), fields=file.fields, versions=merged_item_text.ids)
         elif payload is not None and not folder.keep_if_unchanged(
             exported.path, exported.item, size=payload.size, time=exported.time
         ):
@@ -159,7 +153,8 @@ class TeamExport:
         file: TeamFile,
         version_warning: str,
         db: sqlite3.Connection,
-    ) -> bytes:
+    ) -> tuple[bytes, tuple[Cid, ...]]:
+        """Render a page's file. Also return the versions that its text is made of."""
         shared_text = read_shared_text(db, self._env.store.files, version)
         # A path would tell the team the title of a section's page.
         linkable_folder_prefixes = ("", self._team_layouts[exported.item].prefix)
@@ -185,7 +180,8 @@ class TeamExport:
         remarks += ["## Other versions", version_warning] * bool(version_warning)
         if remarks or REMARKS_SEPARATOR in text:
             text += REMARKS_SEPARATOR + "".join(f"\n{part}\n" for part in remarks)
-        return (fields + text).encode("utf-8", "replace")
+        versions = shared_text.merged.ids if shared_text.merged else (version.record.id,)
+        return (fields + text).encode("utf-8", "replace"), versions
 
 
 def _find_team_and_sections(request: ExportRequest, view: PeopleView) -> tuple[AnyCircle, list[AnyCircle]]:

@@ -52,6 +52,7 @@ class ManifestEntry:
     aside: bool = False  # The file was renamed because another took its path.
     private: bool = False  # It has text that only this machine stores.
     original: bool = False  # The user imported this very file.
+    merged: tuple[str, ...] = ()  # The versions whose texts the file has, besides that of `version`.
 
 
 @value_class

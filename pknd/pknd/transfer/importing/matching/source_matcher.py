@@ -71,6 +71,9 @@ class SourceMatcher:
                     db, files, read.file, read.parsed, read.stored_source, self._people
                 )
             source = export_match.source if export_match else read.stored_source
+            if export_match and export_match.merged_versions:
+                # The file is an edit even if it now equals one of these versions.
+                return source, export_match
             return self._update_source(db, read, source), export_match
         source = self._match_by_path(db, read) if has_any_source else None
         return source or self._match_own_item(db, read) or self._match_bookmark(db, read), None

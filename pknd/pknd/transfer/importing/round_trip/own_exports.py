@@ -45,6 +45,7 @@ from pknd.storage.store.sources.source_files import Source, SourceFile, audience
 from pknd.transfer.importing.round_trip.export_manifests import ExportManifests
 from pknd.transfer.importing.round_trip.returning_files import (
     ExportMatch,
+    find_merged_versions,
     is_unchanged_since_export,
     match_edit,
 )
@@ -217,7 +218,8 @@ class OwnExports:
             if self._again:
                 return SeparateCopy(PRIVATE, _UNLISTED_NOTICE, state.item)
             return ListedFile(ExportMatch(skip_reason=obstacle))
-        if _is_stored_edit(read.parsed, base, versions):
+        merged = find_merged_versions(entry, versions)
+        if _is_stored_edit(read.parsed, () if base is None else (base.id, *merged), versions):
             return ListedFile(ExportMatch(Source(read.file, state.item, state.heads[0])), audience)
         if state.is_trashed and not self._again:
             return ListedFile(ExportMatch(skip_reason=_TRASHED_REASON))
@@ -230,7 +232,16 @@ class OwnExports:
         if stored_source is not None and stored_source.item != state.item:
             stored_source = None
         match = match_edit(
-            db, files, state, base, read.file, read.parsed, stored_source, self._people.me, again=self._again
+            db,
+            files,
+            state,
+            base,
+            merged,
+            read.file,
+            read.parsed,
+            stored_source,
+            self._people.me,
+            again=self._again,
         )
         return ListedFile(match, audience)
 
@@ -386,9 +397,9 @@ def _find_stated_audience(
     return determine_audience((), added_tags).audience or parsed.audience or PUBLIC
 
 
-def _is_stored_edit(parsed: ParsedContent, base: Record | None, versions: Sequence[Record]) -> bool:
+def _is_stored_edit(parsed: ParsedContent, exported: Sequence[Cid], versions: Sequence[Record]) -> bool:
     """Tell whether a version since the export has the file's content, as after an upload of the same edit."""
-    exported_ids = () if base is None else VersionHistory(versions).upto([base.id])
+    exported_ids = VersionHistory(versions).upto(exported)
     sizes = possible_sizes(parsed)
     return any(
         version.id not in exported_ids

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import sqlite3
 from codecs import BOM_UTF8
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from hashlib import file_digest, sha256
 from pathlib import Path
 
 from pkn_protocol.pages.history import VersionHistory, body_of
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import AuthorId, cid_text
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.text.merge import merge_cleanly
 from pkn_protocol.values import value_class
@@ -23,6 +24,7 @@ from pknd.library.sources.circle_items import link_to_existing_item
 from pknd.library.sources.erased_words import ENDED_NOTICE, ERASED_NOTICE
 from pknd.library.sources.files import digest_of_content
 from pknd.library.versions.editors import may_edit
+from pknd.library.versions.item_text import load_versions, merge_version_texts
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.states import state_of
@@ -47,6 +49,8 @@ class ExportMatch:
 
     They ensure that the file brings back no text that was erased from the page after the export.
     """
+    merged_versions: tuple[Cid, ...] = ()
+    """The versions whose texts the export merged into the file, besides the version of `source`."""
 
 
 @value_class
@@ -107,7 +111,15 @@ class ReimportedFile:
                 else _PAGE_MISSING_REASON
             )
             return ExportMatch(matched_source, "" if self.again else skip_reason)
-        return match_edit(db, files, state, base, file, parsed, stored_source, people.me, again=self.again)
+        merged = find_merged_versions(self.origin, records_by_id.values())
+        return match_edit(
+            db, files, state, base, merged, file, parsed, stored_source, people.me, again=self.again
+        )
+
+
+def find_merged_versions(entry: ManifestEntry | None, versions: Iterable[Record]) -> tuple[Cid, ...]:
+    """Select the versions of an item whose texts a file has, besides that of the exported version."""
+    return tuple(version.id for version in versions if entry and cid_text(version.id) in entry.merged)
 
 
 def match_edit(
@@ -115,6 +127,7 @@ def match_edit(
     files: BlockFiles,
     state: ItemState,
     base: Record,
+    merged: tuple[Cid, ...],
     file: SourceFile,
     parsed: ParsedContent,
     stored_source: Source | None,
@@ -122,11 +135,15 @@ def match_edit(
     *,
     again: bool,
 ) -> ExportMatch:
-    """Match an edited file to the exported version `base`, or to its own last import, `stored_source`."""
-    last_import = None if stored_source is None else _find_last_import(db, state, base, stored_source, me)
+    """Match an edited file to the exported version `base`, or to its own last import, `stored_source`.
+
+    `merged` are the further versions whose texts the export merged with that of `base`.
+    """
+    exported_ids = (base.id, *merged)
+    last_import = _find_last_import(db, state, exported_ids, stored_source, me) if stored_source else None
     if last_import is not None:
-        texts = (parse_stored_text(db, files, base), parse_stored_text(db, files, last_import), parsed)
-        if _is_further_edit_of_import(*((content and content.text) or "" for content in texts)):
+        exported_text = _read_exported_text(db, files, base, merged, me)
+        if _is_further_edit_of_import(exported_text, _read_text(db, files, last_import), parsed.text or ""):
             base = last_import
     text = parse_stored_text(db, files, base)
     base_file = replace(file, digest=b"", content=digest_of_content(text.data or b"") if text else b"")
@@ -136,13 +153,27 @@ def match_edit(
         Source(base_file, state.item, base.id),
         newer_version_reason if has_newer_version else "",
         (not_ended_or_erased(state, base.id),),
+        merged,
     )
 
 
+def _read_exported_text(
+    db: sqlite3.Connection, files: BlockFiles, base: Record, merged: Sequence[Cid], me: AuthorId
+) -> str:
+    if merged and (text := merge_version_texts(db, files, load_versions(db, [base.id, *merged]))):
+        return text.with_hidden_comments(db, files, me)
+    return _read_text(db, files, base)
+
+
+def _read_text(db: sqlite3.Connection, files: BlockFiles, version: Record) -> str:
+    content = parse_stored_text(db, files, version)
+    return (content and content.text) or ""
+
+
 def _find_last_import(
-    db: sqlite3.Connection, state: ItemState, base: Record, stored_source: Source, me: AuthorId
+    db: sqlite3.Connection, state: ItemState, exported_ids: Sequence[Cid], stored_source: Source, me: AuthorId
 ) -> Record | None:
-    """Return the version that a file was last imported as, if only the user's imports led there from `base`.
+    """Return the version that a file was last imported as, if only the user's imports follow the export.
 
     The file's next version replaces those imports. That must not cost an edit between them.
     """
@@ -151,8 +182,8 @@ def _find_last_import(
     }
     history = VersionHistory(records.values())
     ancestor_ids = set(history.upto([stored_source.record]))
-    later_records = [records.get(cid) for cid in ancestor_ids - set(history.upto([base.id]))]
-    if base.id not in ancestor_ids or not later_records:
+    later_records = [records.get(cid) for cid in ancestor_ids - set(history.upto(exported_ids))]
+    if exported_ids[0] not in ancestor_ids or not later_records:
         return None
     # Only circles record which versions came from a file.
     are_imports = all(

@@ -261,6 +261,7 @@ class _Planner:
                 preconditions=preconditions,
                 is_erased=is_erased,
                 is_exported=True,
+                merged_versions=scanned.export_match.merged_versions,
                 lacks_hidden_comments=not scanned.is_own_export,
             )
         # A followed folder does not turn an existing note into a page, since the user may have closed it
