@@ -8,7 +8,7 @@ is made.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from urllib.parse import quote
@@ -201,16 +201,26 @@ class MissedEdits:
             return ids_needing_no_copy | self._seen_ids
         if self._new_item_after_move is None:
             return ids_needing_no_copy
-        # The page's new copy has their text. It lacks hidden comments, and comments without an annex.
+        # The page's new copy has their last text. It lacks hidden comments, and comments without an annex.
         has_annex = any(
             annex.record.author != me for annex in annexes_of(self._db, self._new_item_after_move)
         )
+        # The old page's head only says that it has ended.
+        earlier_ids = (self._seen_ids & self._history.versions.keys()).difference(self.state.heads)
+        moved_lines = self._lines_of(self._history.newest(earlier_ids))
         seen = (record for cid, record in self._deleted_records.items() if cid in self._seen_ids)
         return ids_needing_no_copy | {
             record.id
             for record in seen
-            if (record.is_item or has_annex) and not self._hidden_records(record.id)
+            if (self._added_lines(record) <= moved_lines if record.is_item else has_annex)
+            and not self._hidden_records(record.id)
         }
+
+    def _added_lines(self, version: Record) -> set[str]:
+        return self._lines_of([version.id]) - self._lines_of(version.replaces)
+
+    def _lines_of(self, versions: Iterable[Cid]) -> set[str]:
+        return {line.strip() for cid in versions for line in (self._text(cid) or "").split("\n")} - {""}
 
     def find_stranded_files(self, people: PeopleView) -> list[AttachmentPlan]:
         """List the attachments to make private because the page that they were uploaded for is gone.
