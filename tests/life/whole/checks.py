@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 from itertools import combinations
 from typing import Any
@@ -11,13 +12,19 @@ from tests.life.whole.computer import Computer
 from tests.life.whole.ledger import Group, Role, Word, team
 from tests.life.whole.life import Life
 from tests.life.whole.view import View, audience_of
-from tests.life.whole.world import GO_BETWEEN, members_by_group
+from tests.life.whole.world import members_by_group
 from tests.support.inside_node import settle
 
 Doubt = tuple[str, object]
 """A finding with its details, which more time may still cure."""
 _PATIENCE_SECONDS = (70, 600)
-"""Longer than the short and the long pauses after which a daemon tries again."""
+"""Longer than a round of the mailbox, and than its two long waits.
+
+The removal of an admin is read after five minutes. A computer that has just entered the mailbox's place
+posts the work of others after ten.
+"""
+_SLICE_SECONDS = 35
+"""A long wait is settled in slices, so that a busy machine keeps the deadline of each."""
 _IDLE_SECONDS = 70
 """Longer than the pause between two rounds of a mailbox."""
 _MAX_IDLE_TURNS = 2000
@@ -33,7 +40,8 @@ def meet(life: Life, patience: tuple[int, ...] = _PATIENCE_SECONDS) -> None:
         if seconds > min(patience) and all(doubt.startswith("loss") for doubt in doubts):
             break
         life.story.tell(f"all wait for {seconds} s, because of {min(doubts)}")
-        settle(seconds)
+        for _ in range(math.ceil(seconds / _SLICE_SECONDS)):
+            settle(_SLICE_SECONDS)
         meeting = Meeting(life)
     for doubt in meeting.doubts():
         life.story.report(*doubt)
@@ -82,7 +90,9 @@ class Meeting:
         """Let the excuses end: a word is gone now, or is owed as before."""
         for word in self._ledger.words.values():
             word.places = self._places_at_writer(word)
-            word.is_owed = word.is_owed and bool(word.places)
+            if word.is_owed and not word.places:
+                word.is_owed = word.excuse is None and self._awaits_acceptance(word)
+            word.holders = {computer for computer, view in self._views.items() if word in view.reachable}
             word.excuse = None
             word.eraser = None
             word.handlers.clear()
@@ -111,16 +121,16 @@ class Meeting:
         for word in self._ledger.words.values():
             if self._ledger.may_be_lost(word) or self._places_at_writer(word):
                 continue
-            if not self._went_with_referral(word):
+            if not self._awaits_acceptance(word):
                 yield f"loss: {word.writer} cannot reach {word.text}", f"a {word.role.name} in {word.items}"
 
-    def _went_with_referral(self, word: Word) -> bool:
-        """A known fault: a passed-on question ends with the original, and only a team rescues its answers."""
-        for item in word.items & self._life.conversations.keys():
-            conversation = self._life.conversations[item]
-            if conversation.is_withdrawn and item in conversation.items[1:]:
-                return word.writer == GO_BETWEEN or not self._life.groups[item].is_team
-        return False
+    def _awaits_acceptance(self, word: Word) -> bool:
+        """Work that crossed its writer's demotion is withheld, and is owed once an admin accepts it."""
+        return any(
+            word.text in self._disks[computer] and not word.items.isdisjoint(self._views[computer].withheld)
+            for computer in self._beliefs
+            if computer.person == word.writer
+        )
 
     def _remains(self) -> Iterator[Doubt]:
         """Erased words may stay with their writer, with former members, and with readers of a copy."""

@@ -73,12 +73,16 @@ class Word:
     """The items that carry it, or have carried it."""
     places: set[str] = field(default_factory=set)
     """The items and drafts in which its writer found it at the last meeting."""
+    holders: set[Computer] = field(default_factory=set)
+    """The computers on which it could be read at the last meeting."""
     handlers: set[Computer] = field(default_factory=set)
     """The computers that have written, copied or moved it in this epoch."""
     is_owed: bool = False
     """Its writer must be able to reach it."""
     excuse: str | None = None
     """Why it may be gone at the next meeting. If it is still there then, it is owed as before."""
+    is_left_out_of_rescue: bool = False
+    """It is a team page's new title, or its writer has replaced it. It may go with its item's history."""
     erased_in: Group | None = None
     """The team whose members must have lost it."""
     eraser: Computer | None = None
@@ -100,6 +104,8 @@ class Ledger:
         """Everybody whom some computer may take for a member in this epoch."""
         self.changes: defaultdict[Group, list[tuple[str, bool] | None]] = defaultdict(list)
         """The people whom acts of this epoch let in or put out. None is a change with an open outcome."""
+        self.without_history: set[str] = set()
+        """The items that were deleted or moved, or in which words were erased."""
         self.without_past: set[tuple[Group, str]] = set()
 
     def find(self, value: object) -> set[Word]:
@@ -117,7 +123,8 @@ class Ledger:
         return computer.person in word.allowed
 
     def may_be_lost(self, word: Word) -> bool:
-        return not word.is_owed or word.excuse is not None
+        is_left_out = word.is_left_out_of_rescue and not word.items.isdisjoint(self.without_history)
+        return not word.is_owed or word.excuse is not None or is_left_out
 
     def grant(self, words: Iterable[Word], group: Group) -> None:
         people = set(group.names) if group.kind == "only" else self.members[group]

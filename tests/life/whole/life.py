@@ -37,8 +37,6 @@ class Conversation:
         self.asker = asker
         self.items = [question]
         self.groups = {group}
-        self.is_withdrawn = False
-        """Whether an act has deleted, trashed or moved the question, or one of its versions."""
         self.onward: set[Word] = set()
         """The comments whose writers agreed that all sides read them."""
 
@@ -224,12 +222,12 @@ class Life:
             if word.writer == at.person:
                 word.excuse = "its writer deleted it"
 
-    def withdrew(self, item: Any) -> None:
-        conversation = self.conversation_of(item)
-        if conversation and conversation.items[0] == item["item"]:
-            conversation.is_withdrawn = True
+    def replaced(self, at: Computer, item: Any) -> None:
+        """Note that an edit has replaced an item's text. If it misses a move, only its new text is saved."""
+        for word in self.shown_words(item):
+            word.is_left_out_of_rescue |= word.writer == at.person
 
     def removed(self, at: Computer, item: Any, words: set[Word], *, spared: Iterable[Word] = ()) -> None:
         """Note that an item with these words was deleted or moved. A move carries the `spared` along."""
         self.deleted(at, words.difference(spared))
-        self.withdrew(item)
+        self.ledger.without_history.add(item["item"])

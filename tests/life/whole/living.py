@@ -19,10 +19,11 @@ from pknd.library.items import Items
 from pknd.storage.store.engine.readers import ReaderPool
 from tests.life.common import NothingToDo
 from tests.life.whole.acts.act import Act
-from tests.life.whole.acts.catalogue import ACTS, SEQUELS
+from tests.life.whole.acts.catalogue import ACTS, SEQUELS, with_forerunners
 from tests.life.whole.checks import check_rest, meet
 from tests.life.whole.computer import RUNNING, Refused
 from tests.life.whole.life import Life
+from tests.life.whole.network import FAR_AWAY
 from tests.life.whole.world import members_by_group
 from tests.support.inside_node import settle
 from tests.support.page import _renderer
@@ -93,10 +94,16 @@ def take(life: Life, act: Act, *, insist: bool = True) -> bool:
     for computer in computers:
         life.world.start(computer)
         life.new_words = set()
+        # The mailbox's timer would let the machine's speed decide what the tour finds.
+        needs_mail = insist and computer.person == FAR_AWAY
+        if needs_mail:
+            life.world.network.exchange_mail()
         try:
             act.take(life, computer)
         except (NothingToDo, Refused):
             continue
+        if needs_mail:
+            life.world.network.exchange_mail()
         return True
     return False
 
@@ -105,9 +112,9 @@ def tour(life: Life) -> list[Act]:
     """Take each act once, in the catalogue's order. Return those that stayed impossible."""
     waiting = list(ACTS)
     for _ in range(_MAX_TOUR_ROUNDS):
-        for act in list(waiting):
+        for act in with_forerunners(waiting):
             if take(life, act):
-                waiting.remove(act)
+                waiting = [other for other in waiting if other != act]
                 _rest(life)
         if not waiting:
             break

@@ -17,7 +17,7 @@ LONG_STEPS = int(os.environ.get("PKN_LIFE_STEPS", "200"))
 
 
 @pytest.mark.longest
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1800)
 def test_a_short_life_takes_every_act_and_every_writing_route(tmp_path: Path) -> None:
     with living(tmp_path, seed=1) as life:
         impossible = tour(life)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from functools import cached_property
 from typing import Any
 from urllib.parse import quote
 
@@ -75,6 +76,13 @@ class View:
             computer.ask("POST", "query", query="pump", each=True, limit=100, scope="local"), "a search"
         )
         self._note(computer.ask("POST", "who", query="pump"), "who")
+
+    @cached_property
+    def withheld(self) -> set[str]:
+        """The items with changes that the user's teams list as waiting for an admin."""
+        names = (quote(circle["name"], safe="") for circle in self._computer.ask("GET", "circles")["circles"])
+        reports = filter(None, (self._computer.get(f"circles/{name}").get("work") for name in names))
+        return {change["item"] for report in reports for change in report["withheld"]}
 
     def _read_items(self) -> None:
         waiting = [item["item"] for item in self._computer.listed("trash", "attachments")]

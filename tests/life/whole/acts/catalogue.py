@@ -30,3 +30,9 @@ SEQUELS = {
     people.remove_member: [people.add_member],
 }
 """Without these, chance seldom reaches the end of a long story."""
+
+
+def with_forerunners(acts: list[Act]) -> list[Act]:
+    """Add the earlier acts of the same modules, which make the subjects of these acts."""
+    last_of_module = {act.take.__module__: ACTS.index(act) for act in acts}
+    return [act for index, act in enumerate(ACTS) if index <= last_of_module.get(act.take.__module__, -1)]

@@ -157,6 +157,8 @@ def remove_computer(life: Life, at: Computer) -> None:
     for word in life.ledger.words.values():
         if word.writer == at.person and lost in word.handlers:
             word.excuse = "it was written or moved on a computer that is lost"
+        if word.writer == at.person and lost in word.holders and at not in word.holders:
+            word.excuse = "only the lost computer had it, as a draft or in an old version"
         if word.eraser is lost:
             word.erased_in = None
 

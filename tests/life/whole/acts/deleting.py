@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from tests.life.whole.acts.act import ADMINS, act, is_by, is_text, need, pick_comment
@@ -15,7 +16,6 @@ from tests.life.whole.view import audience_of, whole_text
 def trash(life: Life, at: Computer) -> None:
     item = life.pick_item(at, life.in_team)
     life.send(at, "DELETE", f"items/{item['item']}?trash=1")
-    life.withdrew(item)
     life.wrote(at, item["item"], copies=life.shown_words(item))
 
 
@@ -48,8 +48,10 @@ def delete_comment(life: Life, at: Computer) -> None:
     is_own = life.maybe(0.6)
     item, comment = pick_comment(life, at, lambda comment: comment["own"] == is_own)
     words = life.ledger.find([comment["text"], comment["suggestion"]])
-    if comment["note"] and (note := at.get(f"items/{comment['note']['id']}")):
-        words |= life.all_words(at, note)
+    # The copy that was sent goes with its answer, and so does the one that was kept.
+    for note_id in filter(None, {comment["enclosure"], *re.findall(r"\(pkn:(\w+)\)", comment["text"])}):
+        if note := at.get(f"items/{note_id}"):
+            words |= life.all_words(at, note)
     said = {word for word in life.ledger.find(comment["text"]) if word.role is Role.COMMENT}
     is_complete = _has_arrived(life, at, item)
     life.send(at, "DELETE", f"items/{comment['id']}?others={int(not is_own)}")
@@ -93,7 +95,7 @@ def erase_word(life: Life, at: Computer) -> None:
     )
     life.deleted(at, doomed)
     for carrier in (item, *carriers):
-        life.withdrew(carrier)
+        life.ledger.without_history.add(carrier["item"])
     if is_complete and reply["items"] and not reply["left"]:
         _expect_erased(life, at, item, {secret})
 

@@ -296,6 +296,9 @@ def offer_introduction(life: Life, at: Computer) -> None:
 def close_question(life: Life, at: Computer) -> None:
     item = life.pick_item(at, is_question, is_by(at), lambda item: not item["speaker"])
     _set_and_unset(life, at, f"questions/{item['item']}/closed")
+    # Reopening deletes the comment that closed the question, which may have been edited.
+    closings = [remark["text"] for remark in item["comments"] if remark["mark"] == "closed"]
+    life.deleted(at, life.ledger.find(closings))
 
 
 @act(0.5)
