@@ -84,7 +84,14 @@ from pknd.library.reading.recordings import Playable, find_playables, with_recor
 from pknd.library.reading.renderings import RenderingCache
 from pknd.library.reading.summaries import SourceDevices, summary_of
 from pknd.library.reading.trash import find_trash, list_trash
-from pknd.library.references import exact_ref, find_item, find_record, is_old_id, resolve_trashed_title
+from pknd.library.references import (
+    exact_ref,
+    find_item,
+    find_record,
+    is_old_id,
+    resolve_trashed_id,
+    resolve_trashed_title,
+)
 from pknd.library.remarks.comment_pages import find_page_number
 from pknd.library.remarks.note_warnings import warn_of_outdated_copies
 from pknd.library.remarks.service import RemarkService
@@ -313,7 +320,8 @@ class Items:
         def plan(
             db: sqlite3.Connection,
         ) -> tuple[StoredRecord, EditRequest, EditPlan | UnsignedRecord | ItemState]:
-            target = find_record(db, ref)
+            only_restores = request == EditRequest(restore=True)
+            target = find_record(db, resolve_trashed_id(db, ref) if only_restores else ref)
             state = state_of(db, target.record.item_id)
             if isinstance(target.record.body, Comment):
                 return target, request, state

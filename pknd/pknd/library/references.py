@@ -81,9 +81,23 @@ def find_record(db: sqlite3.Connection, ref: str, *, follow: bool = True) -> Sto
 
 
 def resolve_trashed_title(db: sqlite3.Connection, ref: str) -> str:
-    """Return the id of the trashed item whose title is `ref`. Return any other `ref` unchanged."""
+    """Return a reference to the trashed item whose title or id is `ref`. Return any other `ref` unchanged."""
     version = _find_by_title(db, ref, trashed=True)
-    return ref if version is None else cid_text(version.record.item_id)
+    return resolve_trashed_id(db, ref if version is None else cid_text(version.record.item_id))
+
+
+def resolve_trashed_id(db: sqlite3.Connection, ref: str) -> str:
+    """Return a reference that stays with a trashed item, although its id leads on to the copy of a move.
+
+    A moved page can be revived and then put into the trash. Return any other `ref` unchanged.
+    """
+    try:
+        record = _find_by_id(db, without_address(ref), follow=False).record
+    except DomainError:
+        return ref
+    state = state_of(db, record.item_id)
+    is_restorable = record.is_item and state.is_trashed and not state.ended
+    return exact_ref(record) if is_restorable and replacement_or_trashed(db, state.item) else ref
 
 
 def exact_ref(version: Record) -> str:
