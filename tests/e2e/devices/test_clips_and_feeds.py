@@ -215,6 +215,7 @@ async def test_deleting_one_copy_while_another_machine_merges_loses_nothing_else
                     assert words[other] in [one.tag for one in entry.tags_by]
                     comments = [one.text for one in entry.comments]
                     assert {f"Tell {words[other]}", "After the deletion"} <= set(comments)
+                    assert "After the merge" in " ".join([*comments, *(one.text or "" for one in shown)])
                 # A deletion that knows of everything brings nothing back.
                 for one in await listed(laptop):
                     await laptop.daemon.library.items.retract(one.item)

@@ -291,6 +291,8 @@ class ErasedWorkFinder:
         cause = self.deletion_of(record)
         if cause.author != self._me or is_automatic(cause):
             return True
+        if not record.is_item:
+            return record.by == self._device
         # This machine may only lack a later version of another device, so each device keeps its own.
         seen = (self._history.versions.get(cid) for cid in read_seen(cause) or ())
         return record.by == self._device and not any(

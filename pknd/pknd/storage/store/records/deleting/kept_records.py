@@ -79,10 +79,17 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
             retraction, [stored.record for stored in own_records if stored.record.is_item]
         )
         lost = [stored for stored in own_records if stored.record.id in unseen_version_ids]
+        if any(_is_merged_feed_entry(stored.record) for stored in lost):
+            # The user meant to delete one of two copies, and nothing tells which comments she has seen.
+            lost += [stored for stored in own_records if not stored.record.is_item]
     else:
         lost = [*own_records, *_cowritten_versions(db, item, me)]
     if lost:
         _save_copies(db, retraction, lost, with_versions=any(stored.record.is_item for stored in lost))
+
+
+def _is_merged_feed_entry(version: Record) -> bool:
+    return (version.kind, version.audience) == ("bookmark", "private") and bool(body_of(version).was)
 
 
 def _is_sent_or_kept_note(db: sqlite3.Connection, item: Cid) -> bool:
