@@ -190,6 +190,22 @@ def test_a_folder_names_the_copies_of_a_changed_or_deleted_file(four, tmp_path):
     assert count_warnings() == 0
 
 
+def test_lines_added_to_the_copies_of_a_note_outlast_its_withdrawal(four):
+    anna, carla, _, bea = four
+    story = Story(four)
+    forwarded = anna.pkn("show", story.kept)["derived_from"]
+    additions = {anna: (story.kept, "Ours has a brass lid."), carla: (forwarded, "Mind the hot handle.")}
+    for node, (note, line) in additions.items():
+        node.control.ask("PUT", f"/v1/items/{note}", body={"append": line})
+    settle()
+    do(bea, "retract", story.answer, "--yes")
+    settle(30)
+    for node, (_, line) in additions.items():
+        [rescued] = [item for item in node.pkn("list")["items"] if item["title"].endswith("(kept)")]
+        text = node.pkn("show", rescued["item"])["text"]
+        assert line in text and "Repair log" not in text + rescued["title"]
+
+
 def test_a_deleted_referral_withdraws_the_kept_note_openly(four):
     anna, carla, dora, _ = four
     story = Story(four)

@@ -28,7 +28,8 @@ def needs_rescue(db: sqlite3.Connection, files: BlockFiles, note: Record) -> boo
     """Tell whether the user must get a private copy of an enclosure of theirs that a rule deletes."""
     body = body_of(note)
     if body.derived_from:
-        return False
+        # A copy of another person's note has the user's words only if the user has edited it.
+        return bool(note.replaces)
     comment = ENCLOSING_COMMENT.of(note.item_id).get(db)
     source = _find_source(db, note.item_id)
     is_invitation = comment is None and source is None

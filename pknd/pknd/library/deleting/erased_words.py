@@ -22,7 +22,15 @@ from pkn_protocol.records.hidden import Insertion, about_of, inserted, read_inse
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Comment, Record, Share
 from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, text_without_quote
-from pkn_protocol.records.referrals import is_automatic, original_of, referral_in, referral_opening, status_of
+from pkn_protocol.records.referrals import (
+    is_automatic,
+    is_enclosure,
+    is_kept_note,
+    original_of,
+    referral_in,
+    referral_opening,
+    status_of,
+)
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_of
 from pkn_protocol.sign_offs.marks import parse_sign_off
@@ -66,6 +74,7 @@ class ErasedWorkFinder:
         self.item = records[0].item_id
         drops = [read_drop(record) for record in records if record.kind == DROP]
         self._history = VersionHistory([record for record in records if record.is_item], drops)
+        self._copied_notes = [record for record in records if _is_copy_of_sent_note(record)]
         self._has_all_surviving_versions = all(
             drop.about is None or get_record(db, drop.about) for drop in drops
         )
@@ -271,8 +280,11 @@ class ErasedWorkFinder:
         """Tell whether only the user's own lines of a retracted version are kept, and not its whole text.
 
         That is so if another person moved the item out of its circle, or retracted an item of no circle.
+        It is so too for a withdrawn copy of another person's note.
         """
         deleting_record = self.deletion_of(version)
+        if is_automatic(deleting_record) and self._copied_notes:
+            return True
         is_outside_circles = name_in(version.audience or "") is None
         return deleting_record.author != self._me and (is_outside_circles or "ended" in deleting_record.extra)
 
@@ -318,7 +330,7 @@ class ErasedWorkFinder:
         """
         if version.by != self._device and not self._can_attribute_lines(version):
             return None
-        foreign_lines = set[str]()
+        foreign_lines = _stripped_lines(line for note in self._copied_notes for line in self._lines(note))
         # An heir's ancestors may have inherited the same lines.
         for source in (
             (version,) if self._contains_my_erased_lines(version) else (version, *self._ancestors(version))
@@ -417,6 +429,12 @@ class ErasedWorkFinder:
     def _read_hidden_comments(self, about: Cid) -> list[Insertion]:
         records = (backup.record for backup in self._backups.values() if backup.record.kind == HIDDEN)
         return read_insertions(record for record in records if about_of(record) == about)
+
+
+def _is_copy_of_sent_note(record: Record) -> bool:
+    """Tell whether a record is the first version of a forwarded or kept note, with its sender's words."""
+    is_copy = (is_enclosure(record) or is_kept_note(record)) and body_of(record).derived_from is not None
+    return is_copy and not record.replaces
 
 
 def _stripped_lines(lines: Iterable[str]) -> set[str]:

@@ -106,7 +106,7 @@ def _is_lost_with_note(own_record: Record, retraction: Record) -> bool:
     """Tell whether a record has the user's own words, which go only because a rule deletes their note."""
     if not own_record.is_item:
         return True
-    is_copy_of_others = body_of(own_record).derived_from is not None
+    is_copy_of_others = body_of(own_record).derived_from is not None and not own_record.replaces
     return not is_copy_of_others and own_record.id not in (read_seen(retraction) or ())
 
 
