@@ -8,7 +8,7 @@ from itertools import chain
 
 import click
 
-from pkn_cli.output.terminal import terminal_width
+from pkn_cli.output.terminal import terminal_size, terminal_width
 from pkn_system import system
 
 _PROMPT_ROWS = 2
@@ -21,9 +21,7 @@ def print_paged(lines: Iterable[str]) -> None:
     """
     width = terminal_width()
     if width is not None and (system.has_pager or os.environ.get("PAGER")):
-        import shutil
-
-        free_rows = shutil.get_terminal_size().lines - _PROMPT_ROWS
+        free_rows = terminal_size().lines - _PROMPT_ROWS
         remaining_lines = iter(lines)
         first_screen: list[str] = []
         for line in remaining_lines:

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import os
-import shutil
 import sys
 
-from pkn_cli.output.terminal import can_use_colour, is_terminal
+from pkn_cli.output.terminal import can_use_colour, is_terminal, terminal_size
 
 _QR_BORDER_MODULES = 2
 """Width of the light border around the code, in modules. The standard asks for 4, but phones read 2."""
@@ -30,8 +29,8 @@ def qr_code(text: str, *, reserved_lines: int) -> list[str]:
     code = segno.make(text, error="l", boost_error=False, micro=False)
     rows = [[bool(qr_module) for qr_module in row] for row in code.matrix_iter(border=_QR_BORDER_MODULES)]
     rows += [[False] * len(rows[0])] * (len(rows) % 2)
-    terminal_size = shutil.get_terminal_size()
-    if terminal_size.columns < len(rows[0]) or terminal_size.lines < len(rows) // 2 + reserved_lines:
+    size = terminal_size()
+    if size.columns < len(rows[0]) or size.lines < len(rows) // 2 + reserved_lines:
         return []
     use_colour = can_use_colour()
     lines = [

@@ -47,17 +47,17 @@ def terminal_width(stream: TextIO | None = None) -> int | None:
     """Return the width of the terminal in columns; None when `stream` (default: stdout) is no terminal."""
     if not is_terminal(sys.stdout if stream is None else stream):
         return None
-    return max(_terminal_size().columns, _MIN_COLUMNS)
+    return max(terminal_size().columns, _MIN_COLUMNS)
 
 
 def terminal_height() -> int | None:
     """Return the number of the terminal's rows; None when stdout is no terminal."""
     if not is_terminal(sys.stdout):
         return None
-    return _terminal_size().lines
+    return terminal_size().lines
 
 
-def _terminal_size() -> os.terminal_size:
+def terminal_size() -> os.terminal_size:
     """Do what `shutil.get_terminal_size` does. Loading shutil would slow each search down by a twentieth."""
     try:
         columns, lines = os.get_terminal_size()
