@@ -222,9 +222,9 @@ class Life:
             if word.writer == at.person:
                 word.excuse = "its writer deleted it"
 
-    def replaced(self, at: Computer, item: Any) -> None:
-        """Note that an edit has replaced an item's text. If it misses a move, only its new text is saved."""
-        for word in self.shown_words(item):
+    def replaced(self, at: Computer, words: Iterable[Word]) -> None:
+        """Note that an edit has replaced these words. If it misses a move, only its new text is saved."""
+        for word in words:
             word.is_left_out_of_rescue |= word.writer == at.person
 
     def removed(self, at: Computer, item: Any, words: set[Word], *, spared: Iterable[Word] = ()) -> None:

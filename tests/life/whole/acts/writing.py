@@ -63,7 +63,7 @@ def edit(life: Life, at: Computer) -> None:
     life.send(at, "PUT", f"items/{item['item']}", shown=item["shown"], **change)
     new = life.wrote(at, item["item"], group, copies=life.all_words(at, item) & life.ledger.find(item))
     if "append" not in change:
-        life.replaced(at, item)
+        life.replaced(at, life.shown_words(item) if "text" in change else life.ledger.find(item["title"]))
     for word in new:
         word.is_left_out_of_rescue = "title" in change and life.in_team(item)
 
@@ -73,7 +73,7 @@ def restore_version(life: Life, at: Computer) -> None:
     item = life.pick_item(at, is_text, lambda item: life.in_team(item) or is_by(at)(item))
     first = at.ask("GET", f"items/{item['item']}@1?fetch=0")
     life.send(at, "PUT", f"items/{item['item']}@1", restore=True)
-    life.replaced(at, item)
+    life.replaced(at, life.shown_words(item) - life.shown_words(first))
     life.wrote(
         at, item["item"], life.readers(at, item), copies=life.shown_words(first) | life.shown_words(item)
     )
@@ -92,12 +92,12 @@ def edit_at_once_and_merge(life: Life, at: Computer) -> None:
         for writer in (at, other):
             life.send(writer, "PUT", route, text=life.text(writer))
             life.wrote(writer, item["item"], group, copies=life.shown_words(item))
-            life.replaced(writer, item)
+            life.replaced(writer, life.shown_words(item))
     settle()
     merged = at.ask("GET", route)
     life.send(at, "POST", f"{route}/merge?timeout_ms=200", text=life.text(at))
     life.wrote(at, item["item"], group, copies=life.shown_words(merged))
-    life.replaced(at, merged)
+    life.replaced(at, life.shown_words(merged))
 
 
 @act(1)
