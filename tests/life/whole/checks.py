@@ -121,7 +121,7 @@ class Meeting:
         for word in self._ledger.words.values():
             if self._ledger.may_be_lost(word) or self._places_at_writer(word):
                 continue
-            if not self._awaits_acceptance(word) and not self._is_below_void_item(word):
+            if not self._awaits_acceptance(word):
                 yield f"loss: {word.writer} cannot reach {word.text}", f"a {word.role.name} in {word.items}"
 
     def _awaits_acceptance(self, word: Word) -> bool:
@@ -130,14 +130,6 @@ class Meeting:
             word.text in self._disks[computer] and not word.items.isdisjoint(self._views[computer].withheld)
             for computer in self._beliefs
             if computer.person == word.writer
-        )
-
-    def _is_below_void_item(self, word: Word) -> bool:
-        """A known fault: a removed computer's item can go, and leave its comments stored but in no list."""
-        return word.text in self._disks[word.source] and any(
-            any(writer.removed_in is not None for writer in self._life.writers[item])
-            and not word.source.get(f"items/{item}?fetch=0")
-            for item in word.items
         )
 
     def _remains(self) -> Iterator[Doubt]:

@@ -20,7 +20,7 @@ from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, about_of, inserted, read_insertions
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.records.model import Comment, Record, Share
+from pkn_protocol.records.model import Comment, DeviceRetraction, Record, Share
 from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, text_without_quote
 from pkn_protocol.records.referrals import (
     is_automatic,
@@ -71,7 +71,7 @@ class ErasedWorkFinder:
         self._backups = {backup.record.id: backup for backup in backups}
         self._texts: dict[Cid, str | None] = {}
         records = [backup.record for backup in backups]
-        self.item = records[0].item_id
+        self.item = next(record.item_id for record in records if not is_device_removal(record))
         drops = [read_drop(record) for record in records if record.kind == DROP]
         self._history = VersionHistory([record for record in records if record.is_item], drops)
         self._copied_notes = [record for record in records if _is_copy_of_sent_note(record)]
@@ -159,12 +159,13 @@ class ErasedWorkFinder:
         return "\n".join(own_lines).strip("\n")
 
     def own_titles(self) -> list[str]:
-        """List the titles that the user gave to another person's item outside circles, and that are gone."""
+        """List the user's titles that are gone with an item outside circles, or with a removed device."""
         remaining = {state.text_merge.title for state in self._states}
         titles = (
             self.own_field(version, body_of(version).title)
             for version in self._lost_versions
-            if name_in(version.audience or "") is None and self._keeps_only_own_lines(version)
+            if self._keeps_only_own_lines(version)
+            and (name_in(version.audience or "") is None or is_device_removal(self.deletion_of(version)))
         )
         return [title for title in dict.fromkeys(titles) if title and title not in remaining]
 
@@ -280,10 +281,10 @@ class ErasedWorkFinder:
         """Tell whether only the user's own lines of a retracted version are kept, and not its whole text.
 
         That is so if another person moved the item out of its circle, or retracted an item of no circle.
-        It is so too for a withdrawn copy of another person's note.
+        It is so too for a withdrawn copy of another person's note, and after a device's removal.
         """
         deleting_record = self.deletion_of(version)
-        if is_automatic(deleting_record) and self._copied_notes:
+        if is_device_removal(deleting_record) or (is_automatic(deleting_record) and self._copied_notes):
             return True
         is_outside_circles = name_in(version.audience or "") is None
         return deleting_record.author != self._me and (is_outside_circles or "ended" in deleting_record.extra)
@@ -301,7 +302,7 @@ class ErasedWorkFinder:
         if backup.cause not in self._backups or (is_generated and not self._contains_my_erased_lines(record)):
             return False
         cause = self.deletion_of(record)
-        if cause.author != self._me or is_automatic(cause):
+        if cause.author != self._me or is_automatic(cause) or is_device_removal(cause):
             return True
         if not record.is_item:
             return record.by == self._device
@@ -429,6 +430,10 @@ class ErasedWorkFinder:
     def _read_hidden_comments(self, about: Cid) -> list[Insertion]:
         records = (backup.record for backup in self._backups.values() if backup.record.kind == HIDDEN)
         return read_insertions(record for record in records if about_of(record) == about)
+
+
+def is_device_removal(cause: Record) -> bool:
+    return isinstance(cause.body, DeviceRetraction)
 
 
 def _is_copy_of_sent_note(record: Record) -> bool:

@@ -19,7 +19,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
-from pknd.library.deleting.erased_words import ErasedWorkFinder
+from pknd.library.deleting.erased_words import ErasedWorkFinder, is_device_removal
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -81,6 +81,8 @@ def _format_erased_by_line(lost_record: Record, finder: ErasedWorkFinder, people
     eraser = finder.deletion_of(lost_record).author
     if is_automatic(finder.deletion_of(lost_record)):
         return "> You wrote this on something that was withdrawn. This copy is private."
+    if is_device_removal(finder.deletion_of(lost_record)):
+        return "> You wrote this on something that went with a removed computer. This copy is private."
     if eraser == people.me:
         return "> You deleted this on another computer, which did not have your last edit."
     name, circle = (

@@ -13,6 +13,7 @@ from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, DeviceRetraction
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.records.admission.former_members import DELETING_KINDS
 from pknd.storage.store.records.admission.removed_devices import ids_listed_as_valid, is_removal_complete
+from pknd.storage.store.records.deleting.kept_records import saving_work_on_void_versions
 from pknd.storage.store.records.deleting.removal import Removal, remove_records
 from pknd.storage.store.records.deleting.retract import undo_retraction
 from pknd.storage.store.records.lookup import decode_stored
@@ -61,19 +62,24 @@ def delete_void_records(db: sqlite3.Connection, author: AuthorId, device: Device
     valid_rowids = {row for rowid, cid, inner in rows if cid in listed_ids for row in (rowid, inner)}
     doubt_cause_id = DOUBTED_AUTHOR.of(author).get(db)
     void_rowids: list[int] = []
+    versions: list[Record] = []
     retractions: list[Record] = []
     for rowid, cid, _ in rows:
         if rowid not in valid_rowids and (record := _record_if_signed_by(db, rowid, device)) is not None:
             void_rowids.append(rowid)
+            if record.is_item:
+                versions.append(record)
             if isinstance(record.body, Retraction):
                 retractions.append(record)
             if cid == doubt_cause_id:
                 DOUBTED_AUTHOR.of(author).remove(db)
-    removal = remove_records(db, void_rowids)
+    if not void_rowids:
+        return Removal()
+    with saving_work_on_void_versions(db, _first_retraction(db, author, device), versions):
+        removal = remove_records(db, void_rowids)
     for retraction in retractions:
         undo_retraction(db, retraction)
-    if void_rowids:
-        schedule_erasure(db)
+    schedule_erasure(db)
     return removal
 
 
@@ -94,6 +100,15 @@ def _all_listed_ids(db: sqlite3.Connection, author: AuthorId, device: DeviceId) 
     # A former member's new machine cannot list their work in a circle: it never gets it.
     rows = db.execute("SELECT id FROM listed_record WHERE author = ?", (author,))
     return {cid for (cid,) in rows} | ids_listed_as_valid(db, author, device)
+
+
+def _first_retraction(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> Record:
+    [block] = db.execute(
+        "SELECT block FROM record"
+        " WHERE rowid = (SELECT min(record) FROM device_retraction WHERE author = ? AND device = ?)",
+        (author, device),
+    ).fetchone()
+    return decode_stored(block)
 
 
 def _record_if_signed_by(db: sqlite3.Connection, rowid: int, device: DeviceId) -> Record | None:

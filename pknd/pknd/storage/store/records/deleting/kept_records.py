@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 
 from pkn_protocol.control.sign_offs import READ
 from pkn_protocol.pages.history import authors_of, body_of, mergeable_type
@@ -30,6 +31,7 @@ from pknd.storage.store.records.discussion.sign_offs import sign_offs_on
 from pknd.storage.store.records.fields import (
     NAMED_IDS,
 )
+from pknd.storage.store.records.items.audience_changes import successor_items
 from pknd.storage.store.records.items.owners import proven_owner
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import refresh_stale_items
@@ -85,7 +87,7 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
     else:
         lost = [*own_records, *_cowritten_versions(db, item, me)]
     if lost:
-        _save_copies(db, retraction, lost, with_versions=any(stored.record.is_item for stored in lost))
+        _save_copies(db, item, retraction, lost, with_versions=any(stored.record.is_item for stored in lost))
 
 
 def _is_merged_feed_entry(version: Record) -> bool:
@@ -111,21 +113,59 @@ def _is_lost_with_note(own_record: Record, retraction: Record) -> bool:
 
 
 def save_comments_after_move(db: sqlite3.Connection, notice: Record) -> None:
-    """Copy the user's comments on an item that another person's "This has moved" notice has ended.
+    """Copy the user's comments on an item that another person's "This has moved" notice has ended."""
+    me = OWNER.get(db)
+    if notice.author != me:
+        comments = _read_records(db, notice.item_id, "'comment'", me)
+        _save_stranded_remarks(db, notice.item_id, notice, comments)
 
-    The comments are not deleted, so each is marked and copied only once.
+
+@contextmanager
+def saving_work_on_void_versions(
+    db: sqlite3.Connection, removal: Record, void_versions: Collection[Record]
+) -> Iterator[None]:
+    """Copy the user's words that no list shows once the body has deleted a removed device's versions.
+
+    The versions are copied before, since they tell whose lines are whose. Only the items' new states tell
+    which of the user's own records are stranded.
     """
     me = OWNER.get(db)
-    comments = [
+    void_ids = {version.id for version in void_versions}
+    items = sorted({version.item_id for version in void_versions})
+    refresh_stale_items(db)
+    counted_ids = set[Cid]()
+    for item in items:
+        own_versions = _read_records(db, item, ITEM_KIND_LIST, me)
+        written = [stored for stored in own_versions if stored.record.id not in void_ids]
+        cowritten = _cowritten_versions(db, item, me)
+        if written or cowritten:
+            lost = [stored for stored in cowritten if stored.record.id in void_ids]
+            _save_copies(db, item, removal, lost, with_versions=True)
+            counted_ids.update(stored.record.id for stored in (*written, *cowritten) if stored.shown)
+    yield
+    for item in items:
+        versions = _read_records(db, item, ITEM_KIND_LIST)
+        if uncounted := [
+            stored for stored in versions if stored.record.id in counted_ids and not stored.shown
+        ]:
+            _save_copies(db, item, removal, uncounted, with_versions=False)
+        if not state_of(db, item).heads and not successor_items(db, item):
+            _save_stranded_remarks(db, item, removal, _read_records(db, item, "'comment', 'share'", me))
+
+
+def _save_stranded_remarks(
+    db: sqlite3.Connection, item: Cid, cause: Record, remarks: Sequence[StoredRecord]
+) -> None:
+    """Copy remarks that are in no list. They are not deleted, so each is marked and copied only once."""
+    unsaved = [
         stored
-        for stored in _read_records(db, notice.item_id, "'comment'", me)
+        for stored in remarks
         if stored.shown and not SAVED_MOVED_COMMENT.of(stored.record.id).exists(db)
     ]
-    if notice.author == me or not comments:
-        return
-    _save_copies(db, notice, comments, with_versions=False)
-    for comment in comments:
-        SAVED_MOVED_COMMENT.of(comment.record.id).put(db, b"")
+    if unsaved:
+        _save_copies(db, item, cause, unsaved, with_versions=False)
+    for remark in unsaved:
+        SAVED_MOVED_COMMENT.of(remark.record.id).put(db, b"")
 
 
 def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]) -> None:
@@ -199,7 +239,11 @@ def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]
     )
     if lost or loses_base:
         _save_copies(
-            db, drop, lost, with_versions=loses_base or any(stored.record.is_item for stored in lost)
+            db,
+            drop.item_id,
+            drop,
+            lost,
+            with_versions=loses_base or any(stored.record.is_item for stored in lost),
         )
 
 
@@ -209,9 +253,8 @@ def has_kept_tables(db: sqlite3.Connection) -> bool:
 
 
 def _save_copies(
-    db: sqlite3.Connection, cause: Record, lost: Sequence[StoredRecord], *, with_versions: bool
+    db: sqlite3.Connection, item: Cid, cause: Record, lost: Sequence[StoredRecord], *, with_versions: bool
 ) -> None:
-    item = cause.item_id
     me = OWNER.get(db)
     refresh_stale_items(db)
     readable_version_ids = state_of(db, item).readable_versions
@@ -242,9 +285,11 @@ def _save_copies(
                 "INSERT OR IGNORE INTO kept_block SELECT cid, ? FROM block_use WHERE record = ?",
                 (record.id, stored.rowid),
             )
-    db.execute(
-        "INSERT OR IGNORE INTO kept_record VALUES (?, ?, ?, NULL, 0, NULL)", (cause.id, item, cause.block)
-    )
+    # A device's removal belongs to no item, so `saved_records` reads its original.
+    if cause.item == item:
+        db.execute(
+            "INSERT OR IGNORE INTO kept_record VALUES (?, ?, ?, NULL, 0, NULL)", (cause.id, item, cause.block)
+        )
 
 
 def _read_records(
@@ -287,10 +332,12 @@ def has_lost_records(db: sqlite3.Connection) -> bool:
 
 
 def saved_records(db: sqlite3.Connection, item: Cid) -> list[SavedRecord]:
-    """Read the copies of one item's records, oldest first."""
+    """Read the copies of one item's records, and any device removal that caused them, oldest first."""
     rows = db.execute(
         "SELECT block, cause, current, EXISTS (SELECT 1 FROM kept_block WHERE version = id), borrowed"
-        " FROM kept_record WHERE item = ?",
+        " FROM kept_record WHERE item = ?1"
+        " UNION ALL SELECT block, NULL, 0, 0, NULL FROM record"
+        " WHERE id IN (SELECT cause FROM kept_record WHERE item = ?1) AND +item IS NULL",
         (item,),
     )
     copies = [
