@@ -26,10 +26,16 @@ def restore_from_trash(life: Life, at: Computer) -> None:
     life.wrote(at, item["item"], life.readers(at, item), copies=life.shown_words(item))
 
 
+def _words_left_behind(life: Life, at: Computer, item: Any) -> set[Word]:
+    """Return the words of the old items that an item has replaced. These are deleted with it."""
+    old_items = filter(None, (at.get(f"items/{notice}?fetch=0") for notice in item["earlier"]))
+    return {word for old in old_items for word in life.ledger.of_item(old["item"])}
+
+
 @act(3)
 def retract(life: Life, at: Computer) -> None:
     item = life.pick_item(at, is_by(at))
-    words = life.all_words(at, item)
+    words = life.all_words(at, item) | _words_left_behind(life, at, item)
     life.send(at, "POST", "retract", items=[item["item"]], archive=True, anyway=True)
     life.removed(at, item, words)
 
@@ -65,9 +71,10 @@ def delete_comment(life: Life, at: Computer) -> None:
 def erase_item(life: Life, at: Computer) -> None:
     item = life.pick_item(at, life.in_team, among=at.listed("trash"))
     words = life.all_words(at, item)
+    left_behind = _words_left_behind(life, at, item)
     is_complete = _has_arrived(life, at, item)
     reply = life.send(at, "DELETE", f"items/{item['item']}?others=1")
-    life.removed(at, item, words)
+    life.removed(at, item, words | left_behind)
     if item["admin"] and is_complete and reply["act"] == "erased":
         lines = [word for word in words if word.role in (Role.LINE, Role.COMMENT)]
         _expect_erased(life, at, item, {word for word in lines if word.items == {item["item"]}})
