@@ -14,6 +14,8 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import patch_of
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
+from pknd.formats.capture.syntax.code_quotes import in_code_fence, quote_as_code
+from pknd.formats.capture.syntax.org import text_syntax
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.carry_over import parse_stored_text
 from pknd.social.trust.own_circles import PRIVATE
@@ -61,7 +63,7 @@ def history_drafts(
                 _format_section(
                     f"Version {numbers_by_version[version.record.id]}",
                     version.record,
-                    text,
+                    quote_as_code(text, _syntax_of(version.record)),
                     people.name(version.record.author)[0],
                 )
             )
@@ -90,13 +92,19 @@ def comment_section(comment: Record, text: str, name: str) -> str:
     """Format a comment as a section of a Markdown note, with the whole diff if it is a suggestion."""
     # The text of a suggestion describes only its first changes.
     diff = f"\n\n{patch.diff}" if (patch := patch_of(comment)) else ""
-    return _format_section("Comment", comment, text + diff, name)
+    return _format_section("Comment", comment, in_code_fence(text + diff), name)
 
 
-def _format_section(heading: str, record: Record, text: str, name: str) -> str:
-    """Format one old version or comment as a section of a Markdown note."""
+def _syntax_of(version: Record) -> str | None:
+    body = body_of(version)
+    return text_syntax(body.payload.type, body.name) if body.payload else None
+
+
+def _format_section(heading: str, record: Record, code: str, name: str) -> str:
+    """Format one old version or comment as a section of a Markdown note.
+
+    It is quoted as code, so that its links and tags do not count as the user's.
+    """
     day = datetime.fromtimestamp(record.time / 1000, UTC).date()
     name = re.sub(r"[^\w .-]", "", name)
-    # Quoted as code, so that its links and tags do not count as the user's.
-    fence = "`" * max([3, *(len(backtick_run) + 1 for backtick_run in re.findall("`+", text))])
-    return f"\n## {heading} by {name}, {day}\n\n{fence}\n{text.rstrip()}\n{fence}\n"
+    return f"\n## {heading} by {name}, {day}\n\n{code}\n"
