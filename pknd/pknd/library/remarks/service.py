@@ -22,6 +22,7 @@ from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, sent_from_fields
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Share, Tagging
 from pkn_protocol.records.quotes import (
     RESOLVED,
@@ -38,7 +39,7 @@ from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.secrets.addresses import private_url_reason
 from pknd.formats.capture.secrets.contents import find_secret_in_content
 from pknd.formats.capture.syntax.comments import MARKDOWN
-from pknd.library.contents.hidden_comments import restore_hidden_comments, split_hidden_comments
+from pknd.library.contents.hidden_comments import split_hidden_comments
 from pknd.library.links.mentions import (
     comment_mentions,
     without_petnames,
@@ -57,6 +58,7 @@ from pknd.library.references import find_item, find_record, find_with_state
 from pknd.library.remarks.conversation import warn_of_ended_mark
 from pknd.library.remarks.note_warnings import warn_of_comment_on_note
 from pknd.library.remarks.onward import onward_notices, read_other_side
+from pknd.library.remarks.own_text import overtaken_edits, own_comment_text
 from pknd.library.remarks.quotes import QuoteService
 from pknd.library.remarks.resolving import first_of_thread, latest_mark_ids, thread_marks
 from pknd.library.remarks.seen_readers import check_readers_unchanged
@@ -307,9 +309,7 @@ class RemarkService:
                 current_version(db, record.item_id) or find_record(db, cid_text(record.item_id), follow=False)
             )
         )
-        if text == await self._env.store.read(
-            lambda db: text_without_quote(body, restore_hidden_comments(db, record, body.text))
-        ):
+        if text == await self._env.store.read(lambda db: own_comment_text(db, record)):
             reply = self.build_reply(record, item, unchanged=True)
         else:
             notes = await self._env.store.read(lambda db: warn_of_ended_mark(db, self._people.view, record))
@@ -517,6 +517,9 @@ class RemarkService:
         # The first version's id identifies the remark. The current version is listed too, so that a clock
         # that was set back does not hide the change.
         replaces = () if previous is None else tuple(dict.fromkeys((first_version_id(previous), previous.id)))
+        if previous is not None and kind == "comment":
+            overtaken = await self._env.store.read(partial(overtaken_edits, comment=previous))
+            replaces = (*replaces, *(edit.id for edit in overtaken if edit.id not in replaces))[:REPLACES]
         preconditions = [not_ended_or_erased(state, target.record.id)]
         draft = UnsignedRecord(
             kind, readers, state.item, replaces, body=body, hidden=hidden, preconditions=preconditions

@@ -18,11 +18,11 @@ from pkn_protocol.control.verdicts import MARK_TEXTS
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.quotes import is_resolved, text_without_quote
-from pknd.library.contents.hidden_comments import restore_hidden_comments
 from pknd.library.links.mention_names import mentions_in
 from pknd.library.remarks.answer_notes import keeper_and_carrier, label_speaker, origin_of, speaker_of
 from pknd.library.remarks.conversation import add_conversation_details, describe_conversation
 from pknd.library.remarks.erased_quotes import QuoteFilter
+from pknd.library.remarks.own_text import own_comment_text
 from pknd.library.remarks.quotes import to_api_quote
 from pknd.library.remarks.resolving import thread_marks
 from pknd.library.remarks.sent_notes import describe_other_readers, list_sent_copies
@@ -86,14 +86,11 @@ def describe_comments(
         about = record.body.about
         is_reply = about in parent_ids and about != record.item
         voucher = view.introducers.get(author)
-        text = (
-            restore_hidden_comments(db, record, record.body.text) if author == view.me else record.body.text
-        )
         comment = Comment(
             cid_text(comment_id),
             *author_labels[author],
             first_times.get(comment_id, record.time),
-            text_without_quote(record.body, text),
+            own_comment_text(db, record) if author == view.me else text_without_quote(record.body),
             own=author == view.me,
             reply_to=cid_text(first_ids.get(about, about)) if is_reply else None,
             distance=view.distance(author, record.audience),

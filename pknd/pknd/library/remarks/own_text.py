@@ -1,0 +1,55 @@
+"""The text of a comment as its writer sees it.
+
+If two of her computers edit a comment at once, readers get the later edit. She also sees the earlier one, as
+a hidden comment, until her next edit replaces both.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.quotes import text_without_quote
+from pkn_protocol.records.referrals import original_of
+from pknd.formats.capture.syntax.code_quotes import as_markdown_comment
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.contents.hidden_comments import restore_hidden_comments
+from pknd.storage.store.records.discussion.remarks import find_remark_versions, first_version_id
+from pknd.storage.store.records.lookup import get_by_rowid
+
+
+def overtaken_edits(db: sqlite3.Connection, comment: Record) -> list[Record]:
+    """List the earlier edits of a comment that other computers made, and that no version replaces."""
+    if comment.kind != "comment" or not comment.replaces or original_of(comment) is not None:
+        return []
+    rows = find_remark_versions(db, first_version_id(comment), comment.author)
+    versions = (get_by_rowid(db, rowid) for rowid, _, _ in rows)
+    current = (version.record for version in versions if version and version.shown)
+    return [
+        edit
+        for edit in current
+        if edit.by != comment.by and (edit.time, edit.id) < (comment.time, comment.id)
+    ]
+
+
+def own_comment_text(db: sqlite3.Connection, comment: Record) -> str:
+    """Return the text of the user's comment without its quote, and with all that only she may see."""
+    text = _typed_text(db, comment)
+    for edit in overtaken_edits(db, comment):
+        if (other_text := _typed_text(db, edit)) not in text:
+            text = _with_hidden(text, f"On another computer you wrote: {other_text}")
+    return text
+
+
+def _typed_text(db: sqlite3.Connection, comment: Record) -> str:
+    if not isinstance(body := comment.body, Comment):
+        return ""
+    return text_without_quote(body, restore_hidden_comments(db, comment, body.text))
+
+
+def _with_hidden(text: str, words: str) -> str:
+    """Add hidden words at the end of a text, or at its top if unclosed code would expose them."""
+    hidden = as_markdown_comment(words)
+    appended = f"{text}\n\n{hidden}"
+    is_hidden = without_comments(appended).strip() == without_comments(text).strip()
+    return appended if is_hidden else f"{hidden}\n{text}"
