@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from itertools import combinations
 from typing import Any
 
+from pknd.formats.capture.syntax.comments import without_comments
 from tests.life.common import markers_on_disk
 from tests.life.whole.computer import Computer
 from tests.life.whole.ledger import Group, Role, Word, team
@@ -207,6 +208,7 @@ class Meeting:
             "folder": item["folder"],
             "is_trashed": bool(item["trashed"]),
             "comments": sorted(
-                (comment["id"], shared_words(comment["text"])) for comment in item["comments"]
+                (comment["id"], shared_words(without_comments(comment["text"])))
+                for comment in item["comments"]
             ),
         }

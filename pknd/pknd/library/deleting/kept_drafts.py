@@ -17,6 +17,7 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import HANDLE_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.syntax.code_quotes import as_markdown_comment, in_code_fence, quote_as_code
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.deleting.erased_words import ErasedWorkFinder, is_device_removal
@@ -35,17 +36,18 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
     The user's texts and comments go into one note. Each of the user's files becomes a separate item.
     """
     files = [_draft_file_copy(finder, version) for version in finder.files()]
-    texts = [
-        text if kind == MARKDOWN else _wrap_in_code_fence(text) for text, kind in finder.retracted_texts()
-    ]
+    retracted_texts = finder.retracted_texts()
+    texts = [text if syntax == MARKDOWN else quote_as_code(text, syntax) for text, syntax in retracted_texts]
     comments = finder.comments()
     sections = [*texts[:1], *(f"## Another version\n\n{text}" for text in texts[1:])]
     if lines := finder.own_lines():
-        sections.append(f"## Your lines\n\n{_wrap_in_code_fence(lines)}")
+        sections.append(f"## Your lines\n\n{in_code_fence(lines)}")
     sections += [f"## Your title\n\n{title}" for title in finder.own_titles() if title not in lines]
     sections += [f"## Your comment\n\n{text}" for text in comments]
     if hidden := [
-        comment for comment in finder.hidden_comments() if not any(comment in text for text in texts)
+        as_markdown_comment(comment)
+        for comment in finder.hidden_comments()
+        if not any(comment in text for text, _ in retracted_texts)
     ]:
         sections.append("## Your hidden comments\n\nThe editor shows them.\n\n" + "\n\n".join(hidden))
     if not sections:
@@ -69,7 +71,8 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
 def draft_typing_copy(item: Cid, title: str | None, passages: Sequence[str]) -> UnsignedVersion:
     """Draft a private note that saves the user's unpublished typing when a page is moved or erased."""
     origin = "> You had not published these words when their page was moved or had text erased."
-    text = "\n\n".join((f"{origin} This copy is private.", *map(_wrap_in_code_fence, passages))) + "\n"
+    quotes = (quote_as_code(passage, MARKDOWN) for passage in passages)
+    text = "\n\n".join((f"{origin} This copy is private.", *quotes)) + "\n"
     title = private_copy_title(title, item)
     parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
     return UnsignedVersion(parsed, PRIVATE, is_by_others=True, is_rescued=True).with_fields(
@@ -120,9 +123,3 @@ def private_copy_title(title: str | None, item: Cid) -> str:
 
 def _copy_dedup_key(parts: Iterable[bytes]) -> bytes:
     return blake2b(b"".join(parts), digest_size=HANDLE_BYTES, person=b"pkn kept words").digest()
-
-
-def _wrap_in_code_fence(text: str) -> str:
-    """Wrap text in a Markdown code fence, so that an unclosed `<!--` in it cannot hide what follows."""
-    fence = "`" * max([3, *(len(backtick_run) + 1 for backtick_run in re.findall("`+", text))])
-    return f"{fence}\n{text.rstrip()}\n{fence}"
