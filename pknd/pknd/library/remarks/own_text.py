@@ -15,16 +15,14 @@ from pknd.formats.capture.syntax.code_quotes import as_markdown_comment
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.hidden_comments import restore_hidden_comments
 from pknd.storage.store.records.discussion.remarks import find_remark_versions, first_version_id
-from pknd.storage.store.records.lookup import get_by_rowid
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 
 
 def overtaken_edits(db: sqlite3.Connection, comment: Record) -> list[Record]:
     """List the earlier edits of a comment that other computers made, and that no version replaces."""
     if comment.kind != "comment" or not comment.replaces or original_of(comment) is not None:
         return []
-    rows = find_remark_versions(db, first_version_id(comment), comment.author)
-    versions = (get_by_rowid(db, rowid) for rowid, _, _ in rows)
-    current = (version.record for version in versions if version and version.shown)
+    current = (version.record for version in _versions_of(db, comment) if version.shown)
     return [
         edit
         for edit in current
@@ -35,10 +33,20 @@ def overtaken_edits(db: sqlite3.Connection, comment: Record) -> list[Record]:
 def own_comment_text(db: sqlite3.Connection, comment: Record) -> str:
     """Return the text of the user's comment without its quote, and with all that only she may see."""
     text = _typed_text(db, comment)
-    for edit in overtaken_edits(db, comment):
-        if (other_text := _typed_text(db, edit)) not in text:
+    if not (edits := overtaken_edits(db, comment)):
+        return text
+    # A merge of two feed entries repeats a comment in a new version, which is no edit.
+    replaced = {_typed_text(db, old.record) for old in _versions_of(db, comment) if not old.shown}
+    for edit in edits:
+        other_text = _typed_text(db, edit)
+        if other_text not in replaced and other_text not in text:
             text = _with_hidden(text, f"On another computer you wrote: {other_text}")
     return text
+
+
+def _versions_of(db: sqlite3.Connection, comment: Record) -> list[StoredRecord]:
+    rows = find_remark_versions(db, first_version_id(comment), comment.author)
+    return [version for rowid, _, _ in rows if (version := get_by_rowid(db, rowid))]
 
 
 def _typed_text(db: sqlite3.Connection, comment: Record) -> str:
