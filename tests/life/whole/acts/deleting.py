@@ -32,11 +32,19 @@ def _words_left_behind(life: Life, at: Computer, item: Any) -> set[Word]:
     return {word for old in old_items for word in life.ledger.of_item(old["item"])}
 
 
+def _note_deleted_files(life: Life, at: Computer, reply: Any) -> None:
+    """Note the attachments that went with an item. Their comments go with them."""
+    for file in reply.get("attachments", ()):
+        if file["outcome"] == "retracted":
+            life.deleted(at, life.ledger.of_item(file["id"]))
+
+
 @act(3)
 def retract(life: Life, at: Computer) -> None:
     item = life.pick_item(at, is_by(at))
     words = life.all_words(at, item) | _words_left_behind(life, at, item)
-    life.send(at, "POST", "retract", items=[item["item"]], archive=True, anyway=True)
+    reply = life.send(at, "POST", "retract", items=[item["item"]], archive=True, anyway=True)
+    _note_deleted_files(life, at, reply)
     life.removed(at, item, words)
 
 
@@ -44,7 +52,7 @@ def retract(life: Life, at: Computer) -> None:
 def drop_old_versions(life: Life, at: Computer) -> None:
     item = life.pick_item(at, is_text, is_by(at))
     old = life.all_words(at, item) - life.carried_words(at, item) - life.ledger.find(item["comments"])
-    life.send(at, "DELETE", f"items/{item['item']}/history")
+    _note_deleted_files(life, at, life.send(at, "DELETE", f"items/{item['item']}/history"))
     life.wrote(at, item["item"], copies=life.shown_words(item))
     life.deleted(at, old)
 
@@ -74,6 +82,7 @@ def erase_item(life: Life, at: Computer) -> None:
     left_behind = _words_left_behind(life, at, item)
     is_complete = _has_arrived(life, at, item)
     reply = life.send(at, "DELETE", f"items/{item['item']}?others=1")
+    _note_deleted_files(life, at, reply)
     life.removed(at, item, words | left_behind)
     if item["admin"] and is_complete and reply["act"] == "erased":
         lines = [word for word in words if word.role in (Role.LINE, Role.COMMENT)]
