@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import sqlite3
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import Item, Record
+from pknd.library.deleting.kept_history import history_drafts, old_versions_and_comments
 from pknd.library.editing.copies import draft_copy, load_content, replace_item_ids
 from pknd.library.editing.placing import draft_trashing
 from pknd.library.links.tables import choose_link_targets
@@ -34,10 +36,12 @@ class AttachmentNarrower:
     that links to the copy.
     """
 
-    def __init__(self, store: Store, publisher: Publisher) -> None:
+    def __init__(self, store: Store, publisher: Publisher, now: int) -> None:
         self._store = store
         self._publisher = publisher
+        self._now = now
         self._attachment_copies: list[SignedDraft] = []
+        self._history_notes: list[SignedDraft] = []
         self._records_by_note: dict[Cid, Sequence[SignedDraft | UnsignedRecord]] = {}
         self.new_ids: dict[Cid, Cid] = {}
 
@@ -46,6 +50,7 @@ class AttachmentNarrower:
         return [
             *self._attachment_copies,
             *(record for records in self._records_by_note.values() for record in records),
+            *self._history_notes,
         ]
 
     def add(self, attachment: AttachmentPlan, audience: str) -> None:
@@ -57,12 +62,25 @@ class AttachmentNarrower:
         copy = self._publisher.sign_file(
             replace(draft, is_attached=True).with_fields(links=attachment.item.links)
         )
-        new_ids = self.new_ids | {attachment.stored.record.item_id: copy.record.id}
+        old_id = attachment.stored.record.item_id
+        history_notes = self._publisher.sign_all(
+            self._store.read_blocking(partial(self._draft_history, item=old_id, copy=copy.record))
+        )
+        new_ids = self.new_ids | {old_id: copy.record.id}
         self._records_by_note |= {
             note.record.item_id: self._relink_note(note.record.item_id, new_ids) for note in attachment.notes
         }
         self._attachment_copies.append(copy)
+        self._history_notes += history_notes
         self.new_ids = new_ids
+
+    def _draft_history(self, db: sqlite3.Connection, item: Cid, copy: Record) -> list[UnsignedVersion]:
+        """Draft the notes that a move would write, if the user's own comments go with the original."""
+        people = self._publisher.people
+        _, comments = old_versions_and_comments(db, item, self._now)
+        if not any(comment.record.author == people.me for comment in comments):
+            return []
+        return history_drafts(db, self._store.files, item, copy, people, self._now)
 
     def _relink_note(self, item: Cid, new_ids: Mapping[Cid, Cid]) -> Sequence[SignedDraft | UnsignedRecord]:
         state = self._store.read_blocking(partial(state_of, item=item))

@@ -256,7 +256,7 @@ class Retractor:
         id.
         """
         store = self._env.store
-        attachment_narrower = AttachmentNarrower(self._env.store, self._publisher)
+        attachment_narrower = AttachmentNarrower(self._env.store, self._publisher, self._env.now())
         retractions = []
         kept_attachments = {}
         for attachment in (
