@@ -128,9 +128,10 @@ class Meeting:
     def _awaits_acceptance(self, word: Word) -> bool:
         """Work that crossed its writer's demotion is withheld, and is owed once an admin accepts it."""
         return any(
-            word.text in self._disks[computer] and not word.items.isdisjoint(self._views[computer].withheld)
+            word.text in self._disks[computer] or word in self._ledger.find(computer.stored_texts(item))
             for computer in self._beliefs
             if computer.person == word.writer
+            for item in word.items & self._views[computer].withheld
         )
 
     def _remains(self) -> Iterator[Doubt]:

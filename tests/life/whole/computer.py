@@ -11,6 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 import pkn_client
 from pkn_client.client import Client
+from pkn_protocol.records.ids import parse_cid
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.lookup import stored_versions
 from tests.support.inside_node import Background, InsideNode
 
 if TYPE_CHECKING:
@@ -136,6 +139,16 @@ class Computer(InsideNode):
         except pkn_client.Error as error:
             assert error.code != _DAMAGED, f"{self} fails at the content of {item}: {error}"
             return ""
+
+    def stored_texts(self, item: str) -> list[str | None]:
+        """Read an item's versions from the store, where their texts may be encrypted."""
+        store = self.inside.env.store
+        return store.read_blocking(
+            lambda db: [
+                read_text(db, store.files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+                for version in stored_versions(db, parse_cid(item))
+            ]
+        )
 
     def listed(self, *options: str) -> list[Any]:
         """List the items, and also those that each option, such as `trash`, brings."""
