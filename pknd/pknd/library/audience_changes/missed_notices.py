@@ -37,7 +37,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.deleting.kept_copies import KeptCopy, register_copy
-from pknd.storage.store.records.deleting.kept_records import save_comments_after_move
+from pknd.storage.store.records.deleting.kept_records import save_words_after_move
 from pknd.storage.store.records.items.audience_changes import (
     mark_notice_checked,
     replacement_or_trashed,
@@ -172,7 +172,7 @@ class MissedNotices:
 
 
 def _finish_check(db: sqlite3.Connection, cid: Cid) -> None:
-    """Have the user's comments on the old item saved, unless a new item leads to them."""
+    """Have the user's words on the old item saved, unless a new item leads to them."""
     mark_notice_checked(db, cid)
     if (notice := get_record(db, cid)) is None:
         return
@@ -181,7 +181,7 @@ def _finish_check(db: sqlite3.Connection, cid: Cid) -> None:
         return
     has_new_item = successor_items(db, item) or replacement_or_trashed(db, item)
     if not has_new_item and not _is_undone(load_full_history(db, item), cid):
-        save_comments_after_move(db, notice.record)
+        save_words_after_move(db, notice.record)
 
 
 def _is_undone(history: VersionHistory, notice: Cid) -> bool:

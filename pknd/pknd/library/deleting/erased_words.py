@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from itertools import takewhile
 
+from pkn_protocol.control.items import MAX_COPIED_BYTES
 from pkn_protocol.control.verdicts import mark_note
 from pkn_protocol.pages.history import VersionHistory, authors_of, body_of, mergeable_type
 from pkn_protocol.pages.rules import is_move_notice
@@ -20,7 +21,8 @@ from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, about_of, inserted, read_insertions
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.records.model import Comment, DeviceRetraction, Record, Share
+from pkn_protocol.records.model import Comment, DeviceRetraction, Payload, Record, Share
+from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.quotes import THREAD_MARK_TEXTS, text_without_quote
 from pkn_protocol.records.referrals import (
     is_automatic,
@@ -39,7 +41,8 @@ from pkn_protocol.text.matching import TooDifferent
 from pknd.formats.capture.syntax.org import text_syntax
 from pknd.library.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_payload, read_text
 from pknd.storage.store.records.deleting.kept_records import SavedRecord
 from pknd.storage.store.records.deleting.seen_versions import read_seen
 from pknd.storage.store.records.items.audience_changes import successor_items
@@ -48,6 +51,8 @@ from pknd.storage.store.records.lookup import StoredRecord, get_record
 
 _METADATA_LINE_COUNT = 2
 """Number of entries at the start of the result of `_lines` that hold the title and the file name."""
+_FILE_LINE = 3
+"""The first line of a text in the result of `_lines`. Among borrowed lines, it stands for a whole file."""
 
 
 class ErasedWorkFinder:
@@ -199,15 +204,31 @@ class ErasedWorkFinder:
         known_payloads = {body_of(head.record).payload for head in heads if head}
         uploads = []
         for version in reversed(self._lost_versions):
-            payload, ancestors = body_of(version).payload, self._ancestors(version)
-            is_own = all(
-                ancestor.author == self._me or body_of(ancestor).payload != payload for ancestor in ancestors
-            )
+            payload = body_of(version).payload
             is_file = self._backups[version.id].has_content and not mergeable_type(version)
-            if is_file and is_own and payload not in known_payloads:
+            if is_file and not self._has_others_file(version) and payload not in known_payloads:
                 uploads.append(version)
                 known_payloads.add(payload)
         return uploads
+
+    def read_file(self, payload: Payload) -> bytes | None:
+        """Read one of the `files`. Return None if it is too large to copy, or can no longer be read."""
+        if payload.size > MAX_COPIED_BYTES:
+            return None
+        try:
+            return read_payload(self._db, self._files, payload)
+        except (LookupError, OriginalChanged, BadManifest, BadChunk):
+            return None
+
+    def _has_others_file(self, version: Record) -> bool:
+        """Tell whether a version only repeats a file that another person uploaded."""
+        payload = body_of(version).payload
+        if payload is None or mergeable_type(version):
+            return False
+        sources = [ancestor for ancestor in self._ancestors(version) if body_of(ancestor).payload == payload]
+        return any(source.author != self._me for source in sources) or any(
+            _FILE_LINE in (self._backups[source.id].borrowed_lines or ()) for source in (version, *sources)
+        )
 
     def own_field(self, version: Record, value: str | None) -> str | None:
         """Return `value`, a version's title or file name, if the user certainly wrote it, or else None."""
@@ -249,6 +270,7 @@ class ErasedWorkFinder:
         deleted_ids = {cid for cid in self._history.versions if get_record(self._db, cid) is None}
         return self._find_versions_with_my_lines() | {
             cid: [number for number, line in enumerate(self._lines(version)) if line.strip() in others_lines]
+            + ([_FILE_LINE] if self._has_others_file(version) else [])
             for cid, version in self._history.versions.items()
             if self._me in authors_of(version)
             and cid not in deleted_ids
@@ -281,11 +303,13 @@ class ErasedWorkFinder:
     def _keeps_only_own_lines(self, version: Record) -> bool:
         """Tell whether only the user's own lines of a retracted version are kept, and not its whole text.
 
-        That is so if another person moved the item out of its circle, or retracted an item of no circle.
+        That is so if another person moved the item to other readers, or retracted an item of no circle.
         It is so too for a withdrawn copy of another person's note, and after a device's removal.
         """
         deleting_record = self.deletion_of(version)
         if is_device_removal(deleting_record) or (is_automatic(deleting_record) and self._copied_notes):
+            return True
+        if is_move_notice(deleting_record):
             return True
         is_outside_circles = name_in(version.audience or "") is None
         return deleting_record.author != self._me and (is_outside_circles or "ended" in deleting_record.extra)

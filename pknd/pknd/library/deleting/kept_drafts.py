@@ -35,7 +35,8 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
 
     The user's texts and comments go into one note. Each of the user's files becomes a separate item.
     """
-    files = [_draft_file_copy(finder, version) for version in finder.files()]
+    file_copies = [_draft_file_copy(finder, version) for version in finder.files()]
+    files = [copy for copy in file_copies if copy is not None]
     retracted_texts = finder.retracted_texts()
     texts = [text if syntax == MARKDOWN else quote_as_code(text, syntax) for text, syntax in retracted_texts]
     comments = finder.comments()
@@ -50,6 +51,8 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
         if not any(comment in text for text, _ in retracted_texts)
     ]:
         sections.append("## Your hidden comments\n\nThe editor shows them.\n\n" + "\n\n".join(hidden))
+    if len(files) < len(file_copies):
+        sections.append("## Your file\n\npkn could not keep a file of yours: it was too large or unreadable.")
     if not sections:
         return files
     text = (
@@ -93,7 +96,7 @@ def _format_erased_by_line(lost_record: Record, finder: ErasedWorkFinder, people
         for label in (people.label(eraser), audience_label(people, lost_record.audience or PUBLIC))
     )
     if is_move_notice(finder.deletion_of(lost_record)):
-        return f"> {name} moved this page, and the new one had not reached you. This copy is private."
+        return f"> {name} moved this page, and you do not have the new one. This copy is private."
     if name_in(lost_record.audience or "") is None:
         return f"> {name} took back the item on which you wrote this. This copy is private."
     if finder.deletion_of(lost_record).extra.get("ended") == ENDED_MOVED:
@@ -101,14 +104,20 @@ def _format_erased_by_line(lost_record: Record, finder: ErasedWorkFinder, people
     return f"> {name} erased this from {circle}. This copy is private."
 
 
-def _draft_file_copy(finder: ErasedWorkFinder, version: Record) -> UnsignedVersion:
+def _draft_file_copy(finder: ErasedWorkFinder, version: Record) -> UnsignedVersion | None:
+    """Draft a private copy of a deleted file, or return None if it cannot be copied."""
     body = body_of(version)
     title = private_copy_title(finder.own_field(version, body.title), finder.item)
     kind, size = (body.payload.type, body.payload.size) if body.payload else ("", 0)
     parsed = ParsedContent(ItemKind.FILE, title, kind, size=size, name=finder.own_field(version, body.name))
-    return UnsignedVersion(parsed, PRIVATE, same_content_as=version, is_rescued=True).with_fields(
+    draft = UnsignedVersion(parsed, PRIVATE, is_rescued=True).with_fields(
         handle=_copy_dedup_key([version.id])
     )
+    if body.payload is None or body.payload.key is not None:
+        return replace(draft, same_content_as=version)
+    # A private item cannot share the blocks of a public file, which are not encrypted.
+    data = finder.read_file(body.payload)
+    return None if data is None else replace(draft, parsed=replace(parsed, data=data))
 
 
 def private_copy_title(title: str | None, item: Cid) -> str:

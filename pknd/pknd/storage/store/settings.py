@@ -167,7 +167,7 @@ ENCLOSING_COMMENT = Setting("enclosed-by:", BYTES)
 SAVED_MISSED_VERSION = Setting("missed:", BYTES)
 """The versions that missed a move, and of which this device has made a draft or a private copy."""
 SAVED_MOVED_COMMENT = Setting("moved-comment:", BYTES)
-"""The user's comments that this device has copied, because their item moved out of sight or is void."""
+"""The user's records that this device has copied, because their item moved out of sight or is void."""
 CLOCK_TRIAL = Setting("clock-trial", JSON)
 """A time at which records had expired, and for how many ms the daemon has run since its clock showed that."""
 SKIPPED_QUESTION = Setting("skipped:", _flag_codec(b"1"))  # by question: the user has said "Not me"

@@ -40,6 +40,7 @@ from pknd.storage.store.records.lookup import (
     ITEM_KIND_LIST,
     StoredRecord,
     decode_stored,
+    earlier_notices,
     get_record,
     stored_from_row,
 )
@@ -112,12 +113,32 @@ def _is_lost_with_note(own_record: Record, retraction: Record) -> bool:
     return not is_copy_of_others and own_record.id not in (read_seen(retraction) or ())
 
 
-def save_comments_after_move(db: sqlite3.Connection, notice: Record) -> None:
-    """Copy the user's comments on an item that another person's "This has moved" notice has ended."""
+def check_old_items_again(db: sqlite3.Connection, item: Cid) -> None:
+    """Queue the notices of the old items that have the user's words, before their successor `item` goes."""
     me = OWNER.get(db)
-    if notice.author != me:
-        comments = _read_records(db, notice.item_id, "'comment'", me)
-        _save_stranded_remarks(db, notice.item_id, notice, comments)
+    for notice in earlier_notices(db, item):
+        if notice.record.author != me and _read_words(db, notice.record.item_id, me):
+            db.execute("INSERT OR IGNORE INTO unchecked_notice VALUES (?)", (notice.rowid,))
+
+
+def save_words_after_move(db: sqlite3.Connection, notice: Record) -> None:
+    """Copy the user's comments on an item that another person's "This has moved" notice has ended.
+
+    If the new item was deleted, copy the user's versions too.
+    """
+    me = OWNER.get(db)
+    if notice.author == me:
+        return
+    query = "SELECT 1 FROM retracted WHERE item = ? AND owner"
+    is_deleted = any(db.execute(query, (new_item,)).fetchone() for new_item in body_of(notice).links)
+    words = [
+        stored for stored in _read_words(db, notice.item_id, me) if is_deleted or not stored.record.is_item
+    ]
+    _save_stranded_records(db, notice.item_id, notice, words)
+
+
+def _read_words(db: sqlite3.Connection, item: Cid, me: bytes | None) -> list[StoredRecord]:
+    return [*_read_records(db, item, f"{ITEM_KIND_LIST}, 'comment'", me), *_cowritten_versions(db, item, me)]
 
 
 @contextmanager
@@ -150,22 +171,22 @@ def saving_work_on_void_versions(
         ]:
             _save_copies(db, item, removal, uncounted, with_versions=False)
         if not state_of(db, item).heads and not successor_items(db, item):
-            _save_stranded_remarks(db, item, removal, _read_records(db, item, "'comment', 'share'", me))
+            _save_stranded_records(db, item, removal, _read_records(db, item, "'comment', 'share'", me))
 
 
-def _save_stranded_remarks(
-    db: sqlite3.Connection, item: Cid, cause: Record, remarks: Sequence[StoredRecord]
+def _save_stranded_records(
+    db: sqlite3.Connection, item: Cid, cause: Record, records: Sequence[StoredRecord]
 ) -> None:
-    """Copy remarks that are in no list. They are not deleted, so each is marked and copied only once."""
+    """Copy records that are in no list. They are not deleted, so each is marked and copied only once."""
     unsaved = [
         stored
-        for stored in remarks
+        for stored in records
         if stored.shown and not SAVED_MOVED_COMMENT.of(stored.record.id).exists(db)
     ]
     if unsaved:
-        _save_copies(db, item, cause, unsaved, with_versions=False)
-    for remark in unsaved:
-        SAVED_MOVED_COMMENT.of(remark.record.id).put(db, b"")
+        _save_copies(db, item, cause, unsaved, with_versions=any(stored.record.is_item for stored in unsaved))
+    for stored in unsaved:
+        SAVED_MOVED_COMMENT.of(stored.record.id).put(db, b"")
 
 
 def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]) -> None:

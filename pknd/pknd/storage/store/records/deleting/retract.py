@@ -17,7 +17,11 @@ from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.records.admission.former_members import waiting_retraction
 from pknd.storage.store.records.deleting.kept_copies import forget_copy
-from pknd.storage.store.records.deleting.kept_records import save_before_retraction, save_signatures
+from pknd.storage.store.records.deleting.kept_records import (
+    check_old_items_again,
+    save_before_retraction,
+    save_signatures,
+)
 from pknd.storage.store.records.deleting.removal import Removal, remove_records
 from pknd.storage.store.records.discussion.remarks import find_remark_versions
 from pknd.storage.store.records.items.hidden_comments import hidden_records_of_rows
@@ -195,6 +199,8 @@ def _delete_retracted(
 ) -> Removal:
     if (retraction := get_record(db, retraction_id)) is not None:
         save_before_retraction(db, retraction.record, is_by_owner=is_owner)
+    if is_owner and author != OWNER.get(db):
+        check_old_items_again(db, item)
     rows = db.execute(
         "SELECT rowid, id, kind FROM record WHERE item = ? AND kind <> 'retraction' AND (author = ? OR ?)",
         (item, author, is_owner),
