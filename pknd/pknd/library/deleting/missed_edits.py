@@ -207,17 +207,27 @@ class MissedEdits:
         )
         # The old page's head only says that it has ended.
         earlier_ids = (self._seen_ids & self._history.versions.keys()).difference(self.state.heads)
-        moved_lines = self._lines_of(self._history.newest(earlier_ids))
+        safe_lines = self._lines_of(self._history.newest(earlier_ids)) | self._lines_replaced_by_user()
         seen = (record for cid, record in self._deleted_records.items() if cid in self._seen_ids)
         return ids_needing_no_copy | {
             record.id
             for record in seen
-            if (self._added_lines(record) <= moved_lines if record.is_item else has_annex)
+            if (self._added_lines(record) <= safe_lines if record.is_item else has_annex)
             and not self._hidden_records(record.id)
         }
 
     def _added_lines(self, version: Record) -> set[str]:
         return self._lines_of([version.id]) - self._lines_of(version.replaces)
+
+    def _lines_replaced_by_user(self) -> set[str]:
+        """Collect the lines that the user took out of the text, and did not write again."""
+        me = self._env.keys.author
+        versions = (record for record in self._deleted_records.values() if record.is_item)
+        lines = set[str]()
+        for version in sorted(versions, key=lambda version: version.time):
+            if version.author == me and self._text(version.id) is not None:
+                lines = (lines | self._lines_of(version.replaces)) - self._lines_of([version.id])
+        return lines
 
     def _lines_of(self, versions: Iterable[Cid]) -> set[str]:
         return {line.strip() for cid in versions for line in (self._text(cid) or "").split("\n")} - {""}
