@@ -17,7 +17,12 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import HANDLE_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
-from pknd.formats.capture.syntax.code_quotes import as_markdown_comment, in_code_fence, quote_as_code
+from pknd.formats.capture.syntax.code_quotes import (
+    as_markdown_comment,
+    as_markdown_section,
+    in_code_fence,
+    quote_as_code,
+)
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.deleting.erased_words import ErasedWorkFinder, is_device_removal
@@ -38,13 +43,13 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
     file_copies = [_draft_file_copy(finder, version) for version in finder.files()]
     files = [copy for copy in file_copies if copy is not None]
     retracted_texts = finder.retracted_texts()
-    texts = [text if syntax == MARKDOWN else quote_as_code(text, syntax) for text, syntax in retracted_texts]
+    texts = [as_markdown_section(text, syntax) for text, syntax in retracted_texts]
     comments = finder.comments()
     sections = [*texts[:1], *(f"## Another version\n\n{text}" for text in texts[1:])]
     if lines := finder.own_lines():
         sections.append(f"## Your lines\n\n{in_code_fence(lines)}")
     sections += [f"## Your title\n\n{title}" for title in finder.own_titles() if title not in lines]
-    sections += [f"## Your comment\n\n{text}" for text in comments]
+    sections += [f"## Your comment\n\n{as_markdown_section(text)}" for text in comments]
     if hidden := [
         as_markdown_comment(comment)
         for comment in finder.hidden_comments()

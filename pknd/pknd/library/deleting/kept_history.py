@@ -14,7 +14,8 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import patch_of
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
-from pknd.formats.capture.syntax.code_quotes import in_code_fence, quote_as_code
+from pknd.formats.capture.syntax.code_quotes import quote_as_code
+from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.org import text_syntax
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.carry_over import parse_stored_text
@@ -92,7 +93,9 @@ def comment_section(comment: Record, text: str, name: str) -> str:
     """Format a comment as a section of a Markdown note, with the whole diff if it is a suggestion."""
     # The text of a suggestion describes only its first changes.
     diff = f"\n\n{patch.diff}" if (patch := patch_of(comment)) else ""
-    return _format_section("Comment", comment, in_code_fence(text + diff), name)
+    # Only a private comment is stored with its hidden comments.
+    syntax = MARKDOWN if comment.audience == PRIVATE else None
+    return _format_section("Comment", comment, quote_as_code(text + diff, syntax), name)
 
 
 def _syntax_of(version: Record) -> str | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from pknd.formats.capture.syntax.comments import comments_in, without_comments
+from pknd.formats.capture.syntax.comments import MARKDOWN, comments_in, without_comments
 
 
 def in_code_fence(text: str) -> str:
@@ -17,6 +17,16 @@ def quote_as_code(text: str, syntax: str | None) -> str:
     """Wrap text in a code fence. Its hidden comments follow the fence, since nothing is hidden in code."""
     comments = map(as_markdown_comment, comments_in(text, syntax))
     return "\n\n".join((in_code_fence(without_comments(text, syntax)), *comments))
+
+
+def as_markdown_section(text: str, syntax: str = MARKDOWN) -> str:
+    """Return a text as it is, or as code if it is no Markdown, or leaves code or a comment open.
+
+    What is left open would change which parts of the following sections are hidden.
+    """
+    followed = without_comments(f"{text}\n\nNext\n\n%% Hidden %%")
+    is_closed = followed.split() == [*without_comments(text).split(), "Next"]
+    return text if syntax == MARKDOWN and is_closed else quote_as_code(text, syntax)
 
 
 def as_markdown_comment(comment: str) -> str:
