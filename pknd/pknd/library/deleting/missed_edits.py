@@ -225,8 +225,10 @@ class MissedEdits:
         versions = (record for record in self._deleted_records.values() if record.is_item)
         lines = set[str]()
         for version in sorted(versions, key=lambda version: version.time):
-            if version.author == me and self._text(version.id) is not None:
-                lines = (lines | self._lines_of(version.replaces)) - self._lines_of([version.id])
+            if version.author == me and version.replaces and self._text(version.id) is not None:
+                # In a merge, a line that one side lacks may have been replaced by a colleague.
+                common_lines = set.intersection(*(self._lines_of([cid]) for cid in version.replaces))
+                lines = (lines | common_lines) - self._lines_of([version.id])
         return lines
 
     def _lines_of(self, versions: Iterable[Cid]) -> set[str]:
