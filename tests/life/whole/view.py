@@ -51,7 +51,8 @@ def _read_version(computer: Computer, version: Any) -> object:
         return computer.read_versions[version["id"]]
     old = computer.get(f"items/{quote(version['ref'], safe='')}?fetch=0&hidden=1")
     text = [*shown_text(old), old["hidden_comments"]] if old else version["title"]
-    if old and old["have_payload"]:
+    # The id of a current version shows the merge of all current versions, which an erasure may change.
+    if old and old["have_payload"] and old["shown"] == [version["id"]]:
         computer.read_versions[version["id"]] = text
     return text
 
