@@ -108,14 +108,23 @@ def follow_folder(life: Life, at: Computer) -> None:
     at.followed = folder
 
 
-def _await_files(life: Life, at: Computer, folder: Path) -> None:
+def _await_files(life: Life, at: Computer, *groups: Group) -> None:
     """Wait for the events of the file system, which `settle` cannot see."""
     line = min(word.text for word in life.new_words if word.role is Role.LINE)
     deadline = time.monotonic() + _EVENT_SECONDS
     while time.monotonic() < deadline and not at.ask("POST", "query", query=line, scope="local")["hits"]:
         time.sleep(0.25)
         settle(0.5)
-    _note_files(life, at, *at.folders[folder])
+    _note_files(life, at, *groups)
+
+
+def _readers_of_note(life: Life, at: Computer, file: Path) -> set[Group]:
+    """A file goes on updating its note after a move. Only readers that an act gave the note count."""
+    title = life.ledger.find(file.read_text().partition("\n")[0])
+    given = {group for word in title for group in word.groups}
+    summaries = [item for item in at.listed() if life.owner_of(item) == at.person]
+    items = (at.get(f"items/{item['item']}?fetch=0") for item in summaries)
+    return given & {life.group_of(at, item) for item in items if item.get("source_file") == str(file)}
 
 
 @act(1.5)
@@ -123,7 +132,7 @@ def add_followed_file(life: Life, at: Computer) -> None:
     need(at.followed)
     assert at.followed
     _save_note(life, at, at.followed)
-    _await_files(life, at, at.followed)
+    _await_files(life, at, *at.folders[at.followed])
 
 
 @act(2)
@@ -131,10 +140,11 @@ def change_followed_file(life: Life, at: Computer) -> None:
     need(at.followed)
     assert at.followed
     file = life.pick(sorted(at.followed.glob("note-*.md")))
+    groups = at.folders[at.followed] | _readers_of_note(life, at, file)
     old_text = file.read_text()
     _save(file, f"{old_text}\n{life.lines(at)}")
     life.story.tell(f"{at} adds {sorted(word.text for word in life.new_words)} to {file}")
-    _await_files(life, at, at.followed)
+    _await_files(life, at, *groups)
 
 
 @act(0.7)
