@@ -43,6 +43,8 @@ class World:
         self.people: dict[str, str] = {}
         """The person who has each key."""
         self.teams = {MAILBOX_TEAM, SECTION, "works"}
+        self.ousted: dict[str, str] = {}
+        """The founder of each team that a member took over. For her, its name means the old team."""
 
     def begin(self) -> None:
         anna, bea, carla, dora, eve, sam = self.computers.values()

@@ -128,7 +128,8 @@ def _pick_own_team(life: Life, at: Computer) -> tuple[str, dict[str, str]]:
 
 def _pick_outsider(life: Life, at: Computer, name: str, roles: dict[str, str]) -> Computer:
     people = [*_others(life, at), FAR_AWAY] if name in (MAILBOX_TEAM, SECTION) else _others(life, at)
-    return life.world.computers[life.pick(person for person in people if person not in roles)]
+    excluded = {*roles, life.world.ousted.get(name)}
+    return life.world.computers[life.pick(person for person in people if person not in excluded)]
 
 
 def _pick_member(life: Life, at: Computer, roles: dict[str, str]) -> str:
@@ -245,4 +246,5 @@ def continue_team(life: Life, at: Computer) -> None:
     publish_for(life, at, life.audience(at, name))
     settle()
     life.send(friend, "POST", f"circles/{name}/continue", yes=True)
+    life.world.ousted[name] = at.person
     life.send(at, "POST", f"circles/{name}/delete")
