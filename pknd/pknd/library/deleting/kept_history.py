@@ -14,10 +14,11 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import patch_of
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
-from pknd.formats.capture.syntax.code_quotes import quote_as_code
-from pknd.formats.capture.syntax.comments import MARKDOWN
+from pknd.formats.capture.syntax.code_quotes import as_markdown_comment, quote_as_code
+from pknd.formats.capture.syntax.comments import MARKDOWN, comments_in
 from pknd.formats.capture.syntax.org import text_syntax
 from pknd.library.publishing.version_drafts import UnsignedVersion
+from pknd.library.remarks.own_text import own_comment_text
 from pknd.library.sources.carry_over import parse_stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -51,6 +52,7 @@ def history_drafts(
         return []
     sections = [
         comment_section(comment.record, comment.record.body.text, people.name(comment.record.author)[0])
+        + _hidden_passages(db, comment.record, people)
         for comment in comments
         if isinstance(comment.record.body, Comment)
     ]
@@ -96,6 +98,15 @@ def comment_section(comment: Record, text: str, name: str) -> str:
     # Only a private comment is stored with its hidden comments.
     syntax = MARKDOWN if comment.audience == PRIVATE else None
     return _format_section("Comment", comment, quote_as_code(text + diff, syntax), name)
+
+
+def _hidden_passages(db: sqlite3.Connection, comment: Record, people: PeopleView) -> str:
+    """Format the hidden comments that are stored apart from the user's comment, so that they stay hidden."""
+    if comment.author != people.me or not isinstance(comment.body, Comment):
+        return ""
+    quoted = comments_in(comment.body.text, MARKDOWN)
+    passages = comments_in(own_comment_text(db, comment), MARKDOWN)
+    return "".join(f"\n{as_markdown_comment(passage)}\n" for passage in passages if passage not in quoted)
 
 
 def _syntax_of(version: Record) -> str | None:

@@ -22,14 +22,16 @@ async def test_a_shared_history_lacks_the_hidden_comments(tmp_path):
     async with friends(tmp_path) as (ann, ben):
         note = await write(ann, "# Offer\n\nUntil Friday. %% We could go lower. %%\n", "trusted")
         await ann.library.items.edit(note.id, EditRequest(text="# Offer\n\nUntil Monday.\n"))
+        await ann.library.remarks.comment(note.id, CommentRequest("Sent. %% Ring him twice. %%"))
         await change_audience(ann, note.id, "private")
         shared = await change_audience(ann, "History of Offer", "trusted")
         await settle()
 
         text = str(await text_of(ben, shared.id))
         assert "Until Friday." in text and "lower" not in text
+        assert "Sent." in text and "twice" not in text
         own = await ann.library.items.show(shared.id, fetch=False, timeout_s=1, hidden=True)
-        assert "We could go lower." in str(own.text)
+        assert "We could go lower." in str(own.text) and "Ring him twice." in str(own.text)
 
 
 @pytest.mark.slow
