@@ -578,7 +578,7 @@ class Sync:
             has_updated_admins = update_former_admins(db, self._people.view)
             return has_applied_departures or has_updated_admins
 
-        if not view.circles or not await store.read(has_pending):
+        if not (view.circles or view.left_circles) or not await store.read(has_pending):
             return
         try:
             if await store.write(apply):

@@ -154,6 +154,36 @@ async def test_an_offline_edit_waits_for_an_admin_and_a_writer_gets_everything_b
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("is_removed", [True, False])
+async def test_a_former_reader_alone_sees_his_withheld_work(tmp_path: Path, is_removed: bool) -> None:
+    async with wiki(tmp_path, "Anna", "Dario") as (anna, dario):
+        await dario.stop()
+        await set_role(anna, "Dario", "reader")
+        await anna.stop()
+        await dario.start()
+        plans = await page(dario, "# Plans\n\nA second pump.\n")
+        await anna.start()
+        await meet(dario, anna)
+        await settle()
+        assert not titles(dario)
+
+        if is_removed:
+            await circles(anna).remove(CIRCLE, CircleRequest(("Dario",)))
+        else:
+            await circles(dario).leave(CIRCLE, CircleRequest(yes=True))
+        await settle()
+        assert titles(dario) == {"Plans"} and not titles(anna)
+        assert "A second pump." in str(await text_of(dario.daemon, plans))
+
+        await circles(anna).add(CIRCLE, CircleRequest(("Dario",), past=True))
+        await settle()
+        if not is_removed:
+            await circles(dario).join(CIRCLE)
+            await settle()
+        assert not titles(dario) and not titles(anna)
+
+
+@pytest.mark.slow
 async def test_a_demoted_admin_keeps_the_past_and_a_link_admits_readers(tmp_path: Path) -> None:
     async with open_office(tmp_path) as office:
         anna, bruno, chiara, dario = office.people

@@ -193,8 +193,12 @@ def pending_departures(
             if isinstance(person_id := record.extra.get("person"), bytes):
                 records_by_person[person_id, circle].append(record)
     applied = former_members(db)
-    # Maps (person, circle id) to the admins' lists of visible records, or to None if the person writes again.
+    # Maps (person, circle id) to the admins' lists of visible records, or to None if nothing is hidden.
     departures_to_apply: dict[tuple[AuthorId, str], list[Record] | None] = {}
+    # Out of the circle, no list would lead the user to the work that was withheld while she was a reader.
+    departures_to_apply |= {
+        (view.me, circle): None for circle in view.left_circles if (view.me, circle) in applied
+    }
     for circle in view.circles:
         readers = readers_of(view.circles[circle])
         departures_to_apply |= {
