@@ -185,7 +185,10 @@ class Meeting:
             {item_id: view.items[item_id] for item_id in view.listed & view.items.keys()} for view in views
         ]
         for item_id in {item_id for listed in items for item_id, item in listed.items() if is_shared(item)}:
-            states = [self._state_of(listed.get(item_id)) for listed in items]
+            states = [
+                self._state_of(computer, listed.get(item_id))
+                for computer, listed in zip(computers, items, strict=True)
+            ]
             if fields := sorted(
                 {name for state in states for name in state if state[name] != states[0].get(name)}
             ):
@@ -195,7 +198,12 @@ class Meeting:
                 }
                 yield f"disagreement: on {item_id}", f"in {fields}: {told}"
 
-    def _state_of(self, item: Any) -> dict[str, object]:
+    def _is_by_stranger(self, computer: Computer, comment: Any) -> bool:
+        writer = self._life.world.people[comment["author"]]
+        is_colleague = any(writer in members for members in self._beliefs[computer].teams.values())
+        return comment["distance"] is None and not is_colleague
+
+    def _state_of(self, computer: Computer, item: Any) -> dict[str, object]:
         def shared_words(text: str | None) -> list[str]:
             return sorted(word.text for word in self._ledger.find(text) if word.role is not Role.SECRET)
 
@@ -211,5 +219,7 @@ class Meeting:
             "comments": sorted(
                 (comment["id"], shared_words(without_comments(comment["text"])))
                 for comment in item["comments"]
+                # Nobody passes a stranger's public records on, so only the computers that met him have them.
+                if item["audience"] != "public" or not self._is_by_stranger(computer, comment)
             ),
         }
