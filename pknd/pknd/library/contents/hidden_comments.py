@@ -42,6 +42,12 @@ from pknd.storage.store.records.lookup import StoredRecord
 _READ_CHUNK_BYTES = 1024 * 1024
 
 
+def syntax_of(version: Record) -> str | None:
+    """Return the syntax by which the hidden comments of a version's text are found."""
+    item = version.body
+    return text_syntax(item.payload.type, item.name) if isinstance(item, Item) and item.payload else None
+
+
 def split_hidden_comments(
     data: bytes, media_type: str | None, *, legacy_rules: bool = False
 ) -> tuple[bytes, list[Insertion]]:
@@ -178,11 +184,8 @@ def with_earlier_comments(
     last_own_versions = latest_versions_by(
         db, bases[0].record.item_id, me, [base.record.id for base in bases]
     )
-    item = bases[0].record.body
-    media_type = (
-        text_syntax(item.payload.type, item.name) if isinstance(item, Item) and item.payload else None
-    )
-    shared, typed_comments = split_hidden_comments(text.encode("utf-8", "replace"), media_type)
+    syntax = syntax_of(bases[0].record)
+    shared, typed_comments = split_hidden_comments(text.encode("utf-8", "replace"), syntax)
     comments = list(typed_comments)
     for own_version in last_own_versions:
         known_comments = {comment.strip() for _, comment in comments}
@@ -193,7 +196,7 @@ def with_earlier_comments(
         ]:
             old_text = read_text(db, files, own_version, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
             comments += _relocate_comments(missing_comments, old_text.encode(), shared)
-    return text if comments == typed_comments else _insert_comments(shared, comments, media_type) or text
+    return text if comments == typed_comments else _insert_comments(shared, comments, syntax) or text
 
 
 def copy_hidden_comments(original: str, changed: str, media_type: str | None) -> str:

@@ -38,7 +38,7 @@ from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_
 from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
-from pknd.formats.capture.syntax.org import text_syntax
+from pknd.library.contents.hidden_comments import syntax_of
 from pknd.library.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
@@ -139,7 +139,7 @@ class ErasedWorkFinder:
                 merged_text = run_merge(wording.plan, self._text).merged.text
                 texts = {heads[0]: merged_text} | {cid: texts[cid] for cid in wording.unmerged}
         return [
-            (text, _syntax_of(history.versions[cid]))
+            (text, syntax_of(history.versions[cid]) or "")
             for cid, text in texts.items()
             if not _stripped_lines(text.split("\n")) <= self._remaining_lines
         ]
@@ -459,10 +459,6 @@ class ErasedWorkFinder:
 
 def is_device_removal(cause: Record) -> bool:
     return isinstance(cause.body, DeviceRetraction)
-
-
-def _syntax_of(version: Record) -> str:
-    return text_syntax(mergeable_type(version), body_of(version).name) or ""
 
 
 def _is_copy_of_sent_note(record: Record) -> bool:

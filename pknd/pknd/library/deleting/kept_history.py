@@ -16,7 +16,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.formats.capture.syntax.code_quotes import as_markdown_comment, quote_as_code
 from pknd.formats.capture.syntax.comments import MARKDOWN, comments_in
-from pknd.formats.capture.syntax.org import text_syntax
+from pknd.library.contents.hidden_comments import syntax_of
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.remarks.own_text import own_comment_text
 from pknd.library.sources.carry_over import parse_stored_text
@@ -66,7 +66,7 @@ def history_drafts(
                 _format_section(
                     f"Version {numbers_by_version[version.record.id]}",
                     version.record,
-                    quote_as_code(text, _syntax_of(version.record)),
+                    quote_as_code(text, syntax_of(version.record)),
                     people.name(version.record.author)[0],
                 )
             )
@@ -107,11 +107,6 @@ def _hidden_passages(db: sqlite3.Connection, comment: Record, people: PeopleView
     quoted = comments_in(comment.body.text, MARKDOWN)
     passages = comments_in(own_comment_text(db, comment), MARKDOWN)
     return "".join(f"\n{as_markdown_comment(passage)}\n" for passage in passages if passage not in quoted)
-
-
-def _syntax_of(version: Record) -> str | None:
-    body = body_of(version)
-    return text_syntax(body.payload.type, body.name) if body.payload else None
 
 
 def _format_section(heading: str, record: Record, code: str, name: str) -> str:

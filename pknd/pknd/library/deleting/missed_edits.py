@@ -26,8 +26,7 @@ from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
 from pknd.formats.capture.syntax.links import find_links, links_of
-from pknd.formats.capture.syntax.org import text_syntax
-from pknd.library.contents.hidden_comments import append_hidden_comments
+from pknd.library.contents.hidden_comments import append_hidden_comments, syntax_of
 from pknd.library.deleting.annexes import annexes_of
 from pknd.library.deleting.plans import has_other_authors
 from pknd.library.links.tables import targets_in
@@ -186,8 +185,7 @@ class MissedEdits:
             for cid in (*edit.bases, *edit.versions)
             for _, text in read_insertions(self._hidden_records(cid))
         )
-        body = body_of(self._history.versions[edit.head])
-        syntax = text_syntax(body.payload.type, body.name) if body.payload else None
+        syntax = syntax_of(self._history.versions[edit.head])
         return replace(content, text=append_hidden_comments(content.text, comments, syntax))
 
     def find_safe_records(self, drafts: Sequence[PrivateDraft]) -> set[Cid]:

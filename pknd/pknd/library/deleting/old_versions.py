@@ -22,7 +22,7 @@ from pkn_protocol.records.targets import split_former_names
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.formats.capture.syntax.comments import SYNTAXES_WITH_COMMENTS, comment_spans
-from pknd.formats.capture.syntax.org import text_syntax
+from pknd.library.contents.hidden_comments import syntax_of
 from pknd.library.deleting.losses import deletable_versions
 from pknd.library.deleting.plans import DeletionOutcome, Erasure, prepare_rewrite
 from pknd.library.deleting.service import DeletionService
@@ -264,10 +264,7 @@ class OldVersions:
         }
 
     def _leaks_hidden_comments(self, db: sqlite3.Connection, version: StoredRecord) -> bool:
-        item = version.record.body
-        syntax = (
-            text_syntax(item.payload.type, item.name) if isinstance(item, Item) and item.payload else None
-        )
+        syntax = syntax_of(version.record)
         if syntax not in SYNTAXES_WITH_COMMENTS or version.record.audience == PRIVATE:
             return False
         text = read_text(db, self._env.store.files, version, max_bytes=MAX_ANALYSED_BYTES)
