@@ -166,7 +166,7 @@ ENCLOSING_COMMENT = Setting("enclosed-by:", BYTES)
 """For each note that the user has attached to a comment, that comment's id. Invitations are left out."""
 SAVED_MISSED_VERSION = Setting("missed:", BYTES)
 """The versions that missed a move, and of which this device has made a draft or a private copy."""
-SAVED_MOVED_COMMENT = Setting("moved-comment:", BYTES)
+SAVED_STRANDED_RECORD = Setting("stranded:", BYTES)
 """The user's records that this device has copied, because their item moved out of sight or is void."""
 CLOCK_TRIAL = Setting("clock-trial", JSON)
 """A time at which records had expired, and for how many ms the daemon has run since its clock showed that."""

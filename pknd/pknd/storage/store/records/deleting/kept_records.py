@@ -44,7 +44,7 @@ from pknd.storage.store.records.lookup import (
     get_record,
     stored_from_row,
 )
-from pknd.storage.store.settings import OWNER, SAVED_MOVED_COMMENT
+from pknd.storage.store.settings import OWNER, SAVED_STRANDED_RECORD
 
 _TEXT_RECORD_KINDS_SQL = f"{ITEM_KIND_LIST}, 'comment', 'share'"
 """SQL for the kinds of records in which a person writes words."""
@@ -181,12 +181,12 @@ def _save_stranded_records(
     unsaved = [
         stored
         for stored in records
-        if stored.shown and not SAVED_MOVED_COMMENT.of(stored.record.id).exists(db)
+        if stored.shown and not SAVED_STRANDED_RECORD.of(stored.record.id).exists(db)
     ]
     if unsaved:
         _save_copies(db, item, cause, unsaved, with_versions=any(stored.record.is_item for stored in unsaved))
     for stored in unsaved:
-        SAVED_MOVED_COMMENT.of(stored.record.id).put(db, b"")
+        SAVED_STRANDED_RECORD.of(stored.record.id).put(db, b"")
 
 
 def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]) -> None:
