@@ -116,8 +116,11 @@ def write_from_template(life: Life, at: Computer) -> None:
     item = life.pick_item(at, is_text, life.in_team)
     life.send(at, "PUT", f"items/{item['item']}/template")
     copies = life.carried_words(at, item)
-    reply = life.send(at, "POST", f"items/{item['item']}/pages", title=f"Pump {life.word(at, Role.TITLE)}")
+    title = life.word(at, Role.TITLE)
+    reply = life.send(at, "POST", f"items/{item['item']}/pages", title=f"Pump {title}")
     life.made(at, reply, life.readers(at, item), copies=copies)
+    # Unlike a heading, this title is no line of the text.
+    life.ledger.words[title].is_left_out_of_rescue = True
     life.send(at, "DELETE", f"items/{item['item']}/template")
 
 
