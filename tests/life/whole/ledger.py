@@ -86,6 +86,8 @@ class Word:
     erased_in: Group | None = None
     """The team whose members must have lost it."""
     eraser: Computer | None = None
+    pasters: set[str] = field(default_factory=set)
+    """The people who have begun a page with it. Their computers rescue it as their own text."""
     keepers: set[str] = field(default_factory=set)
     """The members who may have it all the same."""
 

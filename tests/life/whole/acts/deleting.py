@@ -136,4 +136,4 @@ def _expect_erased(life: Life, at: Computer, item: Any, words: set[Word]) -> Non
         for word in words:
             word.erased_in = group
             word.eraser = at
-            word.keepers |= {word.writer} - {at.person}
+            word.keepers |= {word.writer, *word.pasters} - {at.person}

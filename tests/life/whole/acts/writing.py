@@ -119,6 +119,8 @@ def write_from_template(life: Life, at: Computer) -> None:
     title = life.word(at, Role.TITLE)
     reply = life.send(at, "POST", f"items/{item['item']}/pages", title=f"Pump {title}")
     life.made(at, reply, life.readers(at, item), copies=copies)
+    for word in copies:
+        word.pasters.add(at.person)
     # Unlike a heading, this title is no line of the text.
     life.ledger.words[title].is_left_out_of_rescue = True
     life.send(at, "DELETE", f"items/{item['item']}/template")
