@@ -24,10 +24,6 @@ class Group(NamedTuple):
     def __repr__(self) -> str:
         return " ".join((self.kind, *self.names))
 
-    @property
-    def is_team(self) -> bool:
-        return self.kind == "team"
-
 
 PUBLIC = Group("public")
 

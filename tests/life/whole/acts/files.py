@@ -27,7 +27,10 @@ def _save_note(life: Life, at: Computer, folder: Path) -> None:
     """Save a note, which may show a picture."""
     text = life.text(at)
     if life.maybe(0.6):
-        name = f"{life.word(at, Role.LABEL)}.svg"
+        stem = life.word(at, Role.LABEL)
+        # The file keeps its name after an erasure, and pkn remembers its path.
+        life.ledger.words[stem].keepers.add(at.person)
+        name = f"{stem}.svg"
         label = f"<text>{life.word(at, Role.FILE)}</text>"
         _save(folder / name, f'<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9">{label}</svg>')
         text += f"\n![Plan]({name})\n"
@@ -42,16 +45,11 @@ def _secret_text(life: Life, at: Computer, role: Role = Role.KEPT_BACK) -> str:
 def _note_files(life: Life, at: Computer, *groups: Group) -> None:
     """Note the new words. Their writer is owed those that have become items."""
     words = life.wrote(at, None, *groups)
-    is_for_team = any(group.is_team for group in groups)
     for summary in at.listed("attachments"):
         if words & life.ledger.find([summary["title"], summary["excerpt"]]):
             item = at.get(f"items/{summary['item']}?fetch=0&hidden=1")
             life.new_words = words & life.all_words(at, item) if item else set()
             life.wrote(at, summary["item"])
-            # A picture stays private if it resembles a saved one, and a team's erasure does not search it.
-            if (summary["kind"], summary["audience"]) == ("file", "private") and is_for_team:
-                for word in words & life.ledger.find(summary["title"]):
-                    word.keepers.add(at.person)
 
 
 def _new_folder(life: Life, at: Computer) -> Path:
