@@ -225,7 +225,8 @@ class MissedEdits:
         for version in sorted(versions, key=lambda version: version.time):
             if version.author == me and version.replaces and self._text(version.id) is not None:
                 # In a merge, a line that one side lacks may have been replaced by a colleague.
-                common_lines = set.intersection(*(self._lines_of([cid]) for cid in version.replaces))
+                parents = self._history.newest(version.replaces) or version.replaces
+                common_lines = set.intersection(*(self._lines_of([cid]) for cid in parents))
                 lines = (lines | common_lines) - self._lines_of([version.id])
         return lines
 
