@@ -277,6 +277,9 @@ def _save_copies(
     db: sqlite3.Connection, item: Cid, cause: Record, lost: Sequence[StoredRecord], *, with_versions: bool
 ) -> None:
     me = OWNER.get(db)
+    if me is None:
+        # In a store that has no owner yet, all words are other people's.
+        return
     refresh_stale_items(db)
     readable_version_ids = state_of(db, item).readable_versions
     deleted_rowids = {stored.rowid for stored in lost}
