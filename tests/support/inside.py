@@ -18,7 +18,7 @@ from pknd.storage.home import open_home
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES, DATABASE_NAME
 from pknd.storage.store.store import Store
-from tests.support import one_core
+from tests.support import clock_jumps, one_core
 from tests.support.empty_store import copy_database
 
 DEADLINE_SECONDS = 40.0
@@ -30,7 +30,8 @@ class Inside:
     def __init__(self, name: str, folder: Path) -> None:
         self.name = name
         self.folder = folder / name.lower()
-        self.offset = 0
+        self._offset = 0
+        self._is_running = False
         self.settings = {"name": name}
         self.listen = "127.0.0.1:0"
         self.checked_bytes = ALWAYS_CHECKED_BYTES
@@ -39,12 +40,23 @@ class Inside:
         self.config: ConfigFile
         self._loop = asyncio._get_running_loop()
 
+    @property
+    def offset(self) -> int:
+        """A running daemon notices a change within the next `settle`, and then connects anew."""
+        return self._offset
+
+    @offset.setter
+    def offset(self, ms: int) -> None:
+        if self._is_running and ms != self._offset:
+            clock_jumps.expect_jump(self._loop)
+        self._offset = ms
+
     def now(self) -> int:
         skipped: float = getattr(self._loop, "skipped", 0)
         return int((time.time() + skipped) * 1000) + self.offset
 
     def pass_time(self, ms: int) -> None:
-        """Move the clock on. After a mere change of `offset` the daemon connects anew at its next look."""
+        """Move the clock on, and keep the connections."""
         self.offset += ms
         self.daemon.network.clocks.has_jumped()
 
@@ -68,8 +80,10 @@ class Inside:
             await until("the daemon to answer", lambda: socket.exists() or task.done())
             if task.done():
                 task.result()
+            self._is_running = True
             yield self.daemon
         finally:
+            self._is_running = False
             stop.set()
             try:
                 await task

@@ -95,6 +95,8 @@ class SettlingLoop(EventLoop):
 
     def __init__(self) -> None:
         self.skipped = 0.0
+        self.is_settling = asyncio.Event()
+        self.shortest_next_rest = 0.0
         self._waiters: list[_Waiter] = []
         super().__init__()
         self._wait: Callable[[float | None], list[tuple[selectors.SelectorKey, int]]] = self._selector.select
@@ -104,12 +106,17 @@ class SettlingLoop(EventLoop):
         return time.monotonic() + self.skipped
 
     async def settle(self, seconds: float) -> None:
-        waiter = _Waiter(self.create_future(), seconds, time.monotonic() + DEADLINE_SECONDS)
+        rest = max(seconds, self.shortest_next_rest)
+        self.shortest_next_rest = 0.0
+        waiter = _Waiter(self.create_future(), rest, time.monotonic() + DEADLINE_SECONDS)
         self._waiters.append(waiter)
+        self.is_settling.set()
         try:
             await waiter.settled
         finally:
             self._waiters.remove(waiter)
+            if not self._waiters:
+                self.is_settling.clear()
 
     def _select(self, timeout: float | None) -> list[tuple[selectors.SelectorKey, int]]:
         """Wait for sockets until the next timer is due. If nothing can come, skip that time."""

@@ -15,7 +15,6 @@ from pkn_protocol.control.invitations import JoinState
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import ROSTER_FIELD, seal_roster
 from pknd.base.errors import DomainError
-from pknd.network.peers.network_watch import POLL_SECONDS
 from pknd.social.circles.single_owner.rosters import ingest_rosters
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.store.social.circles import epochs
@@ -173,7 +172,7 @@ async def test_an_admin_whose_clock_is_ahead_ends_the_links(office: Office) -> N
     bruno.offset = 365 * DAY_MS
     await circles(bruno).revoke_links("aero")
     # A daemon that notices the jump of its clock connects anew, and may tell Anna only then.
-    await settle(2 * POLL_SECONDS)
+    await settle()
     with pytest.raises(DomainError, match="has removed"):
         await join(dario, office.link)
 
