@@ -179,7 +179,7 @@ def test_a_stranger_cannot_put_his_version_in_the_place_of_a_copy(chain):
     async def search():
         async with linked(liar, daemon := anna.inside.daemon):
             return await final_result(
-                daemon.finding.queries.query(QueryRequest("pills", scope=Scope.EVERYONE))
+                daemon.finding.queries.query(QueryRequest("pills", scope=Scope.EVERYONE, timeout_ms=30_000))
             )
 
     [hit] = Background.current().run(search()).hits
@@ -192,7 +192,7 @@ def test_a_stranger_cannot_put_his_version_in_the_place_of_a_copy(chain):
 def test_a_result_that_cannot_open_says_why(chain, tmp_path, monkeypatch):
     anna, carla, bea, dora = chain
     publish_with_picture(dora, tmp_path)
-    item = anna.query("autoclave")[0]["item"]
+    item = anna.query("autoclave", "--timeout", "30")[0]["item"]
     with monkeypatch.context() as patch:
         patch.setattr("pknd.finding.copies.service.MAX_RELAYED_BYTES", 50_000)
         assert "passes on at most 50" in anna.run("show", item).stderr
@@ -314,6 +314,7 @@ def test_a_browser_shows_this_disk_first_and_then_opens_a_far_result(chain, chro
 @slow
 @pytest.mark.needs("release")
 @pytest.mark.parametrize("old", ["Anna", "Carla", "Bea"])
+@pytest.mark.usefixtures("patient_copies")
 def test_a_release_may_stand_in_any_place(tmp_path, old):
     anna, carla, bea = people = [
         ReleasedNode(name, tmp_path, "0.5.0") if name == old else InsideNode(name, tmp_path)

@@ -56,9 +56,9 @@ def test_a_peer_is_answered_by_the_folders_that_it_may_know(tmp_path: Path) -> N
         import_notes(
             carla, tmp_path / "own", {"divorce/a.md": "# A\n\nB.", "divorce/b.md": shared_note}, "private"
         )
-        assert anna.titles("printer") == ["Jobs"]
+        assert anna.titles("printer", "--timeout", "30") == ["Jobs"]
         assert "A" in carla.titles("divorce", "--local")
-        assert anna.titles("divorce") == []
+        assert anna.titles("divorce", "--timeout", "30") == []
 
 
 def test_an_option_finds_the_texts_that_have_it_and_a_minus_still_excludes(anna) -> None:

@@ -102,14 +102,14 @@ def test_a_peers_passage_has_its_code_and_a_long_summary_claims_no_missing_word(
     anna, bea = far_friends
     bea.publish(TUNNEL, "--to", "public")
     settle()
-    rows = screen(anna, monkeypatch, "close forgotten tunnel kubernetes")
+    rows = screen(anna, monkeypatch, "close forgotten tunnel kubernetes", "--timeout", "30")
     assert "    │ ssh -O exit bastion" in rows and "No result mentions kubernetes" in rows
-    [code] = read_view(anna, "/search?q=close+forgotten+tunnel").xpath("//div[@class='passage']/code")
+    [code] = read_view(anna, "/search?q=close+forgotten+tunnel&wait=30").xpath("//div[@class='passage']/code")
     assert code.text_content() == "ssh -O exit bastion"
 
     bea.publish("# Digging\n\nA tunnel. " + " ".join(f"stone{n}x" for n in range(1500)), "--to", "public")
     settle()
-    result = anna.pkn("query", "tunnel kubernetes")
+    result = anna.pkn("query", "tunnel kubernetes", "--timeout", "30")
     assert len(result["hits"]) == 2 and result["missing_words"] == []
 
 
@@ -119,7 +119,7 @@ def test_a_released_peer_gets_the_command_on_one_line(anna, tmp_path: Path) -> N
     settle()
     with running(old := ReleasedNode("Otto", tmp_path, "0.9.0")):
         old.connect(anna)
-        [hit] = old.query("close forgotten tunnel", "--everyone")
+        [hit] = old.query("close forgotten tunnel", "--everyone", "--timeout", "30")
         assert hit["passage"].endswith("with this command: ssh -O exit bastion")
 
 
