@@ -23,6 +23,8 @@ RUNNING: ContextVar[Computer | None] = ContextVar("computer", default=None)
 """The computer whose task runs. It tells who wrote a line of the log, and who dials."""
 PATIENT_MS = 5000
 """The timeout for answers of peers, which come late on a busy machine."""
+PATIENT_QUERY = {"timeout_ms": PATIENT_MS, "patient": True}
+"""Without the flag this timeout counts as the default, and a query with results ends after 2 s."""
 _DAMAGED = "store-damaged"
 
 

@@ -25,6 +25,7 @@ from tests.life.whole.computer import RUNNING, Refused
 from tests.life.whole.life import Life
 from tests.life.whole.network import FAR_AWAY
 from tests.life.whole.world import members_by_group
+from tests.support.harness import WAIT_SECONDS
 from tests.support.inside_node import settle
 from tests.support.page import _renderer
 
@@ -53,6 +54,9 @@ def living(folder: Path, seed: int) -> Iterator[Life]:
             patch.object(ReaderPool, "read", _read_in_loop),
             patch.object(Items, "_find_similar_items", _find_nothing_similar),
             patch("aiohttp.web_response.rfc822_formatted_time", _http_date),
+            # All daemons share one loop and one core, which must not make one of them pass for stopped.
+            patch("pkn_client.transport.PROBE_SECONDS", WAIT_SECONDS),
+            patch("pknd.finding.copies.service._RECORD_TIMEOUT_SECONDS", 10.0),
         ):
             life.world.begin()
             life.ledger.begin_epoch(members_by_group(life.world.gather()))

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from tests.life.common import NothingToDo
-from tests.life.whole.computer import PATIENT_MS, Computer
+from tests.life.whole.computer import PATIENT_QUERY, Computer
 from tests.life.whole.life import Life
 
 Action = Callable[[Life, Computer], None]
@@ -61,7 +61,7 @@ def is_not_by(computer: Computer) -> Callable[[Any], bool]:
 
 def within_reach(computer: Computer) -> list[Any]:
     """Return the listed items, and those that a search finds at peers."""
-    hits = computer.ask("POST", "query", query="pump", each=True, limit=15, timeout_ms=PATIENT_MS)["hits"]
+    hits = computer.ask("POST", "query", query="pump", each=True, limit=15, **PATIENT_QUERY)["hits"]
     return list({item["item"]: item for item in (*hits, *computer.listed())}.values())
 
 

@@ -6,7 +6,7 @@ from urllib.parse import quote
 
 from tests.life.common import markers_on_disk
 from tests.life.whole.acts.act import act, is_text, within_reach
-from tests.life.whole.computer import PATIENT_MS, Computer
+from tests.life.whole.computer import PATIENT_MS, PATIENT_QUERY, Computer
 from tests.life.whole.ledger import PUBLIC
 from tests.life.whole.life import Life
 from tests.support.inside_node import Background, settle
@@ -21,7 +21,7 @@ def _pick_query(life: Life, at: Computer) -> str:
 @act(2)
 def search_everywhere(life: Life, at: Computer) -> None:
     query = _pick_query(life, at)
-    life.send(at, "POST", "query", query=query, scope="everyone", each=True, limit=100, timeout_ms=PATIENT_MS)
+    life.send(at, "POST", "query", query=query, scope="everyone", each=True, limit=100, **PATIENT_QUERY)
     life.send(at, "POST", "who", query=query)
 
 
@@ -34,7 +34,7 @@ def fetch(life: Life, at: Computer) -> None:
 
 @act(1.5)
 def keep_looking(life: Life, at: Computer) -> None:
-    life.send(at, "POST", "looking", query=_pick_query(life, at), timeout_ms=PATIENT_MS)
+    life.send(at, "POST", "looking", query=_pick_query(life, at), **PATIENT_QUERY)
 
 
 def _pick_search(life: Life, at: Computer) -> str:
