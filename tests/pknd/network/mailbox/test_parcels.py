@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -53,7 +53,12 @@ class Bridge:
             settle()
 
     def files(self, kind: str) -> dict[Path, bytes]:
-        return {file: file.read_bytes() for file in self.drive.glob(f"pkn-mailbox/{kind}-*")}
+        contents = {}
+        for file in self.drive.glob(f"pkn-mailbox/{kind}-*"):
+            # A running daemon deletes the files that it has replaced.
+            with suppress(FileNotFoundError):
+                contents[file] = file.read_bytes()
+        return contents
 
     def skip(self, milliseconds: int) -> None:
         for node in self.people:
