@@ -46,7 +46,7 @@ async def test_deleted_lines_of_either_edit_go(anna, tmp_path, team, name, lines
     page, file = await export_forked_page(anna, tmp_path, name, team)
     expected = (await seen(anna.daemon, page)).text or ""
     for line in lines:
-        file.write_text(file.read_text().replace(line, ""))
+        file.write_text(file.read_text().replace(line, ""), newline="\n")
         assert (await imported(anna, tmp_path / "out", audience="bakers"))["imported"] == 1
         expected = expected.replace(line, "")
         assert (await seen(anna.daemon, page)).text == expected
@@ -58,6 +58,6 @@ async def test_an_edit_since_the_export_stays(anna, tmp_path, team):
     page, file = await export_forked_page(anna, tmp_path, "bread.md", team)
     text = ((await seen(anna.daemon, page)).text or "").replace("cool", "cool down")
     await anna.daemon.library.items.edit(page, EditRequest(text=text))
-    file.write_text(file.read_text().replace(SALT, ""))
+    file.write_text(file.read_text().replace(SALT, ""), newline="\n")
     await imported(anna, tmp_path / "out", audience="bakers")
     assert (await seen(anna.daemon, page)).text == text.replace(SALT, "")
