@@ -33,6 +33,8 @@ def test_only_a_note_on_its_subject_makes_a_question_search_again(tmp_path, monk
         bea.pkn("join", dora.pkn("invite", "--team", "works")["invitation"])
         bea.pkn("import", str(notes), "--to", "private", "--yes")
         dora.pkn("ask", "Does frost soften medlars?", "--to", "works")
+        # A decoy recovery record may follow the question by seconds, and any such record renews the hint.
+        settle(10)
         first_hint = hint()
         assert searches and "Your note" not in first_hint
 

@@ -20,6 +20,8 @@ from tests.support.page import read_view
 from tests.support.released import ReleasedNode
 
 pytestmark = pytest.mark.slow
+MARK_SECONDS = 10
+"""Covers a recovery record, which may follow a change by seconds, and a second check of the marks."""
 
 
 @pytest.fixture
@@ -76,10 +78,10 @@ def test_trust_that_is_not_returned_shows_on_both_sides(dev: InsideNode, ben: In
     ben.publish("# Nettles\n\nThey sting.", "--to", "trusted")
     dev.connect(ben)
     dev.trust(ben)
-    settle()
+    settle(MARK_SECONDS)
     waiting = "Ben has not trusted you yet"
     assert waiting in dev.run("publish", "-m", "For you.", "--to", "Ben").stderr
-    settle()
+    settle(MARK_SECONDS)
     for command in (["peers"], ["query", "nettles"], ["status"], ["doctor"]):
         assert waiting in said(dev, *command), command
     assert "not-trusted-back (no fault)" in said(dev, "doctor")
@@ -89,7 +91,7 @@ def test_trust_that_is_not_returned_shows_on_both_sides(dev: InsideNode, ben: In
     assert "Has trusted you" in shown(ben, "/people")
 
     ben.trust(dev)
-    settle()
+    settle(MARK_SECONDS)
     peer = only_peer(dev)
     assert (peer["trusted_you"], peer["items"], peer["in_step"]) == (True, 1, True)
     assert waiting not in said(dev, "peers") + said(dev, "status") + said(dev, "doctor")
@@ -104,14 +106,14 @@ def test_nothing_is_said_of_a_friend_who_was_never_met(dev: InsideNode, ben: Ins
 
 def test_an_untrust_stays_unannounced(dev: InsideNode, ben: InsideNode) -> None:
     befriend(dev, ben)
-    settle()
+    settle(MARK_SECONDS)
     ben.pkn("untrust", "Dev")
     ben.publish("# Without Dev", "--to", "trusted")
-    settle()
+    settle(MARK_SECONDS)
     peer = only_peer(dev)
     assert (peer["trusted_you"], peer["items"], peer["in_step"]) == (True, 0, True)
     item = dev.publish("# Nettles", "--to", "trusted")
-    settle()
+    settle(MARK_SECONDS)
     assert confirmed(dev, item) == {"Ben": True}
 
 
@@ -119,18 +121,18 @@ def test_a_later_computer_does_not_announce_an_untrust(
     dev: InsideNode, ben: InsideNode, tmp_path: Path
 ) -> None:
     befriend(dev, ben)
-    settle()
+    settle(MARK_SECONDS)
     ben.pkn("untrust", "Dev")
     with running(laptop := second_computer(dev, tmp_path)):
         laptop.connect(dev)
-        settle()
+        settle(MARK_SECONDS)
         laptop.connect(ben)
-        settle()
+        settle(MARK_SECONDS)
         assert "not trusted" not in said(laptop, "peers") + said(laptop, "doctor")
         with running(anna := InsideNode("Anna", tmp_path)):
             laptop.connect(anna)
             laptop.trust(anna)
-            settle()
+            settle(MARK_SECONDS)
             assert "Anna has not trusted you yet" in said(laptop, "peers")
 
 
@@ -151,15 +153,15 @@ def test_a_new_key_confirms_nothing_for_a_sleeping_friend(
         befriend(dev, anna)
         befriend(dev, ben)
         early = dev.publish("# Nettles", "--to", "trusted")
-        settle()
+        settle(MARK_SECONDS)
         ben.stop()
         dev.pkn("untrust", "Anna")
         late = dev.publish("# Docks", "--to", "trusted")
         dev.pkn("retract", early, "--yes")
-        settle()
+        settle(MARK_SECONDS)
         assert (confirmed(dev, late), holders(dev)) == ({"Ben": False}, ["Ben"])
         ben.start().connect(dev)
-        settle()
+        settle(MARK_SECONDS)
         assert (confirmed(dev, late), holders(dev)) == ({"Ben": True}, [])
 
 
@@ -170,15 +172,15 @@ def test_a_second_computer_judges_by_its_own_meetings(
     early = dev.publish("# Nettles", "--to", "trusted")
     with running(laptop := second_computer(dev, tmp_path)):
         laptop.connect(dev)
-        settle()
+        settle(MARK_SECONDS)
         laptop.connect(ben)
-        settle()
+        settle(MARK_SECONDS)
         assert confirmed(laptop, early) == {"Ben": True}
         assert laptop.pkn("people", "Ben")["trusted_you"] is True
         ben.stop()
         late = dev.publish("# Docks", "--to", "trusted")
         dev.pkn("retract", early, "--yes")
-        settle()
+        settle(MARK_SECONDS)
         assert confirmed(laptop, late) == {"Ben": False}
         assert holders(laptop) == holders(dev) == ["Ben"]
 
@@ -186,17 +188,17 @@ def test_a_second_computer_judges_by_its_own_meetings(
 def test_a_restore_confirms_nothing_by_the_marks_of_the_lost_time(dev: InsideNode, ben: InsideNode) -> None:
     befriend(dev, ben)
     early = dev.publish("# Nettles", "--to", "trusted")
-    settle()
+    settle(MARK_SECONDS)
     Background.current().run(back_up(dev.inside))
     lost = dev.publish("# Docks", "--to", "trusted")
-    settle()
+    settle(MARK_SECONDS)
     ben.stop()
     dev.stop()
     go_back(dev.inside)
     late = dev.start().publish("# Sorrel", "--to", "trusted")
     assert (confirmed(dev, early), confirmed(dev, late)) == ({"Ben": True}, {"Ben": False})
     ben.start().connect(dev)
-    settle()
+    settle(MARK_SECONDS)
     assert confirmed(dev, lost) == confirmed(dev, late) == {"Ben": True}
 
 
@@ -222,22 +224,22 @@ def test_a_note_and_its_retraction_name_holders(dev: InsideNode, ben: InsideNode
         befriend(dev, anna)
         befriend(dev, ben)
         early = dev.publish("# Nettles", "--to", "trusted")
-        settle()
+        settle(MARK_SECONDS)
         assert "Anna and Ben have it." in said(dev, "show", early)
         ben.stop()
-        settle()
+        settle(MARK_SECONDS)
         late = dev.publish("# Docks", "--to", "public")
-        settle()
+        settle(MARK_SECONDS)
         assert "Anna has it. Not confirmed for Ben, last connected" in said(dev, "show", late)
         assert "It is public, so it may have other readers too." in shown(dev, f"/items/{late}")
         [sleeper] = [peer for peer in dev.pkn("peers")["peers"] if peer["petname"] == "Ben"]
         assert not sleeper["in_step"] and sleeper["last_in_step"]
 
         dev.pkn("edit", early, "--append", "They sting.")
-        settle()
+        settle(MARK_SECONDS)
         assert "Anna has this version. Not confirmed for Ben" in said(dev, "show", early)
         assert "may still have 1 deleted item" in said(dev, "retract", early, "--yes")
-        settle()
+        settle(MARK_SECONDS)
         [holder] = dev.pkn("status")["holders"]["holders"]
         assert (holder["reader"]["author_name"], holder["items"]) == ("Ben", 1)
         assert "May still have 1 page or file that you deleted" in shown(dev, "/people")
@@ -245,7 +247,7 @@ def test_a_note_and_its_retraction_name_holders(dev: InsideNode, ben: InsideNode
         assert "may still have 1 deleted page or file" in shown(dev, "/machine")
 
         ben.start().connect(dev)
-        settle()
+        settle(MARK_SECONDS)
         assert dev.pkn("status")["holders"] is None
         assert confirmed(dev, late) == {"Anna": True, "Ben": True}
 
@@ -253,7 +255,7 @@ def test_a_note_and_its_retraction_name_holders(dev: InsideNode, ben: InsideNode
 def test_a_mark_outlasts_a_restart_and_ignores_the_clock(dev: InsideNode, ben: InsideNode) -> None:
     befriend(dev, ben)
     early = dev.publish("# Nettles", "--to", "trusted")
-    settle()
+    settle(MARK_SECONDS)
     ben.stop()
     dev.stop()
     dev.inside.pass_time(-3 * 3_600_000)
@@ -282,7 +284,7 @@ def test_a_note_is_not_confirmed_by_the_numbers_of_deleted_records(
 
 def test_a_private_note_causes_no_traffic(dev: InsideNode, ben: InsideNode) -> None:
     befriend(dev, ben)
-    settle()
+    settle(MARK_SECONDS)
     before = only_peer(dev)["last_in_step"]
     item = dev.publish("# Diary", "--to", "private")
     settle()
@@ -294,7 +296,7 @@ def test_colleagues_are_readers_and_need_no_trust(dev: InsideNode, ben: InsideNo
     dev.pkn("team", "new", "works")
     ben.pkn("join", dev.pkn("invite", "--team", "works")["invitation"])
     page = dev.publish("# Lathe", "--to", "works")
-    settle()
+    settle(MARK_SECONDS)
     assert "Ben has it." in said(dev, "show", page)
     assert "Ben has it." in shown(dev, f"/items/{page}")
     assert "not trusted" not in said(dev, "show", page) + said(dev, "peers")
