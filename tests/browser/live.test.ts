@@ -40,7 +40,9 @@ class Tab {
     this.source = open(own);
     const base = open(shared).formerDoc();
     this.line = new Line(isFormer ? base : parse(shared), { title: "", tags: "" }, base, "key");
-    const plugins = [this.binding.plugin, sparingUndo, history(), tableEditing()];
+    // A pause of the process must not split a step of undo.
+    const steps = history({ newGroupDelay: Infinity });
+    const plugins = [this.binding.plugin, sparingUndo, steps, tableEditing()];
     this.state = EditorState.create({ doc: isFormer ? base : this.source.doc, plugins });
     this.binding.onTyped = assert.ifError;
     this.line.receive(0, host.batches, host.head);
