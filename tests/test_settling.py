@@ -17,6 +17,7 @@ from tests.support import inside_node, settling
 from tests.support.harness import running
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
+from tests.support.machines import befriend
 from tests.support.settling import settle
 
 HOUR = 3600
@@ -102,3 +103,19 @@ def test_a_daemons_clock_follows_through_a_restart_but_not_into_the_next_test(
         anna.stop()
         anna.start()
         assert ahead(anna.inside) >= 100
+
+
+@pytest.mark.slow
+async def test_daemons_connect_anew_within_the_settle_after_a_jump_of_their_clocks(tmp_path: Path) -> None:
+    anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    async with anna.running() as daemon, bruno.running():
+        await befriend(anna, bruno)
+        await settle()
+        connections, device = daemon.network.channel.connections, bruno.env.keys.device
+        first = connections[device]
+        anna.offset = bruno.offset = 1000 * HOUR
+        await settle(0)
+        second = connections[device]
+        assert second is not first
+        await settle(30)
+        assert connections[device] is second
