@@ -62,7 +62,7 @@ def start_team(anna: Page, *colleagues: Page) -> None:
     contract = FilePayload(name="Contract.docx", mimeType="application/zip", buffer=docx("Pay the cleaner."))
     anna.get_by_label("Choose files").set_input_files(contract)
     press(anna, "Import for aero")
-    follow(anna, "People")
+    follow(anna, "Members")
     anna.get_by_role("button", name="Invite to aero").click()
     press(anna, "Make a link")
     link = anna.locator("#message").inner_text()
@@ -166,7 +166,7 @@ def ask_and_answer(bruno: Page, chiara: Page) -> None:
 
 
 def tidy_up_after_a_leaver(anna: Page, chiara: Page, repair: str) -> None:
-    follow(anna, "People")
+    follow(anna, "Members")
     anna.get_by_role("button", name="Remove Bruno…").click()
     press(anna, "Remove Bruno")
     visit(anna, repair, "Bruno (formerly in aero)")

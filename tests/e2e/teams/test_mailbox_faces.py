@@ -124,7 +124,7 @@ def test_setting_up_and_joining_in_the_browser(people, drive, chromium):
     anna, bruno = people
     anna.pkn("team", "new", "aero")
     page = Visit(chromium, anna).page
-    page.get_by_role("link", name="People", exact=True).click()
+    page.get_by_role("link", name="Members", exact=True).click()
     page.get_by_role("link", name="Mailbox", exact=True).click()
     page.get_by_label("Shared folder").fill("ftp://anna:hunter2@127.0.0.1/")
     page.get_by_role("button", name="Set up the mailbox").click()
@@ -183,7 +183,7 @@ def test_the_24_words_and_the_browser_bring_a_team_back(drive, tmp_path, chromiu
 
 
 def open_mailbox(page):
-    page.get_by_role("link", name="People", exact=True).click()
+    page.get_by_role("link", name="Members", exact=True).click()
     page.get_by_role("link", name="Mailbox", exact=True).first.click()
 
 
@@ -239,7 +239,7 @@ def test_a_move_keeps_a_removed_members_last_page_and_hides_the_hint(people, dri
         visit.page.get_by_role("button", name="Stop on this computer").click()
         expect(visit.page.get_by_role("dialog")).to_contain_text("Handover")
         visit.page.get_by_role("button", name="Cancel").click()
-        visit.page.get_by_role("link", name="People", exact=True).click()
+        visit.page.get_by_role("link", name="Members", exact=True).click()
         visit.page.locator("form[action$=accept] button").click()
         expect(visit.page.locator("form[action$=accept]")).to_have_count(0)
     assert anna.titles("handover") == ["Handover"] and "circle-withheld" not in alerts(anna)
