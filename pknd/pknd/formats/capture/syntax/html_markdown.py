@@ -341,11 +341,16 @@ def _list_items(element: Element) -> Iterator[Element]:
 
 def rows_of(table: Element) -> list[list[Element]]:
     """List the cells of an HTML table row by row, excluding the cells of nested tables."""
-    rows = (
-        [cell for cell in row if tag_name(cell) in ("td", "th")]
-        for row in table.iter()
-        if tag_name(row) == "tr" and next(row.iterancestors("table"), None) is table
-    )
+    rows = []
+    # Nested tables are not entered. Otherwise each would be read again for every table around it.
+    pending = [*reversed(table)]
+    while pending:
+        element = pending.pop()
+        name = tag_name(element)
+        if name == "tr":
+            rows.append([cell for cell in element if tag_name(cell) in ("td", "th")])
+        if name != "table":
+            pending += reversed(element)
     return [row for row in rows if row]
 
 
