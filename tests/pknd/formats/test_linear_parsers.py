@@ -241,9 +241,14 @@ def _work(parse: Parser, text: str, top: Path) -> float:
 
 
 def _stalls(parse: Parser, beginning: str, piece: str, top: Path) -> bool:
+    """Measure steep growth twice, since a collection of garbage can imitate it. The texts avoid caches."""
+    return all(_grows_steeply(parse, beginning, piece, end, top) for end in "xy")
+
+
+def _grows_steeply(parse: Parser, beginning: str, piece: str, end: str, top: Path) -> bool:
     previous_work = 0.0
     for length in _LENGTHS:
-        work = _work(parse, beginning + piece * (length // len(piece)) + "x", top)
+        work = _work(parse, beginning + piece * (length // len(piece)) + end, top)
         if previous_work and (work < _NOISE_SECONDS or work < _MAX_GROWTH * previous_work):
             return False
         if previous_work and work > _STALL_SECONDS and length > _LENGTHS[1]:
