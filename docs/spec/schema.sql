@@ -497,6 +497,7 @@ CREATE INDEX state_attached ON item_state(owner, circle) WHERE attached;
 CREATE INDEX state_batch ON item_state(circle, batch) WHERE batch NOT NULL;
 CREATE INDEX state_circle ON item_state(circle, folder, position)
     WHERE circle IS NOT NULL AND live AND NOT attached;
+CREATE INDEX state_outside ON item_state(owner) WHERE circle IS NULL AND live AND NOT attached;
 CREATE INDEX state_owner ON item_state(owner, folder, position) WHERE live AND NOT attached;
 CREATE INDEX state_trashed ON item_state(circle, trashed) WHERE trashed IS NOT NULL;
 CREATE TRIGGER file_use_state_came AFTER INSERT ON item_state WHEN new.item IN (SELECT key FROM file_use_key) BEGIN
@@ -998,6 +999,7 @@ CREATE INDEX record_kind ON record(kind, author, time, head, shown);
 CREATE INDEX record_listed ON record(time DESC) WHERE head AND shown;
 CREATE INDEX record_mark ON record(mark, item) WHERE mark NOT NULL;
 CREATE INDEX record_marked ON record(item, author, mark) WHERE mark NOT NULL;
+CREATE INDEX record_notice ON record(item) WHERE is_notice;
 CREATE INDEX record_patch ON record(item) WHERE has_patch;
 CREATE INDEX record_period ON record(scope, author, period, time) WHERE wire;
 CREATE INDEX record_quote ON record(item, time) WHERE has_quote AND shown;
@@ -1058,7 +1060,7 @@ CREATE TRIGGER own_comment_came AFTER INSERT ON record
     WHEN new.kind = 'comment' AND new.author = (SELECT value FROM setting WHERE key = 'owner')
 BEGIN
     INSERT INTO unchecked_notice SELECT rowid FROM record
-        WHERE item = new.item AND kind IN ('note', 'page') AND +is_notice AND +author <> new.author
+        WHERE item = new.item AND is_notice AND +kind IN ('note', 'page') AND +author <> new.author
         AND rowid NOT IN (SELECT record FROM unchecked_notice);
 END;
 CREATE TRIGGER place_arrived AFTER INSERT ON record WHEN new.kind = 'place' AND new.item NOT NULL

@@ -112,8 +112,8 @@ _HAS_VERSION = _HAS_STATE.format(
 """SQL condition: a line can show the item. A former member gets an erasure, but no page "Erased"."""
 _IS_COMMENT_ON_MOVED_ITEM = (
     "(record.kind = 'comment'"
-    " AND NOT EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND one.head) AND EXISTS"
-    " (SELECT 1 FROM record AS one WHERE one.item = record.item AND +one.is_notice AND +one.shown))"
+    " AND EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND one.is_notice AND +one.shown)"
+    " AND NOT EXISTS (SELECT 1 FROM record AS one WHERE one.item = record.item AND one.head))"
 )
 """SQL condition: a comment stays with an item that has got more readers, so only the news leads to it."""
 _IS_ERASED = (

@@ -219,5 +219,5 @@ def last_note_time(db: sqlite3.Connection, author: AuthorId) -> int:
 
 def has_items_outside_circles(db: sqlite3.Connection, author: AuthorId) -> bool:
     """Tell whether the store has a live item of this author that belongs to no circle."""
-    query = "SELECT 1 FROM item_state WHERE owner = ? AND live AND NOT attached AND +circle IS NULL LIMIT 1"
+    query = "SELECT 1 FROM item_state WHERE owner = ? AND live AND NOT attached AND circle IS NULL LIMIT 1"
     return db.execute(query, (author,)).fetchone() is not None
