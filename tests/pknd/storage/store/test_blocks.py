@@ -74,7 +74,7 @@ def test_a_spoiled_or_lost_file_is_not_served(
     block = os.urandom(MAX_IN_ROW_BYTES + 1)
     cid = raw_cid(block)
     put_block(db, files, cid, block, record=with_payload(db, anna, cid, len(block)))
-    files.path(cid).write_bytes(block[:-1] + b"?")
+    files.path(cid).write_bytes(block[:-1] + bytes([block[-1] ^ 1]))
     assert get_block(db, files, cid) is None
     files.remove(cid)
     assert get_block(db, files, cid) is None
