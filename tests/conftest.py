@@ -182,3 +182,10 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
     if file := config.getoption("--list-skipped"):
         skipped = sorted(report.nodeid for report in terminalreporter.stats.get("skipped", ()))
         Path(file).write_text("".join(f"{name}\n" for name in skipped), "utf-8")
+
+
+@pytest.fixture
+def patient_copies(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep a busy process from passing for a sleeping friend, who is then skipped for 45 s."""
+    monkeypatch.setattr("pknd.finding.copies.service._RECORD_TIMEOUT_SECONDS", 10.0)
+    monkeypatch.setattr("pknd.library.contents.reader._OFFLINE_WAIT_SECONDS", 10.0)

@@ -1,14 +1,5 @@
-"""The same fixtures as in tests/pknd, a real database and three people, and patience for far copies."""
-
-import pytest
+"""The same fixtures as in tests/pknd: a real database and three people."""
 
 from tests.pknd.conftest import anna, bruno, chiara, db, env, store
 
 __all__ = ["anna", "bruno", "chiara", "db", "env", "store"]
-
-
-@pytest.fixture
-def patient_copies(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep a busy process from passing for a sleeping friend, who is then skipped for 45 s."""
-    monkeypatch.setattr("pknd.finding.copies.service._RECORD_TIMEOUT_SECONDS", 10.0)
-    monkeypatch.setattr("pknd.library.contents.reader._OFFLINE_WAIT_SECONDS", 10.0)

@@ -26,10 +26,7 @@ def link(*people):
 
 
 @pytest.fixture
-def chain(tmp_path, monkeypatch):
-    # A busy machine must not pass for a sleeping friend.
-    monkeypatch.setattr("pknd.finding.copies.service._RECORD_TIMEOUT_SECONDS", 10.0)
-    monkeypatch.setattr("pknd.library.contents.reader._OFFLINE_WAIT_SECONDS", 10.0)
+def chain(tmp_path, patient_copies):
     people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea", "Dora")]
     with running(*people):
         link(*people)
