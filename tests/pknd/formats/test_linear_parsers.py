@@ -7,6 +7,7 @@ input is compared with that for a short one. The parsers in child processes have
 
 from __future__ import annotations
 
+import gc
 import inspect
 import itertools
 import json
@@ -233,22 +234,22 @@ _PARSERS: Mapping[str, tuple[Parser, str]] = {
 
 def _work(parse: Parser, text: str, top: Path) -> float:
     (folder := top / str(next(_folder_numbers))).mkdir()
-    started = time.thread_time()
-    # A parser may refuse such a text.
-    with suppress(DomainError, FieldSyntaxError, OSError, ValueError):
-        parse(text, folder)
-    return time.thread_time() - started
+    # A collection of the whole process's garbage would imitate steep growth.
+    gc.disable()
+    try:
+        started = time.thread_time()
+        # A parser may refuse such a text.
+        with suppress(DomainError, FieldSyntaxError, OSError, ValueError):
+            parse(text, folder)
+        return time.thread_time() - started
+    finally:
+        gc.enable()
 
 
 def _stalls(parse: Parser, beginning: str, piece: str, top: Path) -> bool:
-    """Measure steep growth twice, since a collection of garbage can imitate it. The texts avoid caches."""
-    return all(_grows_steeply(parse, beginning, piece, end, top) for end in "xy")
-
-
-def _grows_steeply(parse: Parser, beginning: str, piece: str, end: str, top: Path) -> bool:
     previous_work = 0.0
     for length in _LENGTHS:
-        work = _work(parse, beginning + piece * (length // len(piece)) + end, top)
+        work = _work(parse, beginning + piece * (length // len(piece)) + "x", top)
         if previous_work and (work < _NOISE_SECONDS or work < _MAX_GROWTH * previous_work):
             return False
         if previous_work and work > _STALL_SECONDS and length > _LENGTHS[1]:
@@ -271,6 +272,12 @@ def test_a_parsers_work_grows_with_the_length_of_its_input(name, trials, tmp_pat
         if _stalls(parse, sample[:cut], piece, tmp_path):
             stalling_inputs.append((sample[:cut][-30:], piece))
     assert stalling_inputs == []
+
+
+def test_inline_elements_around_a_deep_block_do_not_stall(tmp_path):
+    parse, sample = _PARSERS["Confluence's HTML"]
+    piece = "colspan=2>a<u"
+    assert not _stalls(parse, sample[: sample.index(piece)], piece, tmp_path)
 
 
 @pytest.mark.parametrize("name", _EXPORTS)

@@ -137,6 +137,7 @@ class MarkdownConverter:
         self._is_foreign = is_foreign
         self._escape = escape_markdown if is_foreign else _escape_likely_syntax
         self._replace = replace
+        self._block_ancestors: set[Element] = set()
 
     def _anchor_markup(self, element: Element) -> str:
         """Return markup that keeps `#id` links to an element working.
@@ -197,7 +198,7 @@ class MarkdownConverter:
                 elif name in _BLOCK_ELEMENTS:
                     flush_inline()
                     blocks += self._convert_block(child, name, level + 1)
-                elif any(tag_name(node) in _BLOCK_ELEMENTS for node in child.iter()):
+                elif self._contains_block(child):
                     flush_inline()
                     blocks += self.convert_blocks(child, level + 1, kind)
                     if name == "a" and (target := child.get("href")):
@@ -207,6 +208,15 @@ class MarkdownConverter:
             inline_parts.append(self._escape(child.tail))
         flush_inline()
         return blocks
+
+    def _contains_block(self, element: Element) -> bool:
+        if element in self._block_ancestors:
+            return True
+        block = next((node for node in element.iter() if tag_name(node) in _BLOCK_ELEMENTS), None)
+        if block is not None:
+            # Otherwise each inline element around the block would search for it again.
+            self._block_ancestors.update(block.iterancestors())
+        return block is not None
 
     def _convert_block(self, element: Element, name: str, level: int) -> list[Block]:
         if name in ("ul", "ol"):
