@@ -90,6 +90,8 @@ def test_an_outage_is_named_and_friends_meet_again_after_it(tmp_path):
                 person.set("tor", "true")
             anna.control.call(JOIN, JoinRequest(carla.pkn("invite")["invitation"]))
             wait_for_tor_between(anna, carla)
+            # Anna names her onion once she trusts Carla. An outage right after the join would lose it.
+            send_note(anna, carla, "Walrus")
 
             with annas_home.outage():
                 wait_for("Anna to notice", lambda: tor_state(anna) == "connecting", seconds=180)
