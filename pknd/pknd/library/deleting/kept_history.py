@@ -70,7 +70,7 @@ def history_drafts(
                     people.name(version.record.author)[0],
                 )
             )
-    intro = f"From the time before [it](pkn:{cid_text(new_record.item_id)}) got other readers.\n"
+    intro = f"The history of [this item](pkn:{cid_text(new_record.item_id)}) before its readers changed.\n"
     texts = [intro]
     for section in sections:
         if texts[-1] != intro and len(texts[-1]) + len(section) > MAX_ANALYSED_BYTES:

@@ -53,7 +53,7 @@ STEP_LINKS: Mapping[Step, StepLink] = {
     Step.JOIN_CIRCLE: StepLink("Go on with the members", "/circles?back={circle}#back"),
     Step.SHOW_MAILBOX: StepLink("Show the mailbox", "/circle/mailbox?name={circle}"),
     Step.NAME_MAILBOX: StepLink("Name its place", "/circle/mailbox?name={circle}"),
-    Step.ADD_MEMBER: StepLink("See the team’s people", "/circle/people?name={circle}"),
+    Step.ADD_MEMBER: StepLink("See the team’s members", "/circle/people?name={circle}"),
     Step.ANSWER_RETURN: StepLink("Answer them", "/circle/people?name={circle}"),
     Step.LIST_LATE_WORK: StepLink("See these changes", "/circle/people?name={circle}#copies"),
     Step.LIST_CIRCLES: StepLink("See your teams", "/circles"),
