@@ -151,9 +151,7 @@ def test_a_passed_on_answer_keeps_its_writer_and_takes_no_friends_name(tmp_path)
 
 
 @slow
-def test_a_result_names_the_friend_who_knows_its_author(tmp_path, monkeypatch):
-    # A busy machine must not pass for a sleeping friend.
-    monkeypatch.setattr("pknd.finding.copies.service._RECORD_TIMEOUT_SECONDS", 10.0)
+def test_a_result_names_the_friend_who_knows_its_author(tmp_path, patient_copies):
     anna, ben, carla, bea = people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben", "Carla", "Bea")]
     with running(*people):
         link(anna, ben, carla, bea)

@@ -32,9 +32,7 @@ def titles(person, *words):
 
 
 @pytest.fixture
-def people(tmp_path, monkeypatch):
-    # A busy machine must not pass for a sleeping friend.
-    monkeypatch.setattr("pknd.finding.copies.service._RECORD_TIMEOUT_SECONDS", 10.0)
+def people(tmp_path, patient_copies):
     arne, carla, *_ = nodes = [InsideNode(name, tmp_path) for name in ("Arne", "Carla", "Bea", "Dora")]
     with running(*nodes):
         carla.pkn("team", "new", "aero")
