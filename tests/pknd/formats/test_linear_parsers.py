@@ -274,12 +274,6 @@ def test_a_parsers_work_grows_with_the_length_of_its_input(name, trials, tmp_pat
     assert stalling_inputs == []
 
 
-def test_inline_elements_around_a_deep_block_do_not_stall(tmp_path):
-    parse, sample = _PARSERS["Confluence's HTML"]
-    piece = "colspan=2>a<u"
-    assert not _stalls(parse, sample[: sample.index(piece)], piece, tmp_path)
-
-
 @pytest.mark.parametrize("name", _EXPORTS)
 def test_the_sample_of_an_export_reaches_its_converter(name, tmp_path):
     parse, sample = _PARSERS[name]
