@@ -53,7 +53,13 @@ def test_any_words_come_back_from_valid_records(said: dict[int, str]) -> None:
     assert words.is_complete and words.end == 10_000
 
 
-_VALUES = st.integers(-1, 9) | st.booleans() | st.text(max_size=2) | st.lists(st.integers(0, 9), max_size=2)
+_RECORD_CHARS = st.characters(exclude_characters="\0", exclude_categories=["Cs"])
+_VALUES = (
+    st.integers(-1, 9)
+    | st.booleans()
+    | st.text(_RECORD_CHARS, max_size=2)
+    | st.lists(st.integers(0, 9), max_size=2)
+)
 
 
 @given(st.dictionaries(st.sampled_from(["start", "end", "at", "last", "edits", "cleaned"]), _VALUES))
