@@ -90,7 +90,7 @@ def test_an_outage_is_named_and_friends_meet_again_after_it(tmp_path):
                 person.set("tor", "true")
             anna.control.call(JOIN, JoinRequest(carla.pkn("invite")["invitation"]))
             wait_for_tor_between(anna, carla)
-            # Anna names her onion once she trusts Carla. An outage right after the join would lose it.
+            # Anna tells Carla her onion only after the join. Wait for a note, which follows that message.
             send_note(anna, carla, "Walrus")
 
             with annas_home.outage():

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
+from itertools import takewhile
 from typing import Any
 
 from pkn_protocol.patterns import lazy_pattern
@@ -210,12 +211,13 @@ class MarkdownConverter:
         return blocks
 
     def _contains_block(self, element: Element) -> bool:
+        """Tell whether an inline element has a block in it. Nested ones share a single search."""
         if element in self._block_ancestors:
+            self._block_ancestors.remove(element)
             return True
         block = next((node for node in element.iter() if tag_name(node) in _BLOCK_ELEMENTS), None)
         if block is not None:
-            # Otherwise each inline element around the block would search for it again.
-            self._block_ancestors.update(block.iterancestors())
+            self._block_ancestors.update(takewhile(lambda node: node is not element, block.iterancestors()))
         return block is not None
 
     def _convert_block(self, element: Element, name: str, level: int) -> list[Block]:
