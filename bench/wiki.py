@@ -141,7 +141,7 @@ def run() -> Iterator[Figure]:
             ours = Pkn(bruno, items)
             daemons = (pid_of(bruno), pid_of(anna))
             parts = [(row.name, _compare(row, ours, daemons, theirs)) for row in _rows(pages)]
-            if PROGRAM:
+            if PROGRAM and pages.largest_folder():
                 parts.append(("a click", clicks.measure(bruno, pages.largest_folder())))
             parts.append(("start", _mornings(bruno, items, pages)))
             wanted = os.environ.get("PKN_BENCH_ROWS", "")
@@ -168,9 +168,10 @@ def _rows(pages: Pages) -> list[Row]:
     by_number = Row(
         "search for a number", READING, lambda wiki, turn: wiki.search(numbers[turn]), varies=True
     )
+    in_folder = Row("folder", READING, lambda wiki, _: wiki.folder(pages.largest_folder()))
     return [
         Row(f"front page of {len(pages.texts):,} pages", READING, lambda wiki, _: wiki.front()),
-        Row("folder", READING, lambda wiki, _: wiki.folder(pages.largest_folder())),
+        *([in_folder] if pages.largest_folder() else []),
         Row(f"first view of {pages.size(unseen[0])}", READING, lambda wiki, turn: wiki.view(unseen[turn])),
         *(of_page("text of", READING, "view", page) for page in viewed),
         of_page(f"text with {backlinks} backlinks,", READING, "view", linked),

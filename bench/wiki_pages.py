@@ -58,7 +58,9 @@ class Pages:
         return counts.most_common(1)[0]
 
     def largest_folder(self) -> str:
-        return Counter(map(posixpath.dirname, self.texts)).most_common(1)[0][0]
+        """Return the subfolder with the most pages, or "" if there is none."""
+        counts = Counter(filter(None, map(posixpath.dirname, self.texts)))
+        return max(counts, key=counts.__getitem__, default="")
 
     def questions(self, count: int) -> tuple[list[str], list[str]]:
         """Pick pairs of words from the texts, and as many other pairs as phrases."""
