@@ -21,6 +21,7 @@ from pkn_protocol.records.recognised import (
     split_to_fit,
     write_part,
 )
+from tests.protocol.records.strategies import record_chars
 from tests.support.people import Person
 
 VECTORS = json.loads((Path(__file__).parents[2] / "vectors" / "recognised.json").read_bytes())
@@ -53,11 +54,10 @@ def test_any_words_come_back_from_valid_records(said: dict[int, str]) -> None:
     assert words.is_complete and words.end == 10_000
 
 
-_RECORD_CHARS = st.characters(exclude_characters="\0", exclude_categories=["Cs"])
 _VALUES = (
     st.integers(-1, 9)
     | st.booleans()
-    | st.text(_RECORD_CHARS, max_size=2)
+    | st.text(record_chars, max_size=2)
     | st.lists(st.integers(0, 9), max_size=2)
 )
 

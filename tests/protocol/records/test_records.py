@@ -22,9 +22,10 @@ from pkn_protocol.records.ids import (
 )
 from pkn_protocol.records.model import Item, Payload, Profile, Rating
 from pkn_protocol.records.signing import Ed25519Key, verify
+from tests.protocol.records.strategies import record_chars
 from tests.vectors.generate import AUTHOR, DEVICE, ME, TIME, signed, valid_records
 
-texts = st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]), min_size=1, max_size=60)
+texts = st.text(record_chars, min_size=1, max_size=60)
 cids = st.binary(max_size=8).map(dag_cbor_cid)
 items = st.builds(
     Item,
@@ -33,7 +34,7 @@ items = st.builds(
         tuple
     ),
     lang=st.sampled_from(["en", "de", "zh"]),
-    excerpt=st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]), max_size=100),
+    excerpt=st.text(record_chars, max_size=100),
     sketch=st.none() | st.binary(min_size=1, max_size=200),
     payload=st.none()
     | st.builds(Payload, st.just("text/plain"), st.integers(0, 2**40), st.binary(max_size=9).map(raw_cid)),
@@ -74,7 +75,7 @@ values = st.recursive(
     st.integers(-(2**53), 2**53)
     | st.booleans()
     | st.binary(max_size=40)
-    | st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]), max_size=20)
+    | st.text(record_chars, max_size=20)
     | cids.map(CidLink),
     lambda inner: (
         st.lists(inner, max_size=4) | st.dictionaries(st.text("abc!", max_size=3), inner, max_size=4)

@@ -21,14 +21,13 @@ from pkn_protocol.records.recovery import (
     open_recovery,
     unknown_to,
 )
+from tests.protocol.records.strategies import record_chars
 from tests.support.records import written
 from tests.vectors.generate import AUTHOR, DEVICE, ME, MEMBER, TIME
 
 keys = st.binary(min_size=32, max_size=32)
 times = st.integers(0, TIME_MOST)
-names = st.text(
-    st.characters(exclude_characters="\0", exclude_categories=["Cs"]), min_size=1, max_size=NAME_BYTES // 4
-)
+names = st.text(record_chars, min_size=1, max_size=NAME_BYTES // 4)
 people = st.builds(
     KnownPerson, keys.map(AuthorId), st.sampled_from(["trusted", "blocked", "none"]), st.none() | names, times
 )
