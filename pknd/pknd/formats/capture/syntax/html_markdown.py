@@ -213,6 +213,7 @@ class MarkdownConverter:
     def _contains_block(self, element: Element) -> bool:
         """Tell whether an inline element has a block in it. Nested ones share a single search."""
         if element in self._block_ancestors:
+            # Each element is asked about once, so it need not be kept alive.
             self._block_ancestors.remove(element)
             return True
         block = next((node for node in element.iter() if tag_name(node) in _BLOCK_ELEMENTS), None)
