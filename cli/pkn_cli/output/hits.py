@@ -79,6 +79,9 @@ def hit_rows(rank: int, hit: Hit, max_passage_rows: int | None = None) -> list[s
             parts = " + ".join(f"{sanitized(name)} {value:.3g}" for name, value in hit.text_parts.items())
             factors += f"; text is {parts}"
         rows += _dim_rows(f"score {hit.score:.3g}: {factors}")
+        if hit.signals:
+            shares = ", ".join(f"{sanitized(name)} {value:+.3g}" for name, value in hit.signals.items())
+            rows += _dim_rows(f"signals of text: {shares}")
     return [_headline(rank, hit), *(INDENT + row for row in rows)]
 
 

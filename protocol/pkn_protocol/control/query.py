@@ -166,6 +166,8 @@ class Hit(ItemSummary):
     """The query's words that the item is known to lack. Of a long text that is not here, none are known."""
     weak: bool = False
     """Whether the hit lacks a word and scores far below the best, so that screens fold it away."""
+    signals: Mapping[str, float] | None = None
+    """With `explain`, the amount that each ranking signal has added. Their sum is the factor `text`."""
 
 
 @dataclass(frozen=True, slots=True)

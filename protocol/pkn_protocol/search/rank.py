@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import field, replace
+from math import isclose
 
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import counted_sketch
@@ -11,6 +12,10 @@ from pkn_protocol.trust.graph import HANDED_ON
 from pkn_protocol.values import value_class
 
 DAY_MS = 86_400_000
+WORDS_SIGNAL = "words"
+"""The name of the first share of a text score: BM25 with the bonus for the title and tags."""
+Shares = tuple[tuple[str, float], ...]
+"""The amounts that signals have added to a text score, each with the signal's name."""
 
 
 @value_class
@@ -84,6 +89,7 @@ class Rank:
     """The factor that lowers a hit whose summary is doubtful, or whose author is a passer-by."""
     ratings: float = 1.0
     solved: float = 1.0
+    shares: Shares = ()
 
     @property
     def is_passer_by(self) -> bool:
@@ -96,7 +102,21 @@ class Rank:
 
     def with_text(self, text: float) -> Rank:
         """Return the same factors with another text score."""
-        return Rank(text, self.distance, self.crowd, self.freshness, self.claim, self.ratings, self.solved)
+        return self._with(text, self.shares)
+
+    def credited_to(self, signal: str, earlier_shares: Shares | None = None) -> Rank:
+        """Record as a signal's share whatever part of the text score the earlier shares do not explain."""
+        shares = dict(self.shares if earlier_shares is None else earlier_shares)
+        explained = sum(shares.values())
+        if not isclose(self.text, explained):
+            shares[signal] = shares.get(signal, 0.0) + self.text - explained
+        return self._with(self.text, tuple(shares.items()))
+
+    def _with(self, text: float, shares: Shares) -> Rank:
+        # `replace` takes several times as long, and each signal calls this for each hit.
+        return Rank(
+            text, self.distance, self.crowd, self.freshness, self.claim, self.ratings, self.solved, shares
+        )
 
     def explained(self) -> dict[str, float]:
         """Return the factors by name. Their product is the score."""

@@ -14,20 +14,14 @@ import pytest
 
 from pkn_protocol.control.threads import in_threads, unfolded
 from pkn_protocol.records.ids import Cid, did_key
-from pkn_protocol.search.filters import split_filters
-from pkn_protocol.search.query import parse_query
-from pknd.finding.search.matching.comments import merge_comment_matches
-from pknd.finding.search.matching.local import search_index, statistics_of
-from pknd.finding.search.matching.strangers import ExclusionCache
 from pknd.library.remarks.views import describe_comments
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.versions import set_near_authors
-from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.social.people import set_opinion
 from tests.search.quality.crowd import Size, Town
 from tests.support.people import NOW
+from tests.support.searching import search
 
 pytestmark = pytest.mark.slow
 
@@ -52,27 +46,9 @@ def results(town: Town, number: int, questions: list[str]) -> list[list[Cid]]:
     for author in town.trusted[number]:
         set_opinion(db, author, "trusted", None, NOW)
     db.execute("COMMIT")
-    index = IndexReader(db)
-    left_out = ExclusionCache().find_excluded(db, view.distances)
     found = []
     for question in questions:
-        words, typed = split_filters(question)
-        query, wanted = parse_query(words, {"en"}), ItemFilter(typed.tags, now=NOW)
-        statistics = statistics_of(db, query, index, left_out)
-        hits = search_index(
-            db,
-            query,
-            statistics,
-            wanted,
-            limit=4 * SHOWN,
-            text_of=lambda *_: None,
-            distances=view.distances,
-            weights=view.weights,
-            index=index,
-        )
-        hits, _ = merge_comment_matches(
-            db, hits, query, statistics, wanted, view, index=index, text_of=lambda *_: None
-        )
+        hits = search(db, question, view, limit=3 * SHOWN).hits
         best = sorted(hits, key=lambda hit: (-hit.rank.score, hit.stored.record.id))
         found.append([hit.stored.record.id for hit in best[:SHOWN]])
     return found

@@ -12,17 +12,16 @@ import pytest
 
 from bench.payloads import text_payload
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.finding.search.matching.local import LocalHit, search_index, statistics_of
+from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.passages.item_passages import select_passage
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.index.index import IndexReader, languages
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
-from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
+from pknd.storage.store.records.lookup import StoredRecord
 from tests.support.people import NOW, Person
+from tests.support.searching import search, view_of
 
 NOTES = Path(__file__).parents[1] / "notes"
 LANGUAGES = ("de", "fr", "es", "ru", "zh", "ja")
@@ -63,25 +62,15 @@ def db(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sqlite3.Connection]
 
 
 def find(db: sqlite3.Connection, words: str) -> list[LocalHit]:
-    query = parse_query(words, languages(db))
-    index = IndexReader(db)
-
     def text_of(_db: sqlite3.Connection, held: StoredRecord) -> str | None:
         item = held.record.body
         assert isinstance(item, Item)
         return CORPORA[item.lang or ""].texts[item.title]
 
-    statistics = statistics_of(db, query, index)
-    hits = search_index(
-        db,
-        query,
-        statistics,
-        ItemFilter(now=NOW),
-        limit=10,
-        text_of=text_of,
-        distances={ANNA.author: 1},
-        index=index,
-    )
+    result = search(db, words, view_of({ANNA.author: 1}), text_of=text_of)
+    hits = list(result.hits)
+    query = result.scoring.query
+    statistics = result.statistics
     passage = select_passage(db, hits[0].stored, query, statistics, text_of) if hits else None
     # Where the words are in the title alone there is no passage.
     assert passage is None or passage.marks

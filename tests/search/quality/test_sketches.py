@@ -11,13 +11,11 @@ from bench.payloads import text_payload
 from bench.relevance import central_ndcg, ndcg
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.storage.store.records.admission.ingest import ingest
-from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.people import NOW, Person
+from tests.support.searching import search, view_of
 
 pytestmark = pytest.mark.slow
 
@@ -42,15 +40,6 @@ def test_answers_from_summaries_are_as_good_as_a_central_index(db: sqlite3.Conne
     db.execute("COMMIT")
     results = []
     for number, text in held.queries.items():
-        query = parse_query(text, {"en"})
-        hits = search_index(
-            db,
-            query,
-            statistics_of(db, query),
-            ItemFilter(now=NOW),
-            limit=10,
-            text_of=lambda _db, _held: None,
-            distances={anna.author: 1},
-        )
+        hits = search(db, text, view_of({anna.author: 1})).hits
         results.append(ndcg([names[hit.stored.record.id] for hit in hits], held.grades[number]))
     assert sum(results) / len(results) >= 0.98 * central_ndcg(held)

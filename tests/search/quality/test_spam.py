@@ -21,16 +21,13 @@ from pkn_cli.demo.people import SAMPLE_NOTES_FOLDER
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.search.query import parse_query
+from pkn_protocol.search.rank import PASSER_BY_FACTOR
 from pkn_protocol.text.analysis import ANALYSER, analyse
 from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, make_sketch
-from pknd.finding.search.matching.local import search_index, statistics_of
-from pknd.finding.search.matching.strangers import ExclusionCache
-from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
-from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
+from tests.support.searching import search, view_of
 from tests.support.sizes import sizes
 
 pytestmark = pytest.mark.slow
@@ -105,18 +102,8 @@ def spam(found: Collection, count: int) -> list[Record]:
 
 def ranked(held: Held, text: str, limit: int) -> list[str | None]:
     """What is found, best first: the name of an honest text, None for spam."""
-    query = parse_query(text.replace('"', " ").replace(" -", " "), {"en"})
-    index = IndexReader(held.db)
-    hits = search_index(
-        held.db,
-        query,
-        statistics_of(held.db, query, index, ExclusionCache().find_excluded(held.db, NEAR)),
-        ItemFilter(now=NOW),
-        limit=limit,
-        text_of=lambda _db, _held: None,
-        distances=NEAR,
-        index=index,
-    )
+    words = text.replace('"', " ").replace(" -", " ")
+    hits = search(held.db, words, view_of(NEAR), limit=limit).hits[:limit]
     return [held.names.get(hit.stored.record.id) for hit in hits]
 
 
@@ -163,21 +150,11 @@ def test_who_trusts_nobody_finds_long_texts_of_strangers_like_any(held: Held) ->
         time=NOW - 9_999,
     )
     _take(held.db, [record])
-    query = parse_query("zymurgy", {"en"})
-    statistics = statistics_of(held.db, query)
 
     def claim(near: Mapping[AuthorId, int]) -> float:
-        [hit] = search_index(
-            held.db,
-            query,
-            statistics,
-            ItemFilter(now=NOW),
-            limit=10,
-            text_of=lambda _db, _held: None,
-            distances=near,
-        )
+        [hit] = search(held.db, "zymurgy", view_of(near)).hits
         return hit.rank.explained()["claim"]
 
-    assert claim({ME.author: 0}) == 1.0
-    assert claim(NEAR) < 0.01
+    assert claim({ME.author: 0}) == PASSER_BY_FACTOR, "as any passer-by's text"
+    assert claim(NEAR) < 0.01 * PASSER_BY_FACTOR
     assert claim({**NEAR, STRANGER.author: 2}) == 1.0

@@ -97,6 +97,7 @@ async def test_each_factor_is_shown_and_its_weight_is_a_setting(tmp_path: Path) 
             for hit in last.hits:
                 assert hit.explain is not None
                 assert hit.score == pytest.approx(math.prod(hit.explain.values()))
+                assert hit.signals and sum(hit.signals.values()) == pytest.approx(hit.explain["text"])
             return {hit.title: hit for hit in last.hits}
 
         usual = await hits()

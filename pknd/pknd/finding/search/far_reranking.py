@@ -14,6 +14,7 @@ from pkn_protocol.search.meaning import MAX_EMBEDDED_REMOTE_HITS
 from pkn_protocol.search.rank import DAY_MS
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.signals import Meaning
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView
@@ -117,7 +118,7 @@ class FarReranker:
         async with self._rerank_lock:
             hits = [LocalHit(state.records[cid], rank.text, False, rank) for cid, rank in state.ranks.items()]
             for hit in await store.read(lambda db: question.blend_with_far_hits(db, hits, vectors_by_id)):
-                state.add_hit(hit.stored, hit.rank, None, confirmed=False)
+                state.add_hit(hit.stored, hit.rank.credited_to(Meaning.name), None, confirmed=False)
 
 
 def _list_remote_records(state: QueryState, view: PeopleView) -> list[Record]:

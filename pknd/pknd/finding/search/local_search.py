@@ -157,7 +157,7 @@ class _Search:
             parsed_query=parsed_query,
             compound_docs=result.compound_docs,
             comments=result.comments,
-            spelling_check=result.spelling_check,
+            scoring=result.scoring,
             text_of=self.text_of,
             variants=self.variants,
             embedding=self.embedding,

@@ -25,8 +25,8 @@ from pknd.finding.search.hit_source import HitSource
 from pknd.finding.search.matching.comments import CommentsByItem
 from pknd.finding.search.matching.outsiders import has_all_words
 from pknd.finding.search.matching.query_parsing import ParsedQuery
+from pknd.finding.search.matching.ranking_context import Scoring
 from pknd.finding.search.matching.texts import TextLoader, no_text
-from pknd.finding.search.matching.typed_spelling import SpellingCheck
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 
@@ -51,6 +51,7 @@ class QueryState:
     sent_to_peers: tuple[Query, Statistics] | None
     filters: ItemFilter
     parsed_query: ParsedQuery
+    scoring: Scoring
     items_arriving: bool = False
     multilingual_query: Query | None = None
     """The query with the stems that any peer's sketch may have."""
@@ -74,8 +75,6 @@ class QueryState:
     """Cached summary fields of the hits shown so far, since each update shows them again."""
     variants: Variants = field(default_factory=Variants)
     text_of: TextLoader = no_text
-    spelling_check: SpellingCheck | None = None
-    """The local search's check, which knows the spellings that count and how much text it may still read."""
     confirmed: set[Cid] = field(default_factory=set)
     """Ids of the records in which all phrases were found, locally or by a peer that has the record."""
     embedding: QueryEmbedding | None = None

@@ -16,6 +16,8 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import ANALYSER, analyse
 from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, length_code, length_of_code
 from pknd.finding.search.matching.query_parsing import ParsedQuery
+from pknd.finding.search.matching.ranking_context import Scoring
+from pknd.finding.search.matching.texts import no_text
 from pknd.finding.search.peers.peer_answers import PeerHitMerger
 from pknd.finding.search.peers.peer_query import PeerHit
 from pknd.finding.search.query_state import QueryState
@@ -50,15 +52,16 @@ async def test_while_many_answers_are_scored_others_are_served(env: Environment)
     incoming = PeerHitMerger(env, config, SimpleNamespace(view=view), WithheldTexts(1.0))
     query = parse_query("boundary layer", {"en"})
     figures = Statistics(1000, 300.0, (100,) * len(query.terms))
-    state = QueryState(query, figures, None, ItemFilter(now=NOW), ParsedQuery(query))
+    scoring = Scoring(ParsedQuery(query), figures, no_text)
+    state = QueryState(query, figures, None, ItemFilter(now=NOW), ParsedQuery(query), scoring)
     found = answers()
-    scoring = asyncio.create_task(incoming.merge_hits(state, found, found[0].record.author))
+    merging = asyncio.create_task(incoming.merge_hits(state, found, found[0].record.author))
     began = turn = time.perf_counter()
     longest = 0.0
-    while not scoring.done():
+    while not merging.done():
         await asyncio.sleep(0.001)
         turn, before = time.perf_counter(), turn
         longest = max(longest, turn - before)
-    assert len(scoring.result()) == ANSWERS
+    assert len(merging.result()) == ANSWERS
     # Of the time that it takes no large part is one in which nobody else gets a turn.
     assert longest < (turn - began) / 2

@@ -11,6 +11,8 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.query_parsing import ParsedQuery
+from pknd.finding.search.matching.ranking_context import Scoring
+from pknd.finding.search.matching.texts import no_text
 from pknd.finding.search.presenting.results import Presenter
 from pknd.finding.search.query_state import QueryState
 from pknd.library.reading.summaries import SourceDevices
@@ -23,7 +25,8 @@ def findings(text: str, people: list[Person], confirmed: set[int]) -> QueryState
     """One note of each, the first the best."""
     query = parse_query(text, {"en"})
     figures = Statistics(1, 1.0, (1,) * len(query.terms))
-    found = QueryState(query, figures, None, ItemFilter(now=NOW), ParsedQuery(query))
+    scoring = Scoring(ParsedQuery(query), figures, no_text)
+    found = QueryState(query, figures, None, ItemFilter(now=NOW), ParsedQuery(query), scoring)
     for place, person in enumerate(people):
         held = StoredRecord(0, person.note("The wing of a swift"), NOW, head=True, shown=True, scope=b"")
         rank = Rank(9.0 - place, 1.0, 1.0, 1.0)

@@ -154,7 +154,9 @@ class ResultRow:
         if self.hit is None or not self.hit.explain:
             return []
         text_parts = [(f"by {name}", value) for name, value in (self.hit.text_parts or {}).items()]
-        return text_parts + [(name.replace("_", " "), value) for name, value in self.hit.explain.items()]
+        signals = [(f"text: {name}", value) for name, value in (self.hit.signals or {}).items()]
+        parts = [*text_parts, *self.hit.explain.items(), *signals]
+        return [(name.replace("_", " "), value) for name, value in parts]
 
 
 def usual_audience(

@@ -12,7 +12,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.texts import TextLoader
-from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 
 
@@ -27,12 +27,15 @@ class Embedding(Protocol):
         statistics: Statistics,
         filters: ItemFilter,
         *,
-        index: IndexReader,
+        matches: RankedMatches,
         ranker: Callable[[Sequence[tuple[int, float]]], list[LocalHit]],
         doubted: Collection[AuthorId],
         limit: int,
     ) -> list[LocalHit]:
         """Extend the keyword `hits` by the items nearest in meaning, and rank all by both scores."""
+
+    def blend_score(self, db: sqlite3.Connection, stored: StoredRecord, keyword_score: float) -> float:
+        """Combine an item's keyword score with its score for meaning. Call `blend_hits` first."""
 
     def cosines(self, db: sqlite3.Connection, docs: Collection[int]) -> Mapping[int, float]:
         """Return the query's cosine similarity to the nearest documents, and to `docs` with vectors."""

@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.names import MAX_QUERY_WORDS
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
+from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Shares, Weights, claims_much, rank
 from pkn_protocol.search.scoring import Statistics, corrected_mean_length
 from pkn_protocol.text.word_hashes import phrase_hashes
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues, record_distance
@@ -70,7 +70,13 @@ class LocalHit:
     """The final score. It includes trust, age and ratings, unless the query comes from a peer."""
 
     def with_score(self, score: float) -> LocalHit:
+        if score == self.rank.text == self.text_score:
+            return self
         return LocalHit(self.stored, score, self.confirmed, self.rank.with_text(score))
+
+    def credited_to(self, signal: str, earlier_shares: Shares | None = None) -> LocalHit:
+        hit_rank = self.rank.credited_to(signal, earlier_shares)
+        return LocalHit(self.stored, self.text_score, self.confirmed, hit_rank)
 
 
 class Ranker(Protocol):
@@ -207,11 +213,9 @@ def search_index(
         return factors.freshness * rank_weights.most_by_supplier() if is_by_outsider else factors.score
 
     top_hits = _TopHits(limit, ratings, rank_weights, rank_factor)
-    matches = (
-        RankedMatches(db, query, statistics, index)
-        if scored is None
-        else sorted(scored, key=lambda pair: -pair[1])
-    )
+    matches = RankedMatches(db, query, statistics, index) if scored is None else scored
+    if not isinstance(matches, RankedMatches):
+        matches = sorted(matches, key=lambda pair: -pair[1])
     for hit in _filter_matches(db, query, matches, filters, text_of, top_hits):
         is_text_withheld = is_withheld(db, hit.stored, withheld)
         hit_rank = rank_hit(

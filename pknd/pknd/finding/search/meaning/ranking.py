@@ -30,7 +30,6 @@ from pknd.finding.search.meaning.vectors import Floats, VectorIndex, sentence_dt
 from pknd.finding.search.passages.item_passages import add_section_name
 from pknd.finding.search.passages.plain_passages import passage_at
 from pknd.storage.store.index import embeddings
-from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 
@@ -92,7 +91,7 @@ class QueryEmbedding:
         statistics: Statistics,
         filters: ItemFilter,
         *,
-        index: IndexReader,
+        matches: RankedMatches,
         ranker: Ranker,
         doubted: Collection[AuthorId],
         limit: int,
@@ -108,7 +107,7 @@ class QueryEmbedding:
         self.score_parts = {}
         self._score_blend = None
         keyword_docs = {hit.stored.rowid for hit in hits}
-        nearest = self._find_nearest(db, RankedMatches(db, query, statistics, index), filters, limit)
+        nearest = self._find_nearest(db, matches, filters, limit)
         added = ranker(
             sorted((pair for pair in nearest if pair[0] not in keyword_docs), key=lambda pair: -pair[1])
         )

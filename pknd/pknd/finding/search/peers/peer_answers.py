@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import text_score, without_sketch
 from pkn_protocol.search.few_texts import corrected_relevance
-from pkn_protocol.search.rank import Rank, Weights
+from pkn_protocol.search.rank import WORDS_SIGNAL, Rank, Weights
 from pkn_protocol.search.scoring import Statistics, relevance_to_score
 from pkn_protocol.text.sketch import Sketch
 from pknd.finding.search.matching.exact_matches import check_phrases
@@ -26,8 +26,8 @@ from pknd.finding.search.matching.local import LocalHit, is_withheld, rank_hit
 from pknd.finding.search.matching.outsiders import OutsiderRanker
 from pknd.finding.search.matching.query_filters import find_obsolete_ids, passes_filter
 from pknd.finding.search.matching.ratings import Ratings
+from pknd.finding.search.matching.signals import OwnStatistics, score_received_hit
 from pknd.finding.search.matching.texts import FIRST_READ_BYTES, TextLoader, is_searchable, no_text
-from pknd.finding.search.matching.typed_order import WordOrderBooster
 from pknd.finding.search.peers.peer_query import PeerHit
 from pknd.finding.search.query_state import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts
@@ -37,6 +37,8 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.versions import PUBLIC_SCOPE
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.sources.web_pages import web_page_stems
+
+_CLAIM_SIGNAL = "peer"
 
 
 class PeerHitMerger:
@@ -226,7 +228,9 @@ class _AnswerRanker:
             self._rank_weights,
             text_withheld=is_withheld(self._db, match.stored, self._withheld.demoted_records),
         )
-        rank = self._outsider_ranker.adjust_rank(rank, match.stored, supplier)
+        rank = self._outsider_ranker.adjust_rank(
+            replace(rank, shares=match.rank.shares), match.stored, supplier
+        )
         if is_claimed and match.stored.record.author != self._peer:
             # A peer's claimed score must not profit from the higher trust in the item's author.
             supplier_rank = self._outsider_ranker.rank_by_supplier(rank, self._peer)
@@ -242,7 +246,6 @@ class _Scorer:
         self._state = state
         self._view = view
         self._collision_check = CollisionCheck(state.query)
-        self._order_booster = WordOrderBooster(state.query, state.statistics)
 
     def match(self, stored: StoredRecord, claim: HitDetail | None) -> LocalHit | None:
         """Return a hit with its text score, or None if it fails the filters, words or phrases."""
@@ -251,20 +254,21 @@ class _Scorer:
         if not passes_filter(state.filters, stored.record):
             return None
         text_of = state.text_of if stored.rowid else no_text
-        if claim:
-            relevance = self._relevance_of(stored.record, claim)
-            score: float | None = relevance_to_score(relevance, state.sent_terms_weight())
-        else:
-            score = self._local_score(stored, text_of)
-        if score is None:
+        rank = self._claimed_rank(stored.record, claim) if claim else self._rank_by_words(stored, text_of)
+        if rank is None:
             return None
         # None means that the phrases could not be checked.
         verdict = check_phrases(db, stored, state.query, text_of)
         if verdict is False:
             return None
-        if state.embedding is not None:
-            score = state.embedding.blend_score(db, stored, score)
-        return LocalHit(stored, score, bool(verdict), Rank(score, 1.0, 1.0, 1.0))
+        hit = LocalHit(stored, rank.text, bool(verdict), rank)
+        return score_received_hit(db, state.scoring, hit, is_claimed=bool(claim))
+
+    def _claimed_rank(self, record: Record, claim: HitDetail) -> Rank:
+        weight = self._state.sent_terms_weight()
+        rank = Rank(relevance_to_score(claim.relevance, weight), 1.0, 1.0, 1.0).credited_to(_CLAIM_SIGNAL)
+        corrected_score = relevance_to_score(self._relevance_of(record, claim), weight)
+        return rank.with_text(corrected_score).credited_to(OwnStatistics.name)
 
     def _relevance_of(self, record: Record, claim: HitDetail) -> int:
         """Return the claimed relevance, corrected by the user's statistics if the peer has few texts."""
@@ -275,7 +279,7 @@ class _Scorer:
         query = state.multilingual_query or state.query
         return corrected_relevance(claim.relevance, record, query, holder, state.statistics)
 
-    def _local_score(self, stored: StoredRecord, text_of: TextLoader) -> float | None:
+    def _rank_by_words(self, stored: StoredRecord, text_of: TextLoader) -> Rank | None:
         db = self._db
         state = self._state
         record = stored.record
@@ -287,10 +291,7 @@ class _Scorer:
             return None
         if stored.rowid and not self._collision_check.is_real_match(db, stored, text_of):
             return None
-        score += self._order_booster.boost_for(db, stored, text_of)
-        if state.spelling_check is not None:
-            score *= state.spelling_check.factor_for(db, stored)
-        return score
+        return Rank(score, 1.0, 1.0, 1.0).credited_to(WORDS_SIGNAL)
 
 
 def _sketch_from_text(db: sqlite3.Connection, stored: StoredRecord, state: QueryState) -> Sketch | None:

@@ -105,6 +105,7 @@ class Presenter:
             score=rank.score,
             **hit_fields(self._choose_passage(cid)),
             explain=rank.explained() if self.request.explain else None,
+            signals=dict(rank.shares) if self.request.explain else None,
             confirmed=cid in state.confirmed,
             by_meaning=embedding is not None and embedding.is_found_by_meaning_only(cid),
             text_parts=embedding.explain_score(cid) if embedding and self.request.explain else None,

@@ -1,0 +1,84 @@
+"""The inputs of the ranking signals: `Scoring` for any hit, and `IndexSearch` for the local index."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.rank import Weights
+from pkn_protocol.search.scoring import Statistics
+from pknd.finding.search.matching.comments import CommentsByItem
+from pknd.finding.search.matching.embedding import Embedding
+from pknd.finding.search.matching.local import LocalHit, Ranker
+from pknd.finding.search.matching.query_parsing import ParsedQuery
+from pknd.finding.search.matching.texts import TextLoader
+from pknd.finding.search.matching.typed_order import WordOrderBooster
+from pknd.finding.search.matching.typed_spelling import SpellingCheck
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.scores import RankedMatches
+from pknd.storage.store.records.lookup import ItemFilter
+
+
+@dataclass
+class Scoring:
+    """One query, as the signals need it to score a hit. It lasts until the last peer has answered."""
+
+    parsed_query: ParsedQuery
+    statistics: Statistics
+    text_of: TextLoader
+    embedding: Embedding | None = None
+    doubted: frozenset[AuthorId] = frozenset()
+    """The authors who have published a false sketch."""
+
+    @property
+    def query(self) -> Query:
+        return self.parsed_query.query
+
+    @cached_property
+    def word_order(self) -> WordOrderBooster:
+        return WordOrderBooster(self.query, self.statistics)
+
+    @cached_property
+    def spelling(self) -> SpellingCheck:
+        return SpellingCheck(self.query, self.statistics, self.text_of)
+
+
+@dataclass(kw_only=True)
+class IndexSearch:
+    """One search in one snapshot of the index, from which a signal can take further hits."""
+
+    db: sqlite3.Connection
+    index: IndexReader
+    scoring: Scoring
+    filters: ItemFilter
+    limit: int
+    ranker_for: Callable[[int], Ranker]
+    """Function that makes a ranker which returns at most so many hits."""
+    view: PeopleView | None
+    weights: Weights
+    rescore: bool
+    """Whether the best hits are scored again by their texts."""
+    in_comments: bool
+    without_leads: IndexSearch | None = None
+    """The same search without the items of leads, if these would distort the statistics."""
+    compound_docs: set[int] = field(default_factory=set)
+    """A result: the documents that have a query word only inside a compound."""
+    comments: CommentsByItem = field(default_factory=dict)
+    """A result: the matching comments."""
+
+    @cached_property
+    def ranker(self) -> Ranker:
+        return self.ranker_for(self.limit)
+
+    @cached_property
+    def matches(self) -> RankedMatches:
+        return RankedMatches(self.db, self.scoring.query, self.scoring.statistics, self.index)
+
+    def rank(self, scored: Iterable[tuple[int, float]]) -> list[LocalHit]:
+        """Turn (document, text score) pairs into hits, and return the best that pass the filters."""
+        return self.ranker(self.scoring.query, scored=scored)

@@ -1,0 +1,311 @@
+"""The ordered list of signals that make a hit's text score (SPEC, Search, Signals).
+
+A hit begins with the BM25 score of its words, or with the score that a peer claims. Each of `SIGNALS` may
+then change it, and the change is recorded under the signal's name for `--explain`. Trust, age and ratings
+multiply the result (`pkn_protocol.search.rank`).
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Sequence
+from functools import partial
+from typing import ClassVar
+
+from pkn_protocol.search.rank import WORDS_SIGNAL
+from pknd.finding.search.matching.command_options import find_option_hits
+from pknd.finding.search.matching.comments import merge_comment_matches
+from pknd.finding.search.matching.compound_parts import find_compound_hits
+from pknd.finding.search.matching.compounds import add_split_compound_hits
+from pknd.finding.search.matching.full_texts import rescore_by_full_texts
+from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.originals import drop_original_files
+from pknd.finding.search.matching.ranking_context import IndexSearch, Scoring
+from pknd.finding.search.matching.texts import no_text
+from pknd.finding.search.matching.typed_spelling import MAX_EXAMINED_MATCHES
+from pknd.finding.search.matching.whole_codes import boost_exact_codes
+
+
+class Signal:
+    """One reason to raise or lower a text score.
+
+    A signal that judges each hit alone overrides `score`, which serves local and received hits. A signal that
+    compares hits, or finds further ones in the index, overrides `rank`.
+    """
+
+    name: ClassVar[str]
+    is_in_claims: ClassVar[bool] = True
+    """Whether the score that a peer claims includes this signal already."""
+
+    def score(self, db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
+        """Return a hit's new text score. A hit that is not stored here has the row number 0."""
+        return hit.rank.text
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        """Return the local hits with their new scores, and any further hits."""
+        return [hit.with_score(self.score(search.db, search.scoring, hit)) for hit in hits]
+
+
+class FullText(Signal):
+    """Exact counts of the words replace the rough ones of the index."""
+
+    name = "full_text"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        if not search.rescore:
+            return hits
+        scoring = search.scoring
+        return rescore_by_full_texts(
+            search.db,
+            hits,
+            scoring.query,
+            scoring.statistics,
+            text_of=scoring.text_of,
+            doubted=scoring.doubted,
+            index=search.index,
+        )
+
+
+class DisplacedSpellings(Signal):
+    """Matches with the typed spelling join the hits, if other spellings have crowded them out."""
+
+    name = "spelling"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        wide_ranker = search.ranker_for(MAX_EXAMINED_MATCHES)
+        return search.scoring.spelling.add_displaced_hits(search.db, hits, wide_ranker, search.limit)
+
+
+class Options(Signal):
+    """A text has an excluded word as a command's option, such as `-p`."""
+
+    name = "options"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        scoring = search.scoring
+        rescore = partial(FullText().rank, search)
+        return hits + find_option_hits(
+            search.db,
+            search.index,
+            scoring.query,
+            scoring.statistics,
+            search.ranker,
+            scoring.text_of,
+            rescore,
+        )
+
+
+class SplitWords(Signal):
+    """A text writes a word of the query as two."""
+
+    name = "split_words"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        scoring = search.scoring
+        compounds = scoring.parsed_query.split_compounds
+        return add_split_compound_hits(
+            search.db, hits, compounds, scoring.query, scoring.statistics, search.ranker
+        )
+
+
+class Compounds(Signal):
+    """A text has a word of the query inside a longer one."""
+
+    name = "compounds"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        scoring = search.scoring
+        widened_query = scoring.parsed_query.widened_query
+        if not widened_query:
+            return hits
+        compound_hits = find_compound_hits(
+            search.db,
+            search.index,
+            hits,
+            scoring.query,
+            widened_query,
+            search.ranker,
+            text_of=scoring.text_of,
+            limit=search.limit,
+        )
+        search.compound_docs.update(compound_hits)
+        return [*(_by_document(hits) | compound_hits).values()]
+
+
+class WordOrder(Signal):
+    """A title or text has the words in the typed order."""
+
+    name = "word_order"
+
+    def score(self, db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
+        text_of = scoring.text_of if hit.stored.rowid else no_text
+        return hit.rank.text + scoring.word_order.boost_for(db, hit.stored, text_of)
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        scoring = search.scoring
+        return scoring.word_order.boost_hits(search.db, search.index, hits, scoring.text_of, search.ranker)
+
+
+class Spelling(Signal):
+    """A text has a word only with other accents."""
+
+    name = "spelling"
+
+    def score(self, db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
+        return hit.rank.text * scoring.spelling.factor_for(db, hit.stored)
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        return search.scoring.spelling.demote_other_spellings(search.db, hits)
+
+
+class Comments(Signal):
+    """A comment matches better than its item."""
+
+    name = "comments"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        if not (search.in_comments and search.view):
+            return hits
+        scoring = search.scoring
+        hits, search.comments = merge_comment_matches(
+            search.db,
+            hits,
+            scoring.query,
+            scoring.statistics,
+            search.filters,
+            search.view,
+            index=search.index,
+            text_of=scoring.text_of,
+            rank_weights=search.weights,
+        )
+        return hits
+
+
+class Codes(Signal):
+    """A text or comment has an address or identifier exactly."""
+
+    name = "codes"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        scoring = search.scoring
+        return boost_exact_codes(
+            search.db, hits, scoring.query, scoring.text_of, search.ranker, search.comments
+        )
+
+
+class OwnStatistics(Signal):
+    """A small home's statistics are those of its leads, which must not lower its own items."""
+
+    name = "statistics"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        own_search = search.without_leads
+        if own_search is None:
+            return hits
+        # The scores are compared by relevance, as those of peers' hits are.
+        own_weight = sum(own_search.scoring.statistics.weights()) or 1.0
+        scale = sum(search.scoring.statistics.weights()) / own_weight
+        best_hits = _by_document(hits)
+        for hit in rank_local_hits(own_search, SIGNALS[: SIGNALS.index(self)]):
+            scaled_hit = hit.with_score(hit.rank.text * scale)
+            other = best_hits.get(hit.stored.rowid)
+            if other is None or scaled_hit.rank.score > other.rank.score:
+                best_hits[hit.stored.rowid] = scaled_hit
+        search.compound_docs |= own_search.compound_docs
+        search.comments = {**own_search.comments, **search.comments}
+        return [*best_hits.values()]
+
+
+class Meaning(Signal):
+    """A text is near the query by the user's sentence model."""
+
+    name = "meaning"
+    is_in_claims = False
+
+    def score(self, db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
+        if scoring.embedding is None:
+            return hit.rank.text
+        return scoring.embedding.blend_score(db, hit.stored, hit.rank.text)
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        scoring = search.scoring
+        if scoring.embedding is None:
+            return hits
+        return scoring.embedding.blend_hits(
+            search.db,
+            hits,
+            scoring.query,
+            scoring.statistics,
+            search.filters,
+            matches=search.matches,
+            ranker=search.rank,
+            doubted=scoring.doubted,
+            limit=search.limit // 2 if search.rescore else search.limit,
+        )
+
+
+class Originals(Signal):
+    """A file gives way to the page that was made from it."""
+
+    name = "originals"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        return drop_original_files(search.db, hits, search.scoring.text_of)
+
+
+SIGNALS: Sequence[Signal] = (
+    FullText(),
+    DisplacedSpellings(),
+    Options(),
+    SplitWords(),
+    Compounds(),
+    WordOrder(),
+    Spelling(),
+    Comments(),
+    Codes(),
+    OwnStatistics(),
+    Meaning(),
+    Originals(),
+)
+
+
+def rank_local_hits(search: IndexSearch, signals: Sequence[Signal] = SIGNALS) -> list[LocalHit]:
+    """Find the best matches in the index, and pass them through the signals. Return them best first."""
+    hits = [hit.credited_to(WORDS_SIGNAL) for hit in search.rank(search.matches)]
+    for signal in signals:
+        new_hits = signal.rank(search, hits)
+        if new_hits is not hits:
+            hits = _credit_changes(search, signal, hits, new_hits)
+    return sorted(hits, key=lambda hit: -hit.rank.score)
+
+
+def score_received_hit(
+    db: sqlite3.Connection, scoring: Scoring, hit: LocalHit, *, is_claimed: bool
+) -> LocalHit:
+    """Pass a peer's hit through the signals. `is_claimed` means that its score so far is the peer's."""
+    for signal in SIGNALS:
+        if not (is_claimed and signal.is_in_claims):
+            hit = hit.with_score(signal.score(db, scoring, hit)).credited_to(signal.name)
+    return hit
+
+
+def _credit_changes(
+    search: IndexSearch, signal: Signal, old_hits: Sequence[LocalHit], new_hits: Sequence[LocalHit]
+) -> list[LocalHit]:
+    """Record a signal's share in each hit. A hit that it has added begins with the score of its words."""
+    old_by_doc = _by_document(old_hits)
+    added_docs = _by_document(new_hits).keys() - old_by_doc.keys()
+    word_scores = search.matches.scores_of(added_docs) if added_docs else {}
+    credited_hits = []
+    for hit in new_hits:
+        doc = hit.stored.rowid
+        old_hit = old_by_doc.get(doc)
+        if hit is not old_hit:
+            shares = old_hit.rank.shares if old_hit else ((WORDS_SIGNAL, word_scores.get(doc, 0.0)),)
+            hit = hit.credited_to(signal.name, shares)
+        credited_hits.append(hit)
+    return credited_hits
+
+
+def _by_document(hits: Iterable[LocalHit]) -> dict[int, LocalHit]:
+    return {hit.stored.rowid: hit for hit in hits}

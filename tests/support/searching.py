@@ -1,0 +1,27 @@
+"""The matcher as it serves the user's own query, on a bare database."""
+
+from pathlib import Path
+
+from pkn_protocol.control.query import QueryRequest
+from pknd.finding.search.matching.matcher import SPARE_MATCHES, MatcherFactory
+from pknd.finding.search.matching.query_filters import parse_request
+from pknd.finding.search.matching.texts import no_text
+from pknd.social.trust.view import PeopleView
+from pknd.storage.config.file import ConfigFile
+from tests.support.people import NOW, Person
+
+ME = Person("me")
+_DEFAULTS = ConfigFile(Path(__file__).with_name("absent.toml"), {}).config
+
+
+def view_of(distances):
+    """The view of a user who knows people at these distances."""
+    distances = {ME.author: 0, **distances}
+    return PeopleView(ME.author, {}, {}, distances, {}, {}, dict.fromkeys(distances, 1.0))
+
+
+def search(db, words, view, *, limit=10, text_of=no_text):
+    """Parse, expand and rank a query by all signals. The result has at least the best `limit` hits."""
+    matcher = MatcherFactory().for_user(db, view, _DEFAULTS, text_of)
+    parsed_query, filters = parse_request(matcher, view, QueryRequest(words), NOW, dict)
+    return matcher.match(parsed_query, filters, limit + SPARE_MATCHES, in_comments=True)
