@@ -1,4 +1,4 @@
-"""Threads that read the database. Each thread has its own connection, and each read sees one snapshot."""
+"""Reading of the database. Each read borrows a connection, and sees one snapshot."""
 
 from __future__ import annotations
 
@@ -11,12 +11,17 @@ from pathlib import Path
 from typing import TypeVar
 
 from pknd.storage.store.engine.corruption import CorruptionState
+from pknd.storage.store.errors import StoreReplaced
 
 T = TypeVar("T")
 
 READER_THREADS = 2
 MAX_WAITING_READS = 256
 """Maximum number of queued reads. Further callers wait."""
+MAX_IDLE_CONNECTIONS = 4
+"""Number of connections that stay open between reads. Each takes two descriptors and a cache."""
+_RETURN_TIMEOUT_SECONDS = 2.0
+"""Longest wait for another read's connection, if no new one can be opened."""
 BUSY_TIMEOUT_MS = 10_000
 _READER_CACHE_KIB = 4 * 1024
 
@@ -45,7 +50,11 @@ def open_checked_reader(path: Path, corruption: CorruptionState) -> sqlite3.Conn
 
 
 class ReaderPool:
-    """A pool of threads that read the database. Each opens its connection on first use."""
+    """Threads that read the database, and connections that any thread may borrow.
+
+    A read that finds no idle connection opens one instead of waiting, since another read may hang for ever
+    on a network drive. So there is one connection for each running read, and a few idle ones.
+    """
 
     def __init__(self, path: Path, corruption: CorruptionState) -> None:
         self._path = path
@@ -53,7 +62,7 @@ class ReaderPool:
         self._executor = ThreadPoolExecutor(READER_THREADS, "pkn-read")
         self._queue_slots = asyncio.Semaphore(MAX_WAITING_READS)
         self._local = threading.local()
-        self._connections: list[sqlite3.Connection] = []
+        self._idle_connections: list[sqlite3.Connection] = []
         self._state_changed = threading.Condition()
         self._closed = False
         self._active_reads = 0
@@ -67,13 +76,10 @@ class ReaderPool:
         return self._run(work)
 
     def release_memory(self) -> None:
-        """Close all connections to free their caches, unless a read is in progress.
-
-        Later reads open new connections.
-        """
+        """Close the idle connections to free their caches. Later reads open new ones."""
         with self._state_changed:
-            if not self._active_reads and not self._closed:
-                self._close_connections()
+            while self._idle_connections:
+                self._idle_connections.pop().close()
 
     def close(self) -> None:
         """Block until accepted reads finish, then close the connections."""
@@ -81,13 +87,7 @@ class ReaderPool:
         with self._state_changed:
             self._closed = True
             self._state_changed.wait_for(lambda: self._active_reads == 0)
-        self._close_connections()
-
-    def _close_connections(self) -> None:
-        self._local = threading.local()
-        for connection in self._connections:
-            connection.close()
-        self._connections.clear()
+        self.release_memory()
 
     def _run(self, work: Callable[[sqlite3.Connection], T]) -> T:
         with self._state_changed:
@@ -107,17 +107,42 @@ class ReaderPool:
 
     def _run_in_snapshot(self, work: Callable[[sqlite3.Connection], T]) -> T:
         connection: sqlite3.Connection | None = getattr(self._local, "connection", None)
-        if connection is None:
-            connection = open_checked_reader(self._path, self._corruption)
-            self._local.connection = connection
-            self._connections.append(connection)
-        is_nested = connection.in_transaction
-        if is_nested:
+        if connection is not None:
             # A read within a read has the same snapshot.
             return work(connection)
-        connection.execute("BEGIN")
+        connection = self._borrow_connection()
+        self._local.connection = connection
         try:
+            connection.execute("BEGIN")
             return work(connection)
         finally:
-            if connection.in_transaction:
-                connection.execute("ROLLBACK")
+            self._local.connection = None
+            self._return_connection(connection)
+
+    def _borrow_connection(self) -> sqlite3.Connection:
+        with self._state_changed:
+            if self._idle_connections:
+                # The last one has the warmest cache.
+                return self._idle_connections.pop()
+        try:
+            return open_checked_reader(self._path, self._corruption)
+        except (sqlite3.Error, StoreReplaced):
+            # Open connections still read when descriptors have run out, or the file was replaced.
+            with self._state_changed:
+                self._state_changed.wait_for(
+                    lambda: self._idle_connections or self._active_reads == 1, _RETURN_TIMEOUT_SECONDS
+                )
+                if self._idle_connections:
+                    return self._idle_connections.pop()
+            raise
+
+    def _return_connection(self, connection: sqlite3.Connection) -> None:
+        try:
+            connection.rollback()
+        except sqlite3.Error:
+            connection.close()
+            raise
+        with self._state_changed:
+            self._idle_connections.append(connection)
+            if len(self._idle_connections) > MAX_IDLE_CONNECTIONS:
+                self._idle_connections.pop(0).close()
