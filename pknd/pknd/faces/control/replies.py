@@ -25,6 +25,7 @@ from pknd.base.version import program_replaced_error
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 _JSON = "application/json"
 _NDJSON = "application/x-ndjson"
+_CLIENT_CLOSED_REQUEST = 499
 # How long streams and mutations may take to end when the daemon stops; it has 2 s in all.
 SHUTDOWN_SECONDS = 0.7
 _ERROR_REPLY_BY_ERRNO = {
@@ -170,6 +171,19 @@ def error_reply(body: ErrorBody) -> web.Response:
     return response
 
 
+def is_disconnection(error: Exception, request: web.Request) -> bool:
+    """Tell whether an error only means that the request's client has left."""
+    if isinstance(error, ExceptionGroup):
+        return all(is_disconnection(inner_error, request) for inner_error in error.exceptions)
+    has_left = request.transport is None or request.transport.is_closing()
+    return has_left and isinstance(error, ConnectionError)
+
+
+def reply_to_departed_client() -> web.Response:
+    """Make a reply that nobody will read. aiohttp drops it quietly, but would log an exception."""
+    return web.Response(status=_CLIENT_CLOSED_REQUEST)
+
+
 @web.middleware
 async def errors_as_json(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Turn every failure of a route into the error reply of the control API."""
@@ -178,8 +192,8 @@ async def errors_as_json(request: web.Request, handler: Handler) -> web.StreamRe
     except web.HTTPException as error:
         return error_reply(_describe_http_error(error, request))
     except Exception as error:
-        if request.transport is None or request.transport.is_closing():
-            raise ConnectionResetError("the client went away") from None
+        if is_disconnection(error, request):
+            return reply_to_departed_client()
         return error_reply(explain_error(error, request))
 
 

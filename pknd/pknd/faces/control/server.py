@@ -25,7 +25,14 @@ from pknd.base.tasks import Tasks, run_with_restarts
 from pknd.faces.control.bindings import bind_all_routes
 from pknd.faces.control.mutations import Mutations
 from pknd.faces.control.remote_results import remote_results_middleware
-from pknd.faces.control.replies import SHUTDOWN_SECONDS, Handler, Streams, error_reply, errors_as_json
+from pknd.faces.control.replies import (
+    SHUTDOWN_SECONDS,
+    Handler,
+    Streams,
+    error_reply,
+    errors_as_json,
+    reply_to_departed_client,
+)
 from pknd.faces.control.router import Router
 from pknd.faces.services import Services
 from pknd.storage.home import Home
@@ -162,10 +169,10 @@ async def _add_headers(services: Services, request: web.Request, response: web.S
 @web.middleware
 async def require_same_user(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse a connection from another user of this machine, even if the file permissions allow it."""
-    connection = None if request.transport is None else request.transport.get_extra_info("socket")
+    if request.transport is None:
+        return reply_to_departed_client()
+    connection = request.transport.get_extra_info("socket")
     try:
-        if connection is None:
-            raise UnsafeSocket("the connection is gone")
         (listener := request.app[_CURRENT_LISTENER_KEY][0]).admit(connection, request.headers)
     except (UnsafeSocket, OSError) as error:
         log.event("control.refused", LogLevel.WARNING, reason=str(error))

@@ -14,7 +14,7 @@ from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.faces.control.mutations import Mutations, check_before
 from pknd.faces.control.remote_results import remote_results_middleware
-from pknd.faces.control.replies import Handler, explain_error
+from pknd.faces.control.replies import Handler, explain_error, is_disconnection, reply_to_departed_client
 from pknd.faces.web import cross_site, static_files
 from pknd.faces.web.common import sidebar
 from pknd.faces.web.editors import (
@@ -266,8 +266,8 @@ async def _errors_as_views(request: web.Request, handler: Handler) -> web.Stream
     except web.HTTPException:
         raise
     except Exception as error:
-        if request.transport is None or request.transport.is_closing():
-            raise ConnectionResetError("the browser went away") from None
+        if is_disconnection(error, request):
+            return reply_to_departed_client()
         error_body = explain_error(error, request)
         return request.app[FACE].render_error(
             request, http_status(error_body.code), error_body.message, error_body.hint

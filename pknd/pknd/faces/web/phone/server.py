@@ -9,7 +9,7 @@ from aiohttp import web
 
 from pkn_protocol.reach.addresses import is_public
 from pknd.faces.control.mutations import Mutations
-from pknd.faces.control.replies import Handler
+from pknd.faces.control.replies import Handler, reply_to_departed_client
 from pknd.faces.web import cross_site
 from pknd.faces.web.face import COOKIE, FACE, ON_PHONE, Face, cookie_name, form_field, redirect_to
 from pknd.faces.web.phone.access import is_on_local_network
@@ -40,7 +40,7 @@ async def _guard_request(request: web.Request, handler: Handler) -> web.StreamRe
     face = request.app[FACE]
     transport = request.transport
     if transport is None:
-        raise ConnectionResetError("the browser went away")
+        return reply_to_departed_client()
     outer_address = face.phones.outer_address
     remote = request.remote or ""
     if (
