@@ -5,6 +5,8 @@ the standard `logging` module, and get the same form. The newest events also sta
 
 Values are escaped, so untrusted text cannot add a line, a key or a terminal control sequence. A traceback is
 logged only at debug level, escaped into a single line.
+
+Repeated lines are counted instead of written, except at debug level.
 """
 
 from __future__ import annotations
@@ -15,11 +17,11 @@ import logging
 import logging.handlers
 import os
 import re
-import secrets  # noqa: TID251 - the log has no environment
 import sys
 import threading
 import time
 import traceback
+import zlib
 from collections import deque
 from collections.abc import AsyncGenerator
 from enum import Enum, StrEnum
@@ -31,6 +33,7 @@ from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert, LogEntry, LogLevel
 from pkn_system import system
 from pknd.base.advice import with_advice
+from pknd.base.repeats import PERIOD_SECONDS, LogLine, RepeatCounter
 
 FieldValue = (
     str | int | float | bool | bytes | None | Path | Enum | BaseException | list[str] | tuple[str, ...]
@@ -73,9 +76,11 @@ def event(name: str, /, level: LogLevel = LogLevel.INFO, **fields: FieldValue) -
 def failure(name: str, error: BaseException, /, **fields: FieldValue) -> str:
     """Log an unexpected exception at error level in one line, and return its id in the log.
 
-    The traceback follows in a line of its own at debug level.
+    The traceback follows in a line of its own at debug level. Equal failures get the same id, so that the
+    id can be found even if its line was only counted.
     """
-    identifier = secrets.token_hex(4)
+    description = ascii([name, *map(_field_text, (error, *fields.values()))])
+    identifier = f"{zlib.crc32(description.encode()):08x}"
     event(name, LogLevel.ERROR, error_id=identifier, error=error, **fields)
     debug_traceback(error, error_id=identifier)
     return identifier
@@ -107,11 +112,10 @@ def configure(
     handler.setFormatter(_Formatter(log_format))
     root = logging.getLogger()
     for old_handler in root.handlers[:]:
-        if isinstance(old_handler, _FileHandler | _StreamHandler | _HistoryHandler):
+        if isinstance(old_handler, _RootHandler):
             root.removeHandler(old_handler)
             old_handler.close()
-    root.addHandler(handler)
-    root.addHandler(_HISTORY_HANDLER)
+    root.addHandler(_RootHandler(handler))
     logging.captureWarnings(True)
     set_level(level)
 
@@ -124,6 +128,66 @@ def set_level(level: LogLevel) -> None:
     number = _LEVEL_NUMBERS[level]
     _LOGGER.setLevel(number)
     logging.getLogger().setLevel(logging.DEBUG if level is LogLevel.DEBUG else max(number, logging.WARNING))
+
+
+def error_count() -> int:
+    """Count the errors since the log was configured, including the repeated ones."""
+    handlers = logging.getLogger().handlers
+    return sum(handler.error_count for handler in handlers if isinstance(handler, _RootHandler))
+
+
+class _RootHandler(logging.Handler):
+    """Log handler that passes events to the output and the history, and replaces repeats by their count."""
+
+    def __init__(self, output: logging.Handler) -> None:
+        super().__init__()
+        self.error_count = 0
+        self._output = output
+        self._repeats = RepeatCounter()
+        self._flush_timer: threading.Timer | None = None
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if record.levelno >= logging.ERROR:
+            self.error_count += 1
+        if _LOGGER.isEnabledFor(logging.DEBUG) or self._repeats.admit(_line_of(record), record.created):
+            self._write(record)
+        elif self._flush_timer is None:
+            self._flush_timer = threading.Timer(PERIOD_SECONDS, self.flush)
+            self._flush_timer.daemon = True
+            self._flush_timer.start()
+
+    def flush(self) -> None:
+        """Write the counts of the omitted lines. `logging` also calls this when the process exits."""
+        self.acquire()
+        try:
+            if self._flush_timer is not None:
+                self._flush_timer.cancel()
+                self._flush_timer = None
+            for line, count in self._repeats.take_counts().items():
+                self._write(_record_of(line, repeated=count))
+        finally:
+            self.release()
+
+    def close(self) -> None:
+        self.flush()
+        self._output.close()
+        super().close()
+
+    def _write(self, record: logging.LogRecord) -> None:
+        self._output.handle(record)
+        _HISTORY_HANDLER.handle(record)
+
+
+def _line_of(record: logging.LogRecord) -> LogLine:
+    name, level, fields = _unpack_log_record(record)
+    return LogLine(name, level, tuple(fields.items()))
+
+
+def _record_of(line: LogLine, *, repeated: int) -> logging.LogRecord:
+    fields = {**dict(line.fields), "repeated": repeated}
+    return logging.makeLogRecord(
+        {"msg": line.event, "levelno": _LEVEL_NUMBERS[line.level], _LOG_RECORD_FIELDS_ATTRIBUTE: fields}
+    )
 
 
 class LogHistory:

@@ -20,6 +20,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_system import system
 from pknd.base import log
 from pknd.base.log import LogFormat
+from pknd.base.repeats import LogLine, RepeatCounter
 
 HOSTILE = 'a\nlevel=error event=fake \x1b[31m\u202e"\\ =\u2028\x00\x85'
 
@@ -176,3 +177,39 @@ async def test_doctor_hears_of_errors_in_background_work() -> None:
     log.failure("sync.not_stored", OSError("no room"))
     [alert] = await log.LogHistory().alerts()
     assert "sync.not_stored" in alert.text
+
+
+def test_a_repeated_failure_is_counted_and_its_id_is_in_the_log() -> None:
+    out = logged()
+    ids = {log.failure("test.failed", broken()) for _ in range(1000)}
+    log.event("test.other")
+    assert log.error_count() == 1000
+    log.configure(LogLevel.INFO)
+    *first_lines, other_line, count_line = out.getvalue().splitlines()
+    assert "event=test.other" in other_line
+    assert len(first_lines) == 3
+    assert "level=error event=test.failed" in count_line
+    assert count_line.endswith(" repeated=997")
+    assert all(f"error_id={error_id}" in count_line for error_id in ids)
+
+
+def test_a_flood_of_varying_warnings_is_counted() -> None:
+    out = logged()
+    for port in range(1000):
+        log.event("test.refused", LogLevel.WARNING, port=port)
+    log.configure(LogLevel.INFO)
+    assert out.getvalue().count("\n") == 101
+    assert out.getvalue().endswith("event=test.refused repeated=900\n")
+
+
+def test_a_line_is_written_again_in_the_next_minute() -> None:
+    repeats = RepeatCounter()
+    line = LogLine("test.event", LogLevel.INFO)
+    assert [second for second in range(100, 170) if repeats.admit(line, second)] == [
+        100,
+        101,
+        102,
+        160,
+        161,
+        162,
+    ]
