@@ -236,6 +236,20 @@ class Processes(ABC):
     def kill_command(self, pid: int, *, force: bool = False) -> str:
         """Return the shell command that ends a process."""
 
+    def memory_bytes(self) -> int:
+        """Return the size of this process's resident memory."""
+        import psutil
+
+        return int(psutil.Process().memory_info().rss)
+
+    @abstractmethod
+    def count_descriptors(self) -> int:
+        """Count this process's open files and sockets. On Windows these are its handles."""
+
+    def descriptor_limit(self) -> int | None:
+        """Return the number of descriptors that this process may have open, or None if it has no limit."""
+        return None
+
     def prepare_daemon(self, open_files: int) -> None:
         """Tune this process's heap for a long run, and raise its limit of open files to `open_files`."""
 

@@ -145,6 +145,10 @@ class Linux(Posix):
             except OSError:  # It has ended, or is another user's.
                 continue
 
+    def memory_bytes(self) -> int:
+        resident_pages = int(Path("/proc/self/statm").read_bytes().split()[1])
+        return resident_pages * os.sysconf("SC_PAGE_SIZE")
+
     def prepare_daemon(self, open_files: int) -> None:
         super().prepare_daemon(open_files)
         # A heap for each thread would keep 2 to 3 MiB unused, and the interpreter runs one at a time.

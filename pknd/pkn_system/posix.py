@@ -99,6 +99,16 @@ class Posix(System):
     def kill_command(self, pid: int, *, force: bool = False) -> str:
         return f"kill -9 {pid}" if force else f"kill {pid}"
 
+    def count_descriptors(self) -> int:
+        # The listing includes its own descriptor.
+        return len(os.listdir("/dev/fd")) - 1  # noqa: PTH208 - only the number is needed
+
+    def descriptor_limit(self) -> int | None:
+        import resource
+
+        soft_limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        return None if soft_limit == resource.RLIM_INFINITY else soft_limit
+
     def prepare_daemon(self, open_files: int) -> None:
         import resource
 

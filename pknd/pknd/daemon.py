@@ -105,9 +105,11 @@ class Daemon:
     async def _serve_until_stopped(self) -> None:
         """Run the control API, the background loops and the web interface."""
         env = self.storage.env
-        loops = self._background_loops()
+        loops = self.background_loops()
         async with asyncio.TaskGroup() as tasks, serve_control_api(self.storage.home, self.faces.services):
-            loop_tasks = [tasks.create_task(run_with_restarts(name, loop)) for name, loop in loops.items()]
+            loop_tasks = [
+                tasks.create_task(run_with_restarts(name, loop), name=name) for name, loop in loops.items()
+            ]
             await self.faces.start()
             env.store.start_damage_check()
             log.event("daemon.ready", version=VERSION, home=env.home, pid=os.getpid())
@@ -115,7 +117,7 @@ class Daemon:
             for task in loop_tasks:
                 task.cancel()
 
-    def _background_loops(self) -> dict[str, Loop]:
+    def background_loops(self) -> dict[str, Loop]:
         """Return the loops of all wings by name, in the order in which they start."""
         return (
             self.network.loops

@@ -31,7 +31,8 @@ from pknd.base import (
 )
 from pknd.base.advice import with_advice
 from pknd.base.crashes import trace_crashes
-from pknd.base.errors import DomainError, summarise_error
+from pknd.base.errors import DomainError
+from pknd.base.failures import known_cause, summarise_error
 from pknd.base.log import LogFormat
 from pknd.base.version import VERSION
 from pknd.storage.backup.placement import finish_restore, has_staged_home
@@ -379,8 +380,8 @@ def _explain_error(error: Exception, folder: Path) -> DomainError | None:
 
 def _find_user_error(error: BaseException) -> DomainError | None:
     """Find the first user-facing error, also inside exception groups. Return None if there is none."""
-    if isinstance(error, DomainError):
-        return error
+    if cause := known_cause(error):
+        return cause
     if isinstance(error, BaseExceptionGroup):
         for inner in error.exceptions:
             user_error = _find_user_error(inner)

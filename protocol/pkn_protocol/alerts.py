@@ -6,6 +6,7 @@ A reply has only the code, as a plain string, so a released code must stay.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import Enum, IntEnum, auto
 
 from pkn_protocol.control import status
@@ -73,6 +74,24 @@ class AlertKind(Enum):
         Urgency.BROKEN,
         "The disk of the home is nearly full, and on a full disk nothing is saved or received.",
         "delete something on this volume",
+    )
+    DATABASE = (
+        "database",
+        Urgency.BROKEN,
+        "The database is damaged, or another program has replaced it, so nothing is written.",
+        Notice("", NextStep(Step.REPAIR)),
+    )
+    WRITES_REFUSED = (
+        "writes-refused",
+        Urgency.BROKEN,
+        "The last write failed, because the database is locked, read-only or out of room.",
+        "remove the cause that the alert names; pkn then writes again by itself",
+    )
+    DESCRIPTORS = (
+        "descriptors",
+        Urgency.BROKEN,
+        "The daemon has nearly or wholly run out of file descriptors, which each file and connection needs.",
+        "close programs that keep connections to pkn open, or raise the limit of open files and restart pkn",
     )
     PAUSED = (
         "paused",
@@ -251,6 +270,12 @@ class AlertKind(Enum):
         Urgency.FAULT,
         "The daemon crashed before this start. If it was only killed, the alert is no fault.",
         "the log shows where; add those lines to a report of the fault",
+    )
+    LIBRARY = (
+        "library",
+        Urgency.FAULT,
+        "A library does not load, so the feature that needs it is off.",
+        "reinstall the library or pkn",
     )
     WORK_FAILING = (
         "work-failing",
@@ -585,6 +610,11 @@ def urgency_of(alert: Alert) -> Urgency:
     urgency = Urgency.FAULT if kind is None else kind.urgency
     asks_for_action = bool(alert.next) or _step_of(alert.next) is not None
     return urgency if asks_for_action or urgency.is_danger else Urgency.INFORMATION
+
+
+def without_problems(alerts: Iterable[Alert]) -> list[Alert]:
+    """Leave out the alert that repeats one of `Status.problems`, for a screen that shows those anyway."""
+    return [alert for alert in alerts if alert.code != AlertKind.DATABASE.code]
 
 
 def _step_of(advice: str) -> NextStep | None:

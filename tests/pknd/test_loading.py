@@ -33,6 +33,7 @@ ON_DEMAND = {
         "async_upnp_client",
         "rich",
         "segno",
+        "zeroconf",
     ),
 }
 

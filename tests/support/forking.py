@@ -84,6 +84,8 @@ class ForkingPopen(subprocess.Popen[Any]):
         real: Any = super()
         options, self._options = self._options, {}
         environment = dict(os.environ if options.get("env") is None else options["env"])
+        if environment.get("PYTHONPATH") == os.pathsep.join(filter(None, sys.path)):
+            del environment["PYTHONPATH"]  # A worker gets this path, and its server has the same modules.
         may_fork = self._is_plain and environment.get("PYTHONPATH") in (None, _PYTHONPATH)
         run = _run_of(list(map(os.fsdecode, words))) if may_fork and isinstance(words, list | tuple) else None
         if run is None or self.requests is None:

@@ -154,6 +154,7 @@ class Node(AnyNode):
         super().__init__(name, folder, listen=listen)
         self.mdns = mdns
         self.asks_name = False
+        self.log_level = "debug"
         self.process: subprocess.Popen[bytes] | None = None
         self.network_namespace: str | None = None
         self.command: tuple[str, ...] = (str(PKN),)
@@ -169,7 +170,7 @@ class Node(AnyNode):
             *(("--listen", self.listen) if self.listen else ()),
             *(("--web",) if self.asks_name else ("--name", self.name)),
             *(() if self.mdns else ("--no-mdns",)),
-            *("--log-level", "debug"),
+            *("--log-level", self.log_level),
         ]
         with self.log_path.open("ab") as log:
             prefix = () if self.network_namespace is None else ("ip", "netns", "exec", self.network_namespace)

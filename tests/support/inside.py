@@ -10,6 +10,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
+from pknd.base import machine
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.storage.config.file import ConfigFile
@@ -35,6 +36,8 @@ class Inside:
         self.settings = {"name": name}
         self.listen = "127.0.0.1:0"
         self.checked_bytes = ALWAYS_CHECKED_BYTES
+        self.store_clock: Callable[[], int] = machine.now
+        """The clock that dates the daily copies of the database."""
         self.daemon: Daemon
         self.env: Environment
         self.config: ConfigFile
@@ -70,7 +73,9 @@ class Inside:
         keys, _ = open_keys(home.keys, random_bytes=os.urandom)
         if not (database := home.folder / DATABASE_NAME).exists():
             copy_database(database)
-        store = Store.open(home.folder, max_checked_bytes=self.checked_bytes, monotonic=loop.time)
+        store = Store.open(
+            home.folder, max_checked_bytes=self.checked_bytes, now=self.store_clock, monotonic=loop.time
+        )
         self.env = Environment(home.folder, store, keys, self.now, loop.time, os.urandom)
         stop = asyncio.Event()
         self.daemon = Daemon(self.env, config, home, stop)

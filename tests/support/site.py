@@ -61,6 +61,11 @@ class Site:
     def url(self, path: str, host: str = "127.0.0.1") -> str:
         return f"http://{host}:{self.port}{path}"
 
+    def forget_requests(self) -> None:
+        self.requests.clear()
+        self.readers = {writer: reader for writer, reader in self.readers.items() if not writer.is_closing()}
+        self.serving = {task for task in self.serving if not task.done()}
+
     def accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.readers[writer] = reader
         self.serving.add(asyncio.create_task(self._serve(reader, writer)))

@@ -12,9 +12,10 @@ from pkn_cli.failures import Failure, NotRunning, ReportedFailure
 from pkn_cli.output.alerts import print_alert
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
+from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
-from pkn_protocol.alerts import urgency_of
+from pkn_protocol.alerts import urgency_of, without_problems
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import INVITATIONS, JOINS
 from pkn_protocol.control.people import NETWORK, PEERS, Peers
@@ -29,8 +30,8 @@ from pkn_protocol.control.status import ALERTS, STATUS, Alert
 def doctor(app: App) -> None:
     """Find out what is wrong, and what to do.
 
-    The command checks your daemon, its version and database, the disk, keys, clock, network, announcements,
-    firewall and waiting invitations, and lists all present troubles. It changes nothing.
+    The command checks your daemon, its version, libraries and database, the disk, keys, clock, network,
+    announcements, firewall and waiting invitations, and lists all present troubles. It changes nothing.
     """
     findings = list(_run_checks(app))
     # The daemon's own alert, which has a time, takes the place of the check of that name.
@@ -66,7 +67,7 @@ def _run_checks(app: App) -> Iterator[Finding]:
         status = app.client.call(STATUS)
         yield Finding("daemon", f"runs as process {status.pid}")
         yield from daemon.check_state(status)
-        for alert in _fetch_alerts(app):
+        for alert in without_problems(_fetch_alerts(app)):
             yield Finding(
                 alert.code, alert.text, alert.next, alert.hint, alert.since, urgency_of(alert).is_danger
             )
@@ -108,7 +109,8 @@ def _fetch_peers(app: App) -> Peers:
 
 def _fetch_alerts(app: App) -> tuple[Alert, ...]:
     try:
-        return app.client.call(ALERTS).alerts
+        with StatusLine("checking", enabled=not app.json):
+            return app.client.call(ALERTS).alerts
     except Failure as failure:
         # An older daemon has no alerts.
         if failure.code == ErrorCode.NO_SUCH_ROUTE:

@@ -33,7 +33,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_cli.output.terminal import is_piped
 from pkn_cli.service.manager import installed_service, system_unit_of
-from pkn_protocol.alerts import urgency_of
+from pkn_protocol.alerts import urgency_of, without_problems
 from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, Alert, NightlyBackup, Recovered, Status
 
 _LOOPBACK_PREFIXES = ("127.", "[::1]:")
@@ -63,7 +63,8 @@ def status(app: App, review: bool, yes: bool) -> None:
         return
     state = app.call_for_result(STATUS)
     print_fields(_piped_fields(app, state) if is_piped() else _terminal_fields(app, state))
-    dangers = [alert for alert in state.alerts if urgency_of(alert).is_danger]
+    alerts = without_problems(state.alerts)
+    dangers = [alert for alert in alerts if urgency_of(alert).is_danger]
     _print_alerts(app, dangers)
     if dangers:
         app.say()
@@ -82,7 +83,7 @@ def status(app: App, review: bool, yes: bool) -> None:
         note_defaults(app, state)
         if state.leads and state.leads.gives is None:
             show_leads_notice(app, state, may_ask=not yes)
-    _print_alerts(app, [alert for alert in state.alerts if alert not in dangers])
+    _print_alerts(app, [alert for alert in alerts if alert not in dangers])
     if (
         state.author_secret_on_disk
         and state.recovered is None

@@ -77,6 +77,11 @@ class WindowsProcesses(Processes):
             return False
         return win32event.WaitForSingleObject(process, 0) == win32event.WAIT_TIMEOUT
 
+    def count_descriptors(self) -> int:
+        import psutil
+
+        return int(psutil.Process().num_handles())
+
     def kill_command(self, pid: int, *, force: bool = False) -> str:
         return f"taskkill /f /pid {pid}"
 

@@ -46,21 +46,6 @@ class DomainError(Exception):
         return joined(self.message, self.hint)
 
 
-def summarise_error(error: BaseException) -> DomainError:
-    """Turn any error into a `DomainError` for an alert.
-
-    The result has no traceback and no text of the user.
-    """
-    default_hint = Notice("restart pkn, and report the fault if it stays", NextStep(Step.SHOW_LOG))
-    while isinstance(error, BaseExceptionGroup):
-        error = error.exceptions[0]
-    if isinstance(error, DomainError):
-        return DomainError(error.code, error.message, error.hint or default_hint)
-    return DomainError(
-        ErrorCode.INTERNAL, getattr(error, "strerror", None) or type(error).__name__, default_hint
-    )
-
-
 class ComputerRemoved(DomainError):
     """Refusal of a change on a computer that the user has removed."""
 

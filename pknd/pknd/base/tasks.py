@@ -10,7 +10,8 @@ from typing import Any, NamedTuple, TypeVar
 
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
-from pknd.base.errors import DomainError, summarise_error
+from pknd.base.errors import DomainError
+from pknd.base.failures import known_cause, summarise_error
 
 T = TypeVar("T")
 Loop = Callable[[], Awaitable[None]]
@@ -77,11 +78,11 @@ async def run_with_restarts(name: str, loop: Loop, *, min_backoff: float = BACKO
                 await loop()
                 return
             except Exception as error:
-                if isinstance(error, DomainError):
+                if cause := known_cause(error):
                     # Expected errors, such as a full disk, say what to do.
                     max_backoff = _MAX_EXPECTED_BACKOFF_SECONDS
-                    hint = error.hint
-                    log.event("daemon.loop_failed", LogLevel.WARNING, loop=name, error=str(error), hint=hint)
+                    hint = cause.hint
+                    log.event("daemon.loop_failed", LogLevel.WARNING, loop=name, error=str(cause), hint=hint)
                 else:
                     max_backoff = _MAX_BACKOFF_SECONDS
                     log.failure("daemon.loop_failed", error, loop=name)

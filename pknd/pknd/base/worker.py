@@ -20,6 +20,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from pathlib import PurePath
 from typing import IO, cast
 
 from pkn_protocol.caches import clear_text_caches, register
@@ -51,6 +52,19 @@ class ProcessKilled(WorkerFailed):
 
     def __init__(self) -> None:
         super().__init__("the process was killed, perhaps for lack of memory")
+
+
+class ProcessCrashed(WorkerFailed):
+    """Error for a child that ended by itself before it had replied."""
+
+
+def _with_module_path(environment: Mapping[str, str]) -> dict[str, str]:
+    """Add the daemon's module path, which may come from a variable or a launcher that the child lacks."""
+    # A relative path would mean another folder to the child.
+    folders = [folder for folder in sys.path if PurePath(folder).is_absolute() and os.pathsep not in folder]
+    if further_folders := environment.get("PYTHONPATH"):
+        folders.append(further_folders)
+    return {**environment, "PYTHONPATH": os.pathsep.join(folders)}
 
 
 def is_kill_status(status: int | None) -> bool:
@@ -117,8 +131,8 @@ class Worker:
     """A Python module that runs as a child process. A request starts the child if none is running.
 
     The child is killed when a request takes more than `seconds`. It is also killed when no request comes for
-    `idle_seconds`. A request that has to start the child gets `start_seconds` of extra time. The child has no
-    environment variables unless `environment` is given.
+    `idle_seconds`. A request that has to start the child gets `start_seconds` of extra time. The child gets
+    the daemon's module path, but no other environment variable than those in `environment`.
 
     All methods block, and several threads may call them.
     """
@@ -132,11 +146,12 @@ class Worker:
         idle_seconds: float = math.inf,
         environment: Mapping[str, str] | None = None,
     ) -> None:
+        self.module = module
         self._command = (sys.executable, "-P", "-m", module, *arguments)
         self._request_timeout_seconds = seconds
         self._start_timeout_seconds = start_seconds
         self._idle_timeout_seconds = idle_seconds
-        self._environment = environment or {}
+        self._environment = _with_module_path(environment or {})
         self._lock = threading.Lock()
         self._child: _ChildProcess | None = None
         self.closed = False
@@ -181,14 +196,18 @@ class Worker:
                     child.kill_at(time.perf_counter() + self._idle_timeout_seconds)
                     return message[1]
                 except OSError as error:
-                    was_killed = self._child is not None and is_kill_status(self._child.exit_status())
+                    status = None if self._child is None else self._child.exit_status()
                     self._end_child()
                     if time.perf_counter() >= deadline:
                         raise WorkerFailed("the process took too long") from error
-                    if was_killed and not (may_retry or self.closed):
+                    if may_retry:
+                        continue
+                    reason = error.strerror or str(error)
+                    if status is None or self.closed:
+                        raise WorkerFailed(reason) from error
+                    if is_kill_status(status):
                         raise ProcessKilled from error
-                    if not may_retry:
-                        raise WorkerFailed(error.strerror or str(error)) from error
+                    raise ProcessCrashed(reason) from error
                 except BaseException:
                     # The rest of this reply would be taken for the next one.
                     self._end_child()
@@ -208,6 +227,11 @@ class Worker:
             self._must_clear_caches = False
             if self._child is not None:
                 self._child.pipes.send(_CLEAR_CACHES_MESSAGE, b"")
+
+    def restart(self) -> None:
+        """End the child, so that the next request starts a new one."""
+        with self._lock:
+            self._end_child()
 
     def close(self) -> None:
         """End the child. Waiting and later requests fail."""
@@ -249,6 +273,7 @@ class _ChildProcess:
             command,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
+            # A traceback may quote a private text. `pknd.base.libraries.probe` finds failed imports.
             stderr=subprocess.DEVNULL,
             environment=environment,
         )

@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import replace
+from functools import partial
 
 from pkn_protocol.alerts import AlertKind, urgency_of
 from pkn_protocol.control.status import Alert
-from pknd.base import log
-from pknd.base.errors import summarise_error
+from pknd.base import descriptors, log
+from pknd.base.failures import known_cause, summarise_error
 from pknd.base.tasks import STREAKS
 from pknd.base.version import program_replaced_error
 from pknd.storage.environment import Environment
@@ -31,6 +32,8 @@ class AlertList:
         self._failure_streaks = STREAKS.get({})
         self._checks: list[tuple[AlertCheck, bool]] = [
             (_check_program_replaced, False),
+            (partial(asyncio.to_thread, descriptors.alerts), False),
+            (self._check_writes, False),
             (self._check_background_failures, False),
         ]
         self._alert_first_seen_times: dict[AlertCheck, dict[Alert, int]] = {}
@@ -44,9 +47,9 @@ class AlertList:
 
     async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]:
         """Return the current alerts, the most urgent first. `thorough` includes the slow checks."""
-        # Damage to the store is reported separately, and a check could fail on it.
-        if self._env.store.is_damaged:
-            return ()
+        if damage := await self._env.store.find_damage():
+            # Any check could fail on a damaged store.
+            return (AlertKind.DATABASE.fault(damage.message, damage.hint),)
         checks = [check for check, is_slow_check in self._checks if thorough or not is_slow_check]
         alerts = [alert for check in checks for alert in await self._run_check(check)]
         return tuple(sorted(dict.fromkeys(alerts), key=urgency_of))
@@ -62,6 +65,8 @@ class AlertList:
         try:
             alerts = list(await check())
         except Exception as error:
+            if isinstance(known_cause(error), descriptors.OutOfDescriptors):
+                return []  # It has an alert of its own.
             # The other alerts may name the cause.
             log.failure("alerts.check_failed", error)
             summary = summarise_error(error)
@@ -77,6 +82,12 @@ class AlertList:
             for alert in alerts
         }
         return [replace(alert, since=since) for alert, since in first_seen.items()]
+
+    async def _check_writes(self) -> list[Alert]:
+        refusal = self._env.store.write_refusal
+        if refusal is None:
+            return []
+        return [AlertKind.WRITES_REFUSED.fault(f"the last write failed: {refusal.message}", refusal.hint)]
 
     async def _check_background_failures(self) -> list[Alert]:
         now = asyncio.get_running_loop().time()

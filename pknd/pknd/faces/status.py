@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 
 from pkn_protocol.control.status import Alert, LeadsState, OpenDefault, SettingSource, Status
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import did_key
+from pkn_system import system
+from pknd.base import descriptors, log
 from pknd.base.crashes import crash_alerts
 from pknd.base.version import VERSION
 from pknd.faces.alerts import AlertList
@@ -123,6 +126,8 @@ class StatusReport(AlertList):
 
     async def status(self) -> Status:
         await self._env.store.wait_for_initial_check()
+        # First, since the checks may find damage.
+        alerts = await self.alerts()
         me = self._env.keys.author
         clock_offset_ms = self._network.clocks.offset_ms()
         totals, used_bytes, index_size = await self._env.store.read(
@@ -160,7 +165,7 @@ class StatusReport(AlertList):
             backup=await self._storage.backups.state(),
             reach=self._network.directory.reachability(),
             removed=self._people.is_this_device_removed,
-            alerts=await self.alerts(),
+            alerts=alerts,
             defaults=await self.exposing_defaults(),
             leads=await self.leads(),
             old_trust=self.stale_readers_warning(),
@@ -170,4 +175,15 @@ class StatusReport(AlertList):
             holders=await self._network.readership.holders_of_recent_deletions(),
             last_heard=await self._network.deliveries.last_heard(),
             to_read=sum(request.waits for request in read_requests),
+            memory_bytes=await asyncio.to_thread(_memory_bytes),
+            open_descriptors=await asyncio.to_thread(descriptors.count_open),
+            max_descriptors=system.descriptor_limit(),
+            errors=log.error_count(),
         )
+
+
+def _memory_bytes() -> int | None:
+    try:
+        return system.memory_bytes()
+    except OSError:  # Asking takes a descriptor, and the status must work without one.
+        return None

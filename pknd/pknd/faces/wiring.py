@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import suppress
 
 from pkn_protocol.control.status import SettingSource
+from pknd.base.libraries.registry import LibraryError, loading_libraries
 from pknd.base.log import LogHistory
 from pknd.base.programs import sandbox_alerts
 from pknd.base.tasks import Loop
@@ -99,6 +101,8 @@ class FacesWing:
         report.add_check(library.misread_items.all_alerts, slow=True)
         report.add_check(library.items.old_versions.alerts, slow=True)
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
+        report.add_check(library.broken_libraries.try_all, slow=True)
+        report.add_check(library.broken_libraries.alerts)
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(lambda: asyncio.to_thread(sandbox_alerts), slow=True)
         report.add_check(lambda: env.store.read(missed_edit_alerts))
@@ -126,10 +130,12 @@ class FacesWing:
         """Start the web interface if it was opened before, or if the settings or a feed need it."""
         is_web_enabled = await self._is_web_enabled()
         is_web_needed = is_web_enabled or bool(await self._env.store.read(served_feeds))
-        if is_web_needed:
-            await self.browser.start()
-        if is_web_enabled:
-            await self.browser.phones.resume()
+        # An alert names a broken library, and commands work without a browser.
+        with suppress(LibraryError), loading_libraries():
+            if is_web_needed:
+                await self.browser.start()
+            if is_web_enabled:
+                await self.browser.phones.resume()
 
     async def _is_web_enabled(self) -> bool:
         """Return the setting `web`. If it is not set, tell whether the user has opened the web interface."""

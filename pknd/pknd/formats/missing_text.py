@@ -19,10 +19,13 @@ class ExtractionProblem(StrEnum):
     BUSY = "the computer was too busy to read it in time"
     FORMAT = "pkn has no reader for its format"
     READER = "the reader failed on it"
+    LIBRARY = "a library for its format does not load"
 
 
 SCAN_PROBLEMS = frozenset({ExtractionProblem.SCAN, ExtractionProblem.SCANNED_PAGES})
 """The problems that text recognition (OCR) can solve."""
+PASSING_PROBLEMS = frozenset({ExtractionProblem.BUSY, ExtractionProblem.READER, ExtractionProblem.LIBRARY})
+"""The problems that may lie with this computer, so that another try may succeed."""
 ILLEGIBLE_PART = "a part of it is illegible or damaged"
 
 

@@ -14,6 +14,7 @@ from pknd.library.audience_changes.missed_notices import MissedNotices
 from pknd.library.audience_changes.notebook import TrustedNotes
 from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
 from pknd.library.audience_changes.service import AudienceChanger
+from pknd.library.contents.broken_libraries import BrokenLibraries
 from pknd.library.contents.previews import Media
 from pknd.library.deleting.kept_words import ErasedWorkSaver
 from pknd.library.drafts.service import Drafts
@@ -75,6 +76,7 @@ class LibraryWing:
     def _create_readers(self, routes: RouteChooser) -> None:
         """Create the services that read media files and download web pages."""
         self.media = Media(self._env.store, MediaReader())
+        self.broken_libraries = BrokenLibraries(self._env.store)
         self.http = HttpClient(f"pkn/{VERSION}", routes, self._env.now)
         self.web_page_fetcher = WebPageFetcher(self.http, self.media.reader)
 
@@ -157,6 +159,7 @@ class LibraryWing:
         erased_work_saver = ErasedWorkSaver(env, publisher, self.items.retracting)
         draft_sweeper = DraftSweeper(env, publisher, self.items, self.live, self.drafts)
         return {
+            "broken libraries": self.broken_libraries.run,
             "pass on": writing_loop(people, self.remark_relay.run),
             "edits": writing_loop(people, partial(self.editing.suggestions.run, network.sync)),
             "audience changes": writing_loop(

@@ -49,8 +49,9 @@ from pknd.network.peers.ban_list import BanList
 from pknd.network.peers.clocks import ClockMonitor
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.discovery_timer import DiscoveryTimer
+from pknd.network.peers.interfaces import discovery_addresses
 from pknd.network.peers.known_devices import NeighbourCandidates
-from pknd.network.peers.mdns import LocalDiscovery, discovery_addresses
+from pknd.network.peers.mdns import LocalDiscovery
 from pknd.network.peers.network_watch import POLL_SECONDS, REASON_SLEPT, NetworkWatch
 from pknd.network.peers.redating import DateRepairer
 from pknd.network.peers.service import PeerDirectory

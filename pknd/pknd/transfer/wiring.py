@@ -11,7 +11,7 @@ from pknd.finding.wiring import FindingWing
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.contents.verifier import Verifier
 from pknd.library.wiring import LibraryWing
-from pknd.network.peers.mdns import has_network
+from pknd.network.peers.interfaces import has_network
 from pknd.network.wiring import NetworkWing
 from pknd.social.people.writing_loops import writing_loop
 from pknd.social.wiring import SocialWing

@@ -193,6 +193,14 @@ class Status:
     leads: LeadsState | None = None
     holders: Holders | None = None
     """The readers who have not confirmed the deletions of the last 30 days."""
+    memory_bytes: int | None = None
+    """The daemon's resident memory, without its child processes. None if the system does not tell."""
+    open_descriptors: int | None = None
+    """The daemon's open files and sockets. On Windows these are its handles."""
+    max_descriptors: int | None = None
+    """The limit of `open_descriptors`, if the system has one."""
+    errors: int = 0
+    """The number of errors that were logged since the daemon started, including repeated ones."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -89,7 +89,7 @@ def test_addresses_of_ipv6_that_others_can_use_are_told_and_those_of_one_link_ar
     with local_network() as lan:
         host = lan.host(lan.bridge(), "10.73.5.1")
         host.add_address("fd73::5:1/64")
-        program = "from pknd.network.peers.mdns import interface_ipv6_addresses as f; print(*f())"
+        program = "from pknd.network.peers.interfaces import interface_ipv6_addresses as f; print(*f())"
         done = subprocess.run(
             ["ip", "netns", "exec", host.name, sys.executable, "-c", program],
             check=True,

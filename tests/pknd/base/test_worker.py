@@ -123,3 +123,13 @@ def test_a_foreign_kill_is_told_from_a_crash(make: Make) -> None:
     with pytest.raises(WorkerFailed) as failure:
         worker.ask(b"die")
     assert not isinstance(failure.value, ProcessKilled)
+
+
+@pytest.mark.usefixtures("no_forks")
+def test_a_child_gets_the_module_path_but_no_secret(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "elsewhere.py").write_text(CHILD)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setenv("SOME_TOKEN", "sesame")
+    with closing(Worker("elsewhere", seconds=60)) as worker:
+        assert worker.ask(b"found") == b"FOUND"
+        assert "SOME_TOKEN" not in psutil.Process(worker.pid).environ()

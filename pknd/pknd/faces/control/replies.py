@@ -19,6 +19,7 @@ from pkn_protocol.control.stream import StreamEvent
 from pknd.base import log
 from pknd.base.advice import with_advice_in_json
 from pknd.base.errors import DomainError
+from pknd.base.failures import known_cause
 from pknd.base.tasks import Tasks
 from pknd.base.version import program_replaced_error
 
@@ -144,8 +145,8 @@ def explain_error(error: Exception, request: web.Request) -> ErrorBody:
         # Tasks that work side by side fail together. Each fault among their errors gets into the log.
         first_error_body, *_ = [explain_error(inner_error, request) for inner_error in error.exceptions]
         return first_error_body
-    if isinstance(error, DomainError):
-        return error.body()
+    if cause := known_cause(error):
+        return cause.body()
     if isinstance(error, TimeoutError):
         return ErrorBody(ErrorCode.TIMED_OUT, "it took too long", "try again, or allow more time")
     if isinstance(error, UnicodeEncodeError) and error.encoding == "utf-8":

@@ -21,6 +21,7 @@ from pkn_system.interface import ControlListener
 from pknd.base import log
 from pknd.base.advice import KNOWS_NEW_COMMANDS, PROGRAM, with_advice
 from pknd.base.errors import DomainError
+from pknd.base.listening import ListeningSocket
 from pknd.base.tasks import Tasks, run_with_restarts
 from pknd.faces.control.bindings import bind_all_routes
 from pknd.faces.control.mutations import Mutations
@@ -132,7 +133,7 @@ def bind_socket(path: Path) -> ControlListener:
         SocketUnusable: the folder is not ours, or something that is no socket lies at the path.
     """
     try:
-        return system.listen_for_control(path)
+        listener = system.listen_for_control(path)
     except UnsafeSocket as error:
         raise SocketUnusable(
             f"the control socket's folder is not safe: {error}", "remove or correct it"
@@ -141,6 +142,8 @@ def bind_socket(path: Path) -> ControlListener:
         raise SocketUnusable(f"{path} is not a socket", "move it away") from None
     except OSError as error:
         raise SocketUnusable(f"{path} cannot be made: {error.strerror}", "check the folder") from error
+    listener.socket = ListeningSocket(listener.socket)
+    return listener
 
 
 def _build_application(services: Services, mutations: Mutations, streams: Streams) -> web.Application:

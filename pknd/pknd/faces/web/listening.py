@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
+import socket
 from collections.abc import Sequence
 from ssl import SSLContext
 
@@ -10,6 +10,7 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
 from pknd.base.errors import DomainError
+from pknd.base.listening import ListeningSocket
 from pknd.faces.control.replies import SHUTDOWN_SECONDS
 from pknd.network.channel.ports import PORT_TAKEN_ERRNOS
 
@@ -41,7 +42,8 @@ async def listen(
     await runner.setup()
     try:
         for port in ports:
-            if await _try_to_start(web.TCPSite(runner, host, port, ssl_context=tls)):
+            if listener := _try_to_bind(host, port):
+                await web.SockSite(runner, listener, ssl_context=tls).start()
                 return runner, int(runner.addresses[0][1])
         raise DomainError(ErrorCode.CONFLICT, f"another program uses port {ports[0]}")
     except BaseException:
@@ -49,13 +51,11 @@ async def listen(
         raise
 
 
-async def _try_to_start(site: web.TCPSite) -> bool:
+def _try_to_bind(host: str, port: int) -> ListeningSocket | None:
+    """Listen on an IPv4 address. Return None if the port is taken."""
     try:
-        await site.start()
+        return ListeningSocket(socket.create_server((host, port)))
     except OSError as error:
         if error.errno not in PORT_TAKEN_ERRNOS:
             raise DomainError(ErrorCode.CONFLICT, f"the page cannot be served: {error.strerror}") from error
-        with contextlib.suppress(RuntimeError):
-            await site.stop()
-        return False
-    return True
+        return None

@@ -12,7 +12,7 @@ from pknd.formats.capture.fields.lines import FENCES
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.hidden_content import HiddenContent, in_order
-from pknd.formats.missing_text import ExtractionProblem, describe_missing_text
+from pknd.formats.missing_text import PASSING_PROBLEMS, ExtractionProblem, describe_missing_text
 
 # Text beyond this is stored whole but not read for the sketch: a sketch holds 1,024 stems at most, and the
 # first 4 MiB are enough to fill it.
@@ -21,12 +21,11 @@ MAX_ANALYSED_BYTES = 4 * 1024 * 1024
 MAX_NOTE_BYTES = 128 * 1024 * 1024
 # The user's own files above this size are referenced in place, so that they are not stored twice.
 REFERENCE_ABOVE_BYTES = 1024 * 1024
-_UNREAD_PROBLEMS = frozenset(
-    {
-        *(ExtractionProblem.ENCRYPTED, ExtractionProblem.DAMAGED, ExtractionProblem.TOO_LARGE),
-        *(ExtractionProblem.BUSY, ExtractionProblem.READER),
-    }
-)
+_UNREAD_PROBLEMS = PASSING_PROBLEMS | {
+    ExtractionProblem.ENCRYPTED,
+    ExtractionProblem.DAMAGED,
+    ExtractionProblem.TOO_LARGE,
+}
 
 
 class CaptureError(DomainError):

@@ -10,7 +10,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.values import value_class
-from pknd.base.worker import ONE_THREAD_ENVIRONMENT, Worker, WorkerFailed
+from pknd.base.libraries.probe import DiagnosingWorker
+from pknd.base.worker import ONE_THREAD_ENVIRONMENT, WorkerFailed
 from pknd.formats.hub.download import ModelError, raise_failure
 
 IDLE_SECONDS = 60.0
@@ -43,7 +44,7 @@ class Embedder:
         self.vocabulary_size = 0
         """Number of tokens that the model knows. It is 0 until the process has sent its first reply."""
         self._last_replying_worker_pid: int | None = None
-        self.worker = Worker(
+        self.worker = DiagnosingWorker(
             "pknd.formats.embedding.process",
             str(folder),
             fingerprint,

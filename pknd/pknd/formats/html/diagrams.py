@@ -10,8 +10,9 @@ import time
 from base64 import b64encode
 from importlib.util import find_spec
 
+from pknd.base.libraries.probe import DiagnosingWorker, WorkerLacksLibrary
 from pknd.base.memo import Memo, Slot
-from pknd.base.worker import Worker, WorkerFailed
+from pknd.base.worker import WorkerFailed
 from pknd.formats.capture.syntax.entities import unescape
 
 DIAGRAM_SOURCE_TAG = '<pre class="mermaid">'
@@ -41,7 +42,7 @@ class DiagramRenderer:
     """
 
     def __init__(self, *, seconds: float, start_seconds: float) -> None:
-        self._worker = Worker(
+        self._worker = DiagnosingWorker(
             "pknd.formats.html.drawing",
             seconds=seconds,
             start_seconds=start_seconds,
@@ -54,18 +55,19 @@ class DiagramRenderer:
         """Replace the diagrams in HTML by pictures. A diagram that fails shows the reason and its source."""
         seconds_left = self._timeout_s
         chars_left = _MAX_PICTURE_CHARS
+        obstacle: str | None = None
 
         def replace_block(block: re.Match[str]) -> str:
-            nonlocal seconds_left, chars_left
+            nonlocal seconds_left, chars_left, obstacle
             source = unescape(block[1])
             slot: Slot[tuple[str, float]] = self._cache.slot(source)
             diagram_html = slot.value[0] if slot.value and time.perf_counter() < slot.value[1] else None
             if chars_left <= 0 or (seconds_left <= 0 and diagram_html is None):
                 return _fallback_html(source, "the text has too many to draw at once")
             if diagram_html is None:
-                if not self._start_worker():
-                    seconds_left = 0 if find_spec("mmdr") else seconds_left
-                    return _fallback_html(source, "pkn cannot draw diagrams on this computer")
+                obstacle = obstacle or self._start_worker()
+                if obstacle:
+                    return _fallback_html(source, obstacle)
                 started_at = time.perf_counter()
                 try:
                     diagram_html = self._draw(source)
@@ -83,15 +85,18 @@ class DiagramRenderer:
     def close(self) -> None:
         self._worker.close()
 
-    def _start_worker(self) -> bool:
-        """Start the drawing process if it is not running, and tell whether it is available.
+    def _start_worker(self) -> str | None:
+        """Start the drawing process if it is not running. If that fails, return the reason.
 
         This is a separate step so that loading the library does not count against a diagram's time limit.
         """
         try:
-            return self._worker.pid is not None or bool(find_spec("mmdr") and self._worker.ask(b""))
+            is_running = self._worker.pid is not None or bool(find_spec("mmdr") and self._worker.ask(b""))
+        except WorkerLacksLibrary as error:
+            return error.cause.notice
         except WorkerFailed:
-            return False
+            is_running = False
+        return None if is_running else "pkn cannot draw diagrams on this computer"
 
     def _draw(self, source: str) -> str:
         if len(source) > _MAX_SOURCE_CHARS:

@@ -12,9 +12,10 @@ from pathlib import Path
 
 from pkn_protocol.text.merge import count_conflicts
 from pknd.base import log
+from pknd.base.libraries.probe import DiagnosingWorker, WorkerLacksLibrary
 from pknd.base.memo import Slot
 from pknd.base.version import VERSION
-from pknd.base.worker import Worker, WorkerFailed
+from pknd.base.worker import WorkerFailed
 from pknd.formats.capture.syntax.html import without_hidden
 from pknd.formats.capture.syntax.org import ORG
 from pknd.formats.html.conflict_frames import prepend_notice, render_verbatim, render_with_frames
@@ -77,7 +78,7 @@ class Renderer:
     """
 
     def __init__(self, *, seconds: float = TIMEOUT_SECONDS, idle_seconds: float = math.inf) -> None:
-        self._worker = Worker(
+        self._worker = DiagnosingWorker(
             "pknd.formats.html.rendering",
             seconds=seconds,
             start_seconds=_START_TIMEOUT_SECONDS,
@@ -155,7 +156,10 @@ class Renderer:
             markup = await asyncio.wrap_future(reply)
         except WorkerFailed as error:
             log.event("text.not_rendered", reason=str(error))
-            return FallbackHtml(await asyncio.to_thread(render_verbatim, text, task_mark))
+            source = await asyncio.to_thread(render_verbatim, text, task_mark)
+            if isinstance(error, WorkerLacksLibrary):
+                source = prepend_notice(source, error.cause.notice)
+            return FallbackHtml(source)
         if _UNDRAWN_DIAGRAM_TAG in markup:
             return FallbackHtml(markup)
         return markup if slot is None else slot.store(markup, len(text) + len(markup))

@@ -30,11 +30,8 @@ from mdit_py_plugins.deflist import deflist_plugin
 from mdit_py_plugins.dollarmath import dollarmath_plugin
 from mdit_py_plugins.footnote import footnote_plugin
 from mdit_py_plugins.front_matter import front_matter_plugin
-from pygments import highlight
-from pygments.formatters import HtmlFormatter
-from pygments.lexers import get_lexer_by_name
-from pygments.util import ClassNotFound
 
+from pknd.base.libraries.catalogue import suppress_broken_library
 from pknd.base.worker import Pipes
 from pknd.formats.capture.syntax.extensions import (
     CONTENT_TAB,
@@ -52,7 +49,7 @@ from pknd.formats.html.conflict_frames import render_verbatim
 from pknd.formats.html.conflicts import conflicts_plugin
 from pknd.formats.html.diagrams import DIAGRAM_SOURCE_TAG
 from pknd.formats.html.prose import prose_plugin
-from pknd.formats.html.sanitizer import CODE_CLASS_PREFIX, EXTERNAL_URL, WIDE_CLASS
+from pknd.formats.html.sanitizer import EXTERNAL_URL, WIDE_CLASS
 
 _MAX_CODE_CHARS = 100_000
 _MAX_FORMULA_CHARS = 2_000
@@ -88,7 +85,6 @@ _TRAILING_ATTRIBUTES = re.compile(
     r"\{:? ?(?:\.[\w-]|(?<= )#\w|(?:style|class|title|data-[\w-]+)=\")[^{}\n]{0,200}\}$"
 )
 _SCROLL_BOX_START = f'<div class="{WIDE_CLASS}" tabindex="0">'
-_CODE_FORMATTER = HtmlFormatter(nowrap=True, classprefix=CODE_CLASS_PREFIX)
 
 
 def markdown_html(text: str, title: str = "", task_mark: str = "") -> str:
@@ -132,11 +128,10 @@ def _answer_request(request: bytes) -> bytes:
 
 def _highlight_code(code: str, language: str | None) -> str:
     if language and len(code) <= _MAX_CODE_CHARS:
-        try:
-            lexer = get_lexer_by_name(language, stripnl=False)
-        except ClassNotFound:
-            return html.escape(code)
-        return str(highlight(code, lexer, _CODE_FORMATTER))
+        with suppress_broken_library():
+            from pknd.formats.html.highlighting import highlighted_html
+
+            return highlighted_html(code, language)
     return html.escape(code)
 
 
@@ -235,11 +230,12 @@ def _replace_emoji(state: StateCore) -> None:
         if token.type != "text" or ":" not in token.content:
             continue
         if "://" not in token.content and _EMOJI_NAMES.search(token.content):
-            # Its tables take longer to load than most texts to render.
-            from emoji import emojize
-
             content = _MKDOCS_ICON.sub("", token.content)
-            token.content = _EMOJI_NAMES.sub(lambda names: emojize(names[0], language="alias"), content)
+            with suppress_broken_library():
+                # Its tables take longer to load than most texts to render.
+                from emoji import emojize
+
+                token.content = _EMOJI_NAMES.sub(lambda names: emojize(names[0], language="alias"), content)
 
 
 def _render_list_item(
@@ -357,11 +353,11 @@ def _render_block_formula(
 
 def _render_formula(content: str, options: dict[str, Any]) -> str:
     """Convert a LaTeX formula to MathML, which browsers draw. If that fails, return its source as code."""
-    # Few texts have a formula, and the first page of a morning waits for this process.
-    from latex2mathml.converter import convert
-
     if len(content) <= _MAX_FORMULA_CHARS:
         try:
+            # Few texts have a formula, and the first page of a morning waits for this process.
+            from latex2mathml.converter import convert
+
             display_mode = "block" if options["display_mode"] else "inline"
             latex = _MULTILINE_LATEX_ENVIRONMENT.sub(
                 lambda end: rf"\{end[1]}{{align*}}", _LATEX_LINE_SPACING.sub("", content)

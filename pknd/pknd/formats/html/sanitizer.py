@@ -11,10 +11,11 @@ import re
 from collections.abc import Callable
 from importlib.resources import files
 
-import nh3
 from markupsafe import Markup
 
+from pknd.base.libraries.registry import LibraryError, loading_libraries
 from pknd.formats.capture.syntax.entities import unescape_whole_entities
+from pknd.formats.capture.syntax.html import body_text
 from pknd.formats.html.anchors import anchor_of_link, normalise_anchor
 from pknd.formats.html.diagrams import DIAGRAM_URL_PREFIX
 
@@ -32,9 +33,9 @@ _MATH_TAGS = {
     "math", "mfrac", "mi", "mn", "mo", "mover", "mpadded", "mphantom", "mroot", "mrow", "mspace", "msqrt",
     "mstyle", "msub", "msubsup", "msup", "mtable", "mtd", "mtext", "mtr", "munder", "munderover",
 }  # fmt: skip
-_ALLOWED_TAGS = (
-    (nh3.ALLOWED_TAGS - {"map", "area"}) | {"input", "section", "audio", "video", "source"} | _MATH_TAGS
-)
+_EXTRA_TAGS = {"input", "section", "audio", "video", "source"} | _MATH_TAGS
+"""Tags that are allowed beside the library's defaults."""
+_FORBIDDEN_TAGS = {"map", "area"}
 _ALLOWED_ATTRIBUTES: dict[str, set[str]] = {
     "*": {"lang", "dir", "title", "id"},
     "a": {"href"},
@@ -84,7 +85,12 @@ def sanitize_html(
 
     `resolve_media` returns the URL of a picture or recording. If `resolve_media` is None, that URL is the
     item's URL followed by `/content`.
+
+    Raises:
+        LibraryError: the sanitizer's library does not load.
     """
+    with loading_libraries():
+        import nh3
 
     def filter_attribute(tag: str, name: str, value: str) -> str | None:
         if name == "href":
@@ -114,13 +120,33 @@ def sanitize_html(
 
     sanitized = nh3.clean(
         _without_web_pictures(_NAMED_ANCHOR.sub("<a id=", rendered)),
-        tags=_ALLOWED_TAGS,
+        tags=(nh3.ALLOWED_TAGS - _FORBIDDEN_TAGS) | _EXTRA_TAGS,
         attributes=_ALLOWED_ATTRIBUTES,
         attribute_filter=filter_attribute,
         url_schemes={"http", "https", "mailto", "pkn"},
         set_tag_attribute_values=_ALWAYS_SET_ATTRIBUTES,
     )
     return Markup(sanitized)  # noqa: S704 - cleaned just now
+
+
+def sanitize_or_strip(
+    rendered: str, resolve_link: LinkResolver, resolve_media: LinkResolver | None = None
+) -> Markup:
+    """Like `sanitize_html`, but return only the escaped words if the sanitizer's library does not load."""
+    try:
+        return sanitize_html(rendered, resolve_link, resolve_media)
+    except LibraryError:
+        lines = filter(str.strip, body_text(rendered).splitlines())
+        return Markup().join(Markup("<p>{}</p>").format(line) for line in lines)
+
+
+def find_sanitizer_failure() -> LibraryError | None:
+    """Return the reason why no HTML can be sanitized, or None. Blocking."""
+    try:
+        sanitize_html("", lambda _: None)
+    except LibraryError as error:
+        return error
+    return None
 
 
 def _without_web_pictures(rendered: str) -> str:

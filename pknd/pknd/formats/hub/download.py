@@ -10,7 +10,8 @@ from dataclasses import asdict
 from pathlib import Path
 
 from pkn_protocol.values import value_class
-from pknd.base.worker import Pipes, Worker, WorkerFailed
+from pknd.base.libraries.probe import DiagnosingWorker
+from pknd.base.worker import Pipes, WorkerFailed
 
 CONFIG_FILE = "config.json"
 TOKENIZER_FILE = "tokenizer.json"
@@ -58,7 +59,7 @@ class ModelDownload:
         # Xet is a second HTTP client, with its own rules for proxies and certificates.
         overrides = {"HF_HUB_DISABLE_TELEMETRY": "1", "HF_HUB_DISABLE_XET": "1"}
         self._proxy = proxy
-        self.worker = Worker(
+        self.worker = DiagnosingWorker(
             "pknd.formats.hub.process", seconds=_DOWNLOAD_TIMEOUT_SECONDS, environment=os.environ | overrides
         )
 

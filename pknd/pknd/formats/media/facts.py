@@ -57,6 +57,8 @@ class Facts:
     """The number of pictures that were replaced by a notice in `html`."""
     covered: tuple[str, ...] = ()
     """The numbers (from 1) of the pictures that may be partly hidden behind a shape."""
+    library_failure: str = ""
+    """The library that kept the file from being read, and the cure. Only the daemon sets this."""
 
     def choose_title(self, file_name: str) -> str:
         """Return the title from the metadata, or the text's first line if that line matches the file name.
@@ -73,6 +75,8 @@ class Facts:
     @property
     def warnings(self) -> tuple[str, ...]:
         """Warnings about hidden content that anybody who has the file can uncover."""
+        if self.library_failure:
+            return (f"it was not checked for hidden content or secrets: {self.library_failure}",)
         if not self.hidden:
             return covered_picture_warnings(self.covered)
         return (*covered_picture_warnings(self.covered), hidden_content_warning(self.hidden))
@@ -116,6 +120,7 @@ def decode_facts(data: bytes) -> Facts:
     # Lone surrogates raise a ValueError here, and not later in the store.
     "".join(texts).encode()
     fields["hidden"] = tuple(map(HiddenContent, fields["hidden"]))
+    fields["library_failure"] = ""
     if fields["problem"] is not None:
         fields["problem"] = ExtractionProblem(fields["problem"])
     return Facts(**fields)

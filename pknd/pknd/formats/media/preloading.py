@@ -7,13 +7,14 @@ import encodings
 import gc
 import pkgutil
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from importlib import import_module
 from importlib.util import resolve_name
 from types import CodeType, FunctionType
 
 from pkn_system import system
+from pknd.base.libraries.catalogue import find_culprit
 
 _MODULES_IMPORTED_FROM_C = ("_strptime", "unicodedata", "copyreg")
 _OWN_PACKAGES = ("pknd", "pkn_protocol")
@@ -43,33 +44,38 @@ def import_eagerly() -> None:
 
 
 def preload_and_confine(
-    memory_bytes: int, on_late_import: Callable[[str], None], *, guesses_encodings: bool = True
+    memory_bytes: int,
+    on_late_import: Callable[[str], None],
+    *,
+    modules: Iterable[str] = (),
+    guesses_encodings: bool = True,
 ) -> None:
     """Load every module that may be needed later, and then sandbox the process.
 
-    These modules are all the codecs, and the targets of the import statements inside loaded functions.
+    These are `modules`, all the codecs, and the targets of the import statements inside loaded functions.
     Optional libraries that are not loaded yet are left out.
 
     Any later import fails. `on_late_import` is then called with the module's name, since a library may hide
-    the failure.
+    the failure. If a module needs a library that does not load, its import error names that library.
     """
     codecs = (codec.name for codec in pkgutil.iter_modules(encodings.__path__, "encodings."))
-    pending = {*_MODULES_IMPORTED_FROM_C, *codecs}
-    absent: set[str] = set()
+    pending = {*_MODULES_IMPORTED_FROM_C, *codecs, *modules}
+    absent: dict[str, str] = {}
     seen: set[FunctionType] = set()
     while pending:
         for name in sorted(pending):
             try:
                 import_module(name)
-            except ImportError:
-                # It is for another system, or it names a function.
-                absent.add(name)
+            except Exception as error:
+                # It is for another system, it names a function, or its library is broken.
+                library = find_culprit(error)
+                absent[name] = name if library is None else library.package
         functions = {candidate for candidate in gc.get_objects() if type(candidate) is FunctionType} - seen
         seen |= functions
         pending = (
             {name for function in functions for name in _find_imports_in_function(function)}
             - sys.modules.keys()
-            - absent
+            - absent.keys()
         )
     if guesses_encodings:
         _fill_chardet_caches()
@@ -93,16 +99,18 @@ def _fill_chardet_caches() -> None:
 class _ImportBlocker:
     """Import hook that makes every new import fail, and reports the unexpected ones."""
 
-    def __init__(self, absent: set[str], on_late_import: Callable[[str], None]) -> None:
+    def __init__(self, absent: dict[str, str], on_late_import: Callable[[str], None]) -> None:
         self._missing_modules = absent
+        """The modules that did not load, each with the module that is to blame."""
         self._on_late_import = on_late_import
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> None:
         # A file may name an encoding that does not exist.
         if name not in self._missing_modules and not name.startswith("encodings."):
-            self._missing_modules.add(name)
+            self._missing_modules[name] = name
             self._on_late_import(name)
-        raise ModuleNotFoundError(f"{name} was not loaded before the process was confined", name=name)
+        culprit = self._missing_modules.get(name, name)
+        raise ModuleNotFoundError(f"{name} was not loaded before the process was confined", name=culprit)
 
 
 def _find_imports_in_function(function: FunctionType) -> Iterator[str]:

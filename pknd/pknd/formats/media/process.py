@@ -5,7 +5,7 @@ With the argument `feeds` or `articles`, the process parses feeds or web pages i
 Such files come from other people, and parsers have had bugs that let a file run code. So the parsers run
 here, with access only to the bytes of one file. After starting, the process drops all the rights that the
 operating system lets it drop (SECURITY.md). It gets at most 512 MiB, 20 seconds a file, and no environment
-variables.
+variable but the module path.
 
 The daemon sends JSON requests (`pknd.base.worker`). "facts" asks for metadata and text, and "small" for a
 thumbnail. "layout" asks for a document as HTML, and "picture" for one of its pictures. "scanned" asks which
@@ -23,8 +23,10 @@ import sys
 from collections.abc import Callable
 from typing import Any, BinaryIO
 
+from pkn_protocol.file_formats import DOCUMENTS
 from pkn_system import system
-from pknd.base.worker import Pipes
+from pknd.base.libraries.catalogue import find_culprit
+from pknd.base.worker import DONE, Pipes
 from pknd.formats.media.preloading import import_eagerly, preload_and_confine
 
 READ = b"R"
@@ -33,6 +35,8 @@ BYTES = b"B"
 """Type of the message in which the daemon sends the requested bytes."""
 FAILED = b"F"
 """Type of the message that reports a failure for the daemon's log."""
+LIBRARY_BROKEN = b"L"
+"""Type of the message that names the package of a library which the request needs, and which did not load."""
 BYTE_RANGE = struct.Struct(">QI")
 """The body of a `READ` message: an offset in 8 bytes, and a length in 4 bytes."""
 MAX_MEMORY_BYTES = 512 * 1024 * 1024
@@ -76,10 +80,18 @@ class _PipedFile(io.RawIOBase):
 def serve(pipes: Pipes, formats: str = "media") -> None:
     """Load the parsers for `formats`, sandbox the process, and answer requests until the pipe closes."""
     import_eagerly()
-    handlers = {"media": _media_handlers, "feeds": _feed_handlers, "articles": _article_handlers}[formats]()
+    try:
+        handlers = {"media": _media_handlers, "feeds": _feed_handlers, "articles": _article_handlers}[
+            formats
+        ]()
+    except Exception as error:
+        pipes.receive()
+        pipes.send(DONE, _report_failure(pipes, error))
+        return
     preload_and_confine(
         MAX_MEMORY_BYTES,
         lambda name: pipes.send(FAILED, f"late import of {name}".encode()),
+        modules=_reader_modules() if formats == "media" else (),
         # The daemon sends feeds as UTF-8.
         guesses_encodings=formats != "feeds",
     )
@@ -92,33 +104,36 @@ def serve(pipes: Pipes, formats: str = "media") -> None:
             return handlers[request["do"]](file, request)
         # The libraries raise whatever a damaged file makes them raise.
         except Exception as error:
-            # Not its message, which may quote a private file.
-            pipes.send(FAILED, type(error).__name__.encode())
-            return b""
+            return _report_failure(pipes, error)
         finally:
             system.set_exit_timer(0)
 
     pipes.serve(handle_request)
 
 
+def _report_failure(pipes: Pipes, error: Exception) -> bytes:
+    """Tell the daemon why a request has failed, and return the empty reply."""
+    if library := find_culprit(error):
+        pipes.send(LIBRARY_BROKEN, library.package.encode())
+    else:
+        # Not its message, which may quote a private file.
+        pipes.send(FAILED, type(error).__name__.encode())
+    return b""
+
+
+def _reader_modules() -> list[str]:
+    from pknd.formats.media.documents.extraction import reader_module
+
+    return [reader_module(file_format) for file_format in DOCUMENTS]
+
+
 _RequestHandlers = dict[str, Callable[[BinaryIO, dict[str, Any]], bytes]]
 
 
 def _media_handlers() -> _RequestHandlers:
-    from pknd.formats.media.documents.layouts import extract_picture
-    from pknd.formats.media.parsers import extract_facts, extract_layout, make_thumbnail
-    from pknd.formats.media.scans import flag_scanned_pages, render_page
+    from pknd.formats.media.parsers import HANDLERS
 
-    return {
-        "facts": lambda file, request: extract_facts(
-            file, request["type"], request["size"], text=request["text"]
-        ),
-        "layout": lambda file, request: extract_layout(file, request["type"]),
-        "picture": lambda file, request: extract_picture(file, request["name"]),
-        "small": lambda file, request: make_thumbnail(file, request["type"], request["most"]),
-        "scanned": lambda file, request: flag_scanned_pages(file, request["type"]),
-        "pixels": lambda file, request: render_page(file, request["type"], *request["page"]),
-    }
+    return HANDLERS
 
 
 def _feed_handlers() -> _RequestHandlers:

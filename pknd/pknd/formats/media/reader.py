@@ -5,14 +5,26 @@ from __future__ import annotations
 import itertools
 import json
 from collections.abc import Callable
+from contextlib import suppress
 from typing import NamedTuple
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.file_formats import PDF, FileFormat
 from pknd.base import log
+from pknd.base.libraries.catalogue import LIBRARIES
+from pknd.base.libraries.probe import find_failure
+from pknd.base.libraries.registry import LibraryError
 from pknd.base.worker import Pipes, ProcessKilled, Worker, WorkerFailed
 from pknd.formats.media.facts import SIZE_HEADER, Facts, decode_facts
-from pknd.formats.media.process import BYTE_RANGE, BYTES, FAILED, MAX_READ_BYTES, READ, TIMEOUT_SECONDS
+from pknd.formats.media.process import (
+    BYTE_RANGE,
+    BYTES,
+    FAILED,
+    LIBRARY_BROKEN,
+    MAX_READ_BYTES,
+    READ,
+    TIMEOUT_SECONDS,
+)
 from pknd.formats.missing_text import ExtractionProblem
 
 RangeReader = Callable[[int, int], bytes]
@@ -85,18 +97,28 @@ class MediaReader:
 
         With `text`, also extract its text, which may take seconds.
         """
-        return _decode_reply(
-            self.send_request({"do": "facts", "type": media_type, "size": size, "text": text}, read, size)
-        )
+        with suppress(LibraryError):  # An alert names it.
+            return self._request_facts({"do": "facts", "type": media_type, "text": text}, read, size)
+        return None
 
     def read_document(self, file_format: FileFormat, read: RangeReader, size: int) -> Facts:
         """Read a document's text, title and date. A failure is in the result's `problem`. Blocking."""
-        return self.read_facts(file_format.media_type, read, size) or Facts(problem=ExtractionProblem.READER)
+        return self._request_document(
+            {"do": "facts", "type": file_format.media_type, "text": True}, read, size
+        )
 
     def read_layout(self, file_format: FileFormat, read: RangeReader, size: int) -> Facts:
         """Read a document as HTML instead of plain text. Blocking."""
-        answer = self.send_request({"do": "layout", "type": file_format.media_type, "size": size}, read, size)
-        return _decode_reply(answer) or Facts(problem=ExtractionProblem.READER)
+        return self._request_document({"do": "layout", "type": file_format.media_type}, read, size)
+
+    def _request_document(self, request: dict[str, object], read: RangeReader, size: int) -> Facts:
+        try:
+            return self._request_facts(request, read, size) or Facts(problem=ExtractionProblem.READER)
+        except LibraryError as error:
+            return Facts(problem=ExtractionProblem.LIBRARY, library_failure=error.line())
+
+    def _request_facts(self, request: dict[str, object], read: RangeReader, size: int) -> Facts | None:
+        return _decode_reply(self.send_request({**request, "size": size}, read, size))
 
     def extract_picture(self, name: str, read: RangeReader, size: int) -> bytes | None:
         """Extract a document's picture. `name` is one of the `pictures` from `read_layout`. Blocking."""
@@ -105,7 +127,9 @@ class MediaReader:
     def make_thumbnail(self, media_type: str, read: RangeReader, size: int, *, max_side: int) -> bytes | None:
         """Make a JPEG thumbnail of a picture or of cover art. Return None if there is none. Blocking."""
         request = {"do": "small", "type": media_type, "size": size, "most": max_side}
-        return self.send_request(request, read, size) or None
+        with suppress(LibraryError):  # An alert names it.
+            return self.send_request(request, read, size) or None
+        return None
 
     def find_scanned_pages(self, media_type: str, read: RangeReader, size: int) -> list[int] | None:
         """List the numbers (from 1) of the scanned pages. Return None on failure. Blocking."""
@@ -130,15 +154,24 @@ class MediaReader:
         self._worker.close()
 
     def send_request(self, request: dict[str, object], read: RangeReader, size: int) -> bytes | None:
-        """Send a request about a file and return the reply, which is None or empty on failure. Blocking."""
+        """Send a request about a file and return the reply, which is None or empty on failure. Blocking.
+
+        Raises:
+            LibraryError: the request needs a library that does not load.
+        """
         media_type = str(request.get("type"))
         failures = itertools.count()
+        blamed_modules = set[str]()
 
         def on_message(pipes: Pipes, message_kind: bytes, data: bytes) -> None:
             if message_kind == FAILED:
                 if next(failures) < _MAX_LOGGED_FAILURES:
                     failure_reason = data[:100].decode("ascii", "replace")
                     log.event("media.failed", LogLevel.INFO, type=media_type, why=failure_reason)
+                return
+            # The process may be compromised, so its claim is only a reason to look.
+            if message_kind == LIBRARY_BROKEN and (library := LIBRARIES.get(data.decode("latin-1"))):
+                blamed_modules.add(library.module)
                 return
             if message_kind != READ or len(data) != BYTE_RANGE.size:
                 raise WorkerFailed("the message is of an unknown kind")
@@ -148,14 +181,23 @@ class MediaReader:
             pipes.send(BYTES, read(offset, count))
 
         for _ in range(_MAX_TRIES):
+            blamed_modules.clear()
             try:
-                return self._worker.ask(json.dumps(request).encode(), on_message)
+                reply = self._worker.ask(json.dumps(request).encode(), on_message)
             except WorkerFailed as error:
                 log.event("media.not_read", LogLevel.INFO, type=media_type, size=size, why=str(error))
                 if not isinstance(error, ProcessKilled):
                     break
                 if self._raises_if_worker_killed:
                     raise
+                continue
+            if not blamed_modules:
+                return reply
+            if failure := find_failure(*sorted(blamed_modules)):
+                raise failure
+            log.event("media.import_failed", LogLevel.WARNING, modules=sorted(blamed_modules))
+            # The library may have been mended since the process started.
+            self._worker.restart()
         return None
 
 

@@ -11,7 +11,7 @@ from PIL import Image, ImageChops, ImageFilter
 from pkn_protocol.file_formats import PDF
 from pknd.formats.media.documents.pdf import MAX_SCAN_CHARS, is_mostly_pictures, open_pdf
 from pknd.formats.media.facts import SIZE_HEADER
-from pknd.formats.media.parsers import orient_and_flatten
+from pknd.formats.media.images import orient_and_flatten
 
 _MAX_PIXELS = 16_000_000
 """Size limit for a rendered page. An A3 page at 300 dpi nearly fits."""

@@ -9,8 +9,9 @@ from pathlib import Path
 
 from pkn_protocol.amounts import format_duration
 from pkn_protocol.records.recognised import Paragraph
+from pknd.base.libraries.probe import DiagnosingWorker
 from pknd.base.programs import find_program
-from pknd.base.worker import ONE_THREAD_ENVIRONMENT, ProcessKilled, Worker, WorkerFailed
+from pknd.base.worker import ONE_THREAD_ENVIRONMENT, ProcessKilled, WorkerFailed
 from pknd.formats.hub.download import (
     CONFIG_FILE,
     TOKENIZER_FILE,
@@ -85,7 +86,7 @@ class Whisper:
         self._runner = runner
         self._ffmpeg = ffmpeg
         self._has_ever_transcribed = False
-        self.worker = Worker(
+        self.worker = DiagnosingWorker(
             "pknd.formats.recognition.whisper",
             str(folder),
             seconds=_WINDOW_TIMEOUT_SECONDS,

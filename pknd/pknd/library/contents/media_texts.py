@@ -95,5 +95,5 @@ def read_media_facts(parsed: ParsedContent, reader: MediaReader) -> Facts | None
                 else reader.read_document(kind, read_range, size)
             )
     except OSError:
-        # Signing reads the file next, and reports the error.
-        return None
+        # Signing reads the file next, and reports a lasting error. After a passing one it is unchecked.
+        return None if kind is None else Facts(problem=ExtractionProblem.READER)

@@ -70,7 +70,10 @@ class Media:
             layout = await self._read_in_thread(
                 version, lambda payload, read_range: self.reader.read_layout(kind, read_range, payload.size)
             )
-            if layout is not None and layout.problem is not ExtractionProblem.READER:
+            if layout is not None and layout.problem not in (
+                ExtractionProblem.READER,
+                ExtractionProblem.LIBRARY,
+            ):
                 slot.store(layout)
         return layout
 

@@ -21,6 +21,7 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.values import value_class
+from pknd.base.libraries.registry import LibraryError
 from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.formats.capture.syntax.excerpts import excerpt_of, truncate_utf8
 from pknd.formats.capture.syntax.html import title_and_text
@@ -107,8 +108,8 @@ class WebPageFetcher:
             return Facts(text=source), False
         data = source.encode("utf-8", "replace")[:_MAX_HTML_BYTES]
         request = {"do": "article", "size": len(data), "address": response.address}
-        reply = self._article_reader.send_request(request, reader_of(data), len(data))
-        with suppress(ValueError):
+        with suppress(ValueError, LibraryError):
+            reply = self._article_reader.send_request(request, reader_of(data), len(data))
             if (article := decode_facts(reply or b"")).text:
                 return article, True
         # A list of links has no article, and still has words.

@@ -20,6 +20,7 @@ from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.recognised import SCAN, SPEECH, RecognisedText, recognition_kind_of
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.base.libraries.registry import LibraryError
 from pknd.base.worker import ProcessKilled
 from pknd.formats.capture.files.media_types import HEAD_BYTES, OCTET_STREAM, detect_media_type
 from pknd.formats.hub.download import ModelError
@@ -216,6 +217,10 @@ class RecognitionSession:
         except MissingDependency as error:
             self.obstacles[kind] = Obstacle(str(error), error.command)
             self._back_off(kind, _OBSTACLE_RECHECK_SECONDS)
+            return
+        except LibraryError as error:
+            self.obstacles[kind] = Obstacle(error.line())
+            self._back_off(kind, _MAX_MODEL_BACKOFF_SECONDS)
             return
         except ModelError as error:
             self.obstacles[kind] = Obstacle(str(error))

@@ -139,11 +139,11 @@ class QuoteService:
         passages_cache_slot: Slot[QuotableText] = self.memo.slot(("words", markup))
 
         def extract_passages() -> QuotableText:
-            from pknd.formats.html.sanitizer import sanitize_html  # A daemon starts without nh3.
+            from pknd.formats.html.sanitizer import sanitize_or_strip  # A daemon starts without it.
 
             # Links keep the words that were written. The title of a target may be a secret of this reader.
             return passages_cache_slot.store(
-                QuotableText(text_of_html(sanitize_html(markup, lambda _: None))), 10 * len(markup)
+                QuotableText(text_of_html(sanitize_or_strip(markup, lambda _: None))), 10 * len(markup)
             )
 
         return passages_cache_slot.value or await asyncio.to_thread(extract_passages)

@@ -18,6 +18,7 @@ from aiohttp.web_protocol import RequestHandler
 
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
+from pknd.base.listening import ListeningSocket
 from pknd.base.tasks import Tasks
 from pknd.network.channel.budgets import HandshakeBudgets
 from pknd.network.channel.limits import Limits
@@ -114,7 +115,8 @@ class Listener:
             max_field_size=_MAX_LINE_BYTES,
             max_headers=_MAX_HEADERS,
         )
-        for server_socket in sockets:
+        for bound_socket in sockets:
+            server_socket = ListeningSocket(bound_socket, spares=0)
             self._servers.append(
                 await loop.create_server(lambda: _AcceptProtocol(self, DIALLED_ROUTE), sock=server_socket)
             )

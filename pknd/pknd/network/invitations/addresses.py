@@ -13,7 +13,7 @@ from pkn_protocol.reach.addresses import is_ipv6, is_loopback, is_public
 from pkn_protocol.reach.onions import is_onion
 from pknd.base import log
 from pknd.base.network_scopes import NetworkScope, scope_of_host
-from pknd.network.peers.mdns import interface_addresses, interface_ipv6_addresses
+from pknd.network.peers.interfaces import interface_addresses, interface_ipv6_addresses
 
 _MAX_NAME_CHARS = 34
 """Longest host name that fits into a team's invitation link."""

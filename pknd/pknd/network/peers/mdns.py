@@ -10,22 +10,10 @@ from collections import deque
 from collections.abc import Callable, Collection, Sequence
 from contextlib import AsyncExitStack
 from hashlib import blake2b
+from importlib import import_module
+from typing import TYPE_CHECKING
 
-import ifaddr
 from cachetools import FIFOCache
-from zeroconf import (  # type: ignore[attr-defined]
-    DNSOutgoing,
-    DNSPointer,
-    DNSQuestion,
-    IPVersion,
-    RecordUpdate,
-    RecordUpdateListener,
-    ServiceInfo,
-    ServiceStateChange,
-    Zeroconf,
-)
-from zeroconf import Error as ZeroconfError
-from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
 
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.people import Announcement
@@ -34,8 +22,23 @@ from pkn_protocol.reach.addresses import is_ipv6, is_loopback
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import value_class
 from pknd.base import log
+from pknd.base.libraries.registry import LibraryError, loading_libraries
 from pknd.base.tasks import Tasks
 from pknd.network.peers.dial_outcome import ALLOW_NETWORK_ADVICE
+from pknd.network.peers.interfaces import (
+    LINK_LOCAL_PREFIX,
+    Subnet,
+    discovery_addresses,
+    has_network,
+    interface_ipv6_addresses,
+    is_own_address,
+    own_subnets,
+)
+
+if TYPE_CHECKING:
+    from zeroconf import ServiceInfo
+
+    from pknd.network.peers.mdns_transport import MdnsTransport, Resolver
 
 SERVICE_TYPE = "_pkn._tcp.local."
 BLINDED_ID_BYTES = 8
@@ -44,12 +47,10 @@ _INSTANCE_NAME_BYTES = 8
 _HASH_PERSONALISATION = b"pkn mdns id    1"
 MAX_INSTANCES = 1024
 """Limit on remembered instances, which bounds the cost of a flood of names."""
-_RESOLVE_TIMEOUT_MS = 3000
 _MAX_CONCURRENT_RESOLVES = 16
 _MAX_PENDING_RESOLVES = 256
 """Limit on the instances that wait to be resolved. Further announcements are ignored."""
 _MAX_ADDRESSES = 8
-_MAX_ANNOUNCED_IPV6 = 2
 ECHO_TIMEOUT_SECONDS = 5.0
 """Time to wait until the daemon receives its own announcement from the network.
 
@@ -57,20 +58,12 @@ The announcement is sent three times within a second.
 """
 _STOP_TIMEOUT_SECONDS = 1.0
 _WILDCARD_HOSTS = (None, "0.0.0.0", "::")  # noqa: S104 - compared, not bound
-_LINK_LOCAL_PREFIX = "169.254."
-_SELF_ASSIGNED_PREFIXES = (_LINK_LOCAL_PREFIX, "192.0.0.")
-"""Prefixes of the addresses that a system gives itself where the network has no IPv4 (RFC 3927, 7335)."""
 _MULTICAST_GROUP = ("224.0.0.251", 5353)
 _EMPTY_DNS_QUERY = bytes(12)
-_TYPE_PTR = 12
-_CLASS_IN = 1
-_PTR_TTL_SECONDS = 4500
 _MAX_UNANSWERED_QUERIES = 2
 """An instance counts as having left once it ignores this many queries (RFC 6762, 10.5)."""
 _MAX_OWN_NAMES = 16
 """Number of this run's own instance names to remember, since a router's cache may repeat them."""
-
-Subnet = ipaddress.IPv4Interface | ipaddress.IPv6Interface
 
 
 @value_class
@@ -93,7 +86,7 @@ def blinded_id(device: DeviceId, instance: str) -> bytes:
     ).digest()
 
 
-class LocalDiscovery(RecordUpdateListener):
+class LocalDiscovery:
     """mDNS service that announces this daemon and looks for other daemons.
 
     The service uses the network interfaces that the daemon listens on.
@@ -124,7 +117,7 @@ class LocalDiscovery(RecordUpdateListener):
         self._port = 0
         self._subnets: list[Subnet] = []
         self._own_names: deque[str] = deque(maxlen=_MAX_OWN_NAMES)
-        self._queriers: list[Zeroconf] = []
+        self._transports: list[MdnsTransport] = []
         self._unanswered_counts: dict[str, int] = {}
         self._instances: FIFOCache[str, FoundInstance] = FIFOCache(MAX_INSTANCES)
         self._exit_stack = AsyncExitStack()
@@ -178,7 +171,7 @@ class LocalDiscovery(RecordUpdateListener):
         """Tell whether an instance has this device's key, but runs at another address or port."""
         if blinded_id(self._device, instance.instance.partition(".")[0]) != instance.blinded_id:
             return False
-        return instance.port != self._port or not all(map(_is_own_address, instance.addresses))
+        return instance.port != self._port or not all(map(is_own_address, instance.addresses))
 
     def send_query(self, settled_instances: Collection[str | None] = ()) -> None:
         """Send an mDNS query that all instances but `settled_instances` should answer.
@@ -188,22 +181,18 @@ class LocalDiscovery(RecordUpdateListener):
         """
         # zeroconf drops a packet that equals a recent one, even of another sender. So each question gets
         # an id, which its unicast reply repeats (RFC 6762, 6.7).
-        query = DNSOutgoing(0, multicast=False, id_=int.from_bytes(self._random_bytes(2)))
-        query.add_question(DNSQuestion(SERVICE_TYPE, _TYPE_PTR, _CLASS_IN))
+        query_id = int.from_bytes(self._random_bytes(2))
         self._unanswered_counts = {
             name: self._unanswered_counts.get(name, 0) + 1
             for name in self._instances
             if name not in settled_instances
         }
-        for name in list(self._instances):
-            if name in settled_instances:
-                query.add_answer_at_time(
-                    DNSPointer(SERVICE_TYPE, _TYPE_PTR, _CLASS_IN, _PTR_TTL_SECONDS, name), 0
-                )
-            elif self._unanswered_counts[name] > _MAX_UNANSWERED_QUERIES:
-                self._forget(name)
-        for querier in self._queriers:
-            querier.async_send(query)
+        for name, count in self._unanswered_counts.items():
+            if count > _MAX_UNANSWERED_QUERIES:
+                self.on_removed(name)
+        known_instances = [name for name in self._instances if name in settled_instances]
+        for transport in self._transports:
+            transport.send_query(query_id, known_instances)
 
     async def read_interfaces(self, host: str | None) -> list[str]:
         """Return this machine's addresses that the listening address `host` covers.
@@ -213,7 +202,7 @@ class LocalDiscovery(RecordUpdateListener):
         is_wildcard = host in _WILDCARD_HOSTS
         addresses = await asyncio.to_thread(discovery_addresses) if is_wildcard or host is None else [host]
         self._is_loopback_only = all(map(is_loopback, addresses))
-        self._is_offline = is_wildcard and self._is_loopback_only
+        self._is_offline = is_wildcard and not await asyncio.to_thread(has_network)
         self._external_ipv4 = [
             address for address in addresses if ":" not in address and not is_loopback(address)
         ]
@@ -223,7 +212,7 @@ class LocalDiscovery(RecordUpdateListener):
         """Announce this daemon and look for others. On a network without multicast, only log the failure."""
         self._instance_name = self._random_bytes(_INSTANCE_NAME_BYTES).hex()
         self._own_names.append(f"{self._instance_name}.{SERVICE_TYPE}")
-        self._port, self._subnets = port, _own_subnets()
+        self._port, self._subnets = port, own_subnets()
         self._state = Announcement.WAITING if announces else Announcement.OFF
         self._started_at = asyncio.get_running_loop().time()
         addresses = await self.read_interfaces(host)
@@ -249,32 +238,20 @@ class LocalDiscovery(RecordUpdateListener):
         """
         try:
             # The library would leave its sockets open.
-            if not all(map(_is_own_address, interfaces)):
+            if not all(map(is_own_address, interfaces)):
                 raise OSError("there is no network")
-            zeroconf = AsyncZeroconf(interfaces=interfaces, ip_version=_ip_version(interfaces))
-            self._exit_stack.push_async_callback(zeroconf.async_close)
-            browser = AsyncServiceBrowser(zeroconf.zeroconf, SERVICE_TYPE, handlers=[self._on_change])
-            self._exit_stack.push_async_callback(browser.async_cancel)
-            # A question from another port than 5353 gets a unicast reply, which Windows' firewall admits.
-            querier = AsyncZeroconf(interfaces=interfaces, ip_version=_ip_version(interfaces), unicast=True)
-            self._exit_stack.push_async_callback(querier.async_close)
-            for engine in (zeroconf.zeroconf, querier.zeroconf):
-                engine.async_add_listener(self, None)
-                await engine.async_wait_for_start()
-            self._queriers.append(querier.zeroconf)
+            with loading_libraries():
+                module = await asyncio.to_thread(import_module, "pknd.network.peers.mdns_transport")
+            transport: MdnsTransport = module.MdnsTransport(SERVICE_TYPE, self)
+            self._exit_stack.push_async_callback(transport.close)
+            await transport.open(interfaces)
+            self._transports.append(transport)
             self.send_query()
             if announced_addresses:
-                service = AsyncServiceInfo(
-                    SERVICE_TYPE,
-                    f"{self._instance_name}.{SERVICE_TYPE}",
-                    port=port,
-                    addresses=[_pack_address(address) for address in announced_addresses],
-                    server=f"{self._instance_name}.local.",
-                    properties={"v": "1", "id": blinded_id(self._device, self._instance_name).hex()},
-                )
-                # Registered without waiting for probes: the name is random, nobody else has it.
-                await (await zeroconf.async_register_service(service, cooperating_responders=True))
-        except (OSError, RuntimeError, ValueError, ZeroconfError) as error:
+                addresses = [_pack_address(address) for address in announced_addresses]
+                properties = {"v": "1", "id": blinded_id(self._device, self._instance_name).hex()}
+                await transport.announce(self._instance_name, addresses, port, properties)
+        except (OSError, LibraryError) as error:
             log.event("mdns.failed", LogLevel.WARNING, error=str(error) or type(error).__name__)
             return False
         return True
@@ -282,137 +259,55 @@ class LocalDiscovery(RecordUpdateListener):
     async def stop(self) -> None:
         """Withdraw this daemon's announcement with an mDNS goodbye, and stop listening."""
         self._state = Announcement.OFF
-        self._queriers.clear()
+        self._transports.clear()
         await self._tasks.stop()
         try:
             async with asyncio.timeout(_STOP_TIMEOUT_SECONDS):
                 await self._exit_stack.aclose()
-        except (OSError, TimeoutError, ZeroconfError) as error:
+        except OSError as error:
             # The network may be gone already; then nobody would hear the goodbye.
             log.event("mdns.no_goodbye", LogLevel.DEBUG, error=str(error) or "too slow")
         for name in list(self._instances):
-            self._forget(name)
+            self.on_removed(name)
 
     async def restart(self, host: str | None, port: int, *, announces: bool = True) -> None:
         """Announce again under a new name, after waking or after the interfaces have changed."""
         await self.stop()
         await self.start(host, port, announces=announces)
 
-    def _on_change(
-        self, zeroconf: Zeroconf, service_type: str, name: str, state_change: ServiceStateChange
-    ) -> None:
+    def on_announced(self, name: str, resolve: Resolver) -> None:
+        self._unanswered_counts.pop(name, None)
+        if instance := self._instances.get(name):
+            self._on_found(instance)
+        elif name.endswith(SERVICE_TYPE):
+            self._begin_resolving(name, resolve)
+
+    def on_changed(self, name: str, resolve: Resolver, *, is_new: bool) -> None:
         if name == f"{self._instance_name}.{SERVICE_TYPE}":
-            if state_change is not ServiceStateChange.Removed:
-                self._state = Announcement.SEEN
-            return
-        if state_change is ServiceStateChange.Removed:
-            self._forget(name)
-        elif state_change is ServiceStateChange.Updated:
-            self._begin_resolving(zeroconf, name)
+            self._state = Announcement.SEEN
+        elif not is_new:
+            self._begin_resolving(name, resolve)
 
-    def async_update_records(self, zc: Zeroconf, now: float, records: list[RecordUpdate]) -> None:
-        """Handle every announcement, also a repeated one. zeroconf's browser reports only changes."""
-        for record in (update.new for update in records):
-            if isinstance(record, DNSPointer) and record.name == SERVICE_TYPE and not record.is_expired(now):
-                self._unanswered_counts.pop(record.alias, None)
-                if instance := self._instances.get(record.alias):
-                    self._on_found(instance)
-                elif record.alias.endswith(SERVICE_TYPE):
-                    self._begin_resolving(zc, record.alias)
-
-    def _forget(self, name: str) -> None:
+    def on_removed(self, name: str) -> None:
         if self._instances.pop(name, None) is not None:
             self._on_lost(name)
 
-    def _begin_resolving(self, zeroconf: Zeroconf, name: str) -> None:
-        is_running = bool(self._queriers)
+    def _begin_resolving(self, name: str, resolve: Resolver) -> None:
+        is_running = bool(self._transports)
         if is_running and name not in self._own_names and len(self._tasks) < _MAX_PENDING_RESOLVES:
-            self._tasks.begin(self._resolve(zeroconf, name))
+            self._tasks.begin(self._resolve(name, resolve))
 
-    async def _resolve(self, zeroconf: Zeroconf, name: str) -> None:
+    async def _resolve(self, name: str, resolve: Resolver) -> None:
         async with self._resolve_slots:
-            info = AsyncServiceInfo(SERVICE_TYPE, name)
-            if not await info.async_request(zeroconf, _RESOLVE_TIMEOUT_MS):
-                return
+            info = await resolve()
+        if info is None:
+            return
         instance = read_announcement(name, info, loopback_only=self._is_loopback_only, subnets=self._subnets)
         if instance is None:
             log.event("mdns.not_understood", LogLevel.DEBUG, instance=name)
         elif self._instances.get(name) != instance:
             self._instances[name] = instance
             self._on_found(instance)
-
-
-def interface_addresses(*, both_families: bool = False) -> list[str]:
-    """List the addresses at which others may reach this machine.
-
-    These are its IPv4 addresses, and an IPv6 address for each adapter without IPv4. With `both_families`, the
-    adapters that have IPv4 add an IPv6 address too.
-    """
-    adapters = []
-    for adapter in ifaddr.get_adapters():
-        # Windows also lists the fixed address of an unplugged adapter. Plugging it in is then a change.
-        own_addresses = [ip.ip for ip in adapter.ips if isinstance(ip.ip, str) and _is_own_address(ip.ip)]
-        if both_families or all(address.startswith(_SELF_ASSIGNED_PREFIXES) for address in own_addresses):
-            own_addresses += list(filter(_is_own_address, _ipv6_addresses(adapter)))[:1]
-        adapters.append(own_addresses)
-    return choose_reachable(*adapters)
-
-
-def discovery_addresses() -> list[str]:
-    """List the addresses for mDNS. An adapter that has both IPv4 and IPv6 uses both (RFC 6762, 20)."""
-    return interface_addresses(both_families=True)
-
-
-def has_network() -> bool:
-    """Tell whether this machine has an address other than loopback."""
-    return not all(map(is_loopback, interface_addresses()))
-
-
-def choose_reachable(*adapters: Sequence[str]) -> list[str]:
-    """Choose the addresses to announce, given one list of addresses for each network adapter.
-
-    Loopback addresses are chosen only if there are no others.
-
-    A link-local address is left out only if the same adapter has another IPv4 address (RFC 3927, 3). So a
-    direct cable between two computers is still announced beside Wi-Fi or a container bridge.
-    """
-    chosen = []
-    loopback_addresses = []
-    for addresses in adapters:
-        loopback_addresses += [address for address in addresses if address.startswith("127.")]
-        external = [address for address in addresses if not address.startswith("127.")]
-        assigned = [address for address in external if not address.startswith(_LINK_LOCAL_PREFIX)]
-        chosen += external if all(map(is_ipv6, assigned)) else assigned
-    return (
-        sorted(chosen, key=lambda address: (address.startswith(_LINK_LOCAL_PREFIX), is_ipv6(address)))
-        or loopback_addresses
-    )
-
-
-def interface_ipv6_addresses() -> list[str]:
-    """List some IPv6 addresses at which others may reach this machine, neither loopback nor link-local.
-
-    The list is short, to leave room for IPv4 addresses.
-    """
-    return [address for adapter in ifaddr.get_adapters() for address in _ipv6_addresses(adapter)][
-        :_MAX_ANNOUNCED_IPV6
-    ]
-
-
-def _own_subnets() -> list[Subnet]:
-    subnets: list[Subnet] = []
-    for adapter in ifaddr.get_adapters():
-        for ip in adapter.ips:
-            if isinstance(ip.ip, str):
-                subnets.append(ipaddress.IPv4Interface((ip.ip, ip.network_prefix)))
-            elif ip.ip[0] in _ipv6_addresses(adapter):
-                subnets.append(ipaddress.IPv6Interface((ip.ip[0], ip.network_prefix)))
-    return subnets
-
-
-def _ipv6_addresses(adapter: ifaddr.Adapter) -> list[str]:
-    addresses = (ip.ip[0] for ip in adapter.ips if isinstance(ip.ip, tuple))
-    return [address for address in addresses if not (address.startswith("fe80:") or is_loopback(address))]
 
 
 def read_announcement(
@@ -435,7 +330,7 @@ def read_announcement(
         return None
     usable = [
         address
-        for address in info.parsed_scoped_addresses(IPVersion.All)
+        for address in info.parsed_scoped_addresses()
         if _is_diallable(address, loopback_only=loopback_only)
     ]
     # Containers' bridges lie in other subnets, or have the same address on both machines.
@@ -447,7 +342,7 @@ def read_announcement(
     def rank(address: str) -> tuple[bool, bool, bool, str]:
         is_in_own_subnet = any(ipaddress.ip_address(address) in subnet.network for subnet in subnets)
         # All links share the link-local subnet, so such an address may lie on another cable.
-        return not is_in_own_subnet, address.startswith(_LINK_LOCAL_PREFIX), is_ipv6(address), address
+        return not is_in_own_subnet, address.startswith(LINK_LOCAL_PREFIX), is_ipv6(address), address
 
     usable.sort(key=rank)
     return FoundInstance(name, tuple(usable[:_MAX_ADDRESSES]), info.port, blinded) if usable else None
@@ -465,10 +360,6 @@ def _is_diallable(address: str, *, loopback_only: bool) -> bool:
     return parsed.is_loopback == loopback_only and not (parsed.is_multicast or parsed.is_unspecified)
 
 
-def _ip_version(addresses: list[str]) -> IPVersion:
-    return IPVersion.V6Only if all(":" in address for address in addresses) else IPVersion.V4Only
-
-
 def _is_multicast_denied(address: str) -> bool:
     with socket.socket(type=socket.SOCK_DGRAM) as probe:
         probe.setblocking(False)
@@ -479,15 +370,6 @@ def _is_multicast_denied(address: str) -> bool:
             # macOS says that there is no route.
             return isinstance(error, PermissionError) or error.errno == errno.EHOSTUNREACH
     return False
-
-
-def _is_own_address(address: str) -> bool:
-    try:
-        with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            probe.bind((address, 0))
-    except OSError:
-        return False
-    return True
 
 
 def _pack_address(address: str) -> bytes:

@@ -43,8 +43,9 @@ from pknd.network.peers.address_book import INVITATION, PUBLIC, AddressBook, Add
 from pknd.network.peers.dial_outcome import explain_failure
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.discovery_timer import RECHECK_SECONDS, USER_WAIT_SECONDS, DiscoveryTimer
+from pknd.network.peers.interfaces import interface_addresses
 from pknd.network.peers.known_devices import NeighbourCandidates
-from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
+from pknd.network.peers.mdns import LocalDiscovery
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
 from pknd.social.trust.references import find_person, strip_name_marks

@@ -13,6 +13,7 @@ from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert, LogLevel, SettingSource
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pknd.base import log
+from pknd.base.libraries.registry import LibraryError, loading_libraries
 from pknd.network.port_mapping.datagrams import NONCE_BYTES, NatPmpClient, PcpClient
 from pknd.network.port_mapping.router import (
     Lease,
@@ -217,7 +218,11 @@ class PortMapper:
         yield PcpClient(route, self._port(), self._nonce)
         yield NatPmpClient(route, self._port())
         # The library is slow to load, and many daemons never need it.
-        await asyncio.to_thread(importlib.import_module, "pknd.network.port_mapping.upnp")
+        try:
+            with loading_libraries():
+                await asyncio.to_thread(importlib.import_module, "pknd.network.port_mapping.upnp")
+        except LibraryError:  # An alert names it.
+            return
         from pknd.network.port_mapping.upnp import UpnpClient
 
         yield UpnpClient(route, self._port())

@@ -6,11 +6,10 @@ import asyncio
 from collections import Counter
 from ipaddress import IPv4Interface, ip_address
 
-import ifaddr
-
 from pkn_protocol.channel import messages as m
 from pkn_protocol.reach.addresses import is_ipv6, is_loopback, is_public
 from pknd.network.channel.network import Network
+from pknd.network.peers.interfaces import list_adapters
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.network.reach.friends import Friends
 
@@ -38,7 +37,7 @@ class OwnAddresses:
 
     async def read_interfaces(self) -> None:
         """Read the addresses of the interfaces that the daemon listens on."""
-        ips = [ip for adapter in await asyncio.to_thread(ifaddr.get_adapters) for ip in adapter.ips]
+        ips = [ip for adapter in await asyncio.to_thread(list_adapters) for ip in adapter.ips]
         prefixes = {ip.ip if isinstance(ip.ip, str) else ip.ip[0]: ip.network_prefix for ip in ips}
         hosts = [host for host in prefixes if self._bound_host in (None, host) and not is_loopback(host)]
         self.interfaces = [IPv4Interface((host, prefixes[host])) for host in hosts if not is_ipv6(host)]

@@ -10,7 +10,8 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.signing import Signed, verify
 from pkn_system import system
 from pknd.base import log
-from pknd.base.worker import Worker, WorkerFailed
+from pknd.base.libraries.probe import DiagnosingWorker
+from pknd.base.worker import WorkerFailed
 from pknd.network.sync import signature_process
 
 MIN_PROCESS_BATCH = 64
@@ -41,7 +42,7 @@ class SignatureVerifier:
         timeout_s: float = TIMEOUT_SECONDS,
         clock: Callable[[], float] = time.perf_counter,
     ) -> None:
-        self._worker = Worker(
+        self._worker = DiagnosingWorker(
             signature_process.__name__, seconds=timeout_s, idle_seconds=IDLE_SECONDS, environment=os.environ
         )
         self._is_single_core = (processors or system.usable_cores()) < 2

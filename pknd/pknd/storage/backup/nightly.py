@@ -10,7 +10,8 @@ from typing import Any
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert, LogLevel, NightlyBackup
 from pknd.base import log
-from pknd.base.errors import DomainError, summarise_error
+from pknd.base.errors import DomainError
+from pknd.base.failures import summarise_error
 from pknd.base.version import program_replaced_error
 from pknd.storage.backup.completeness import incomplete_backup_alerts
 from pknd.storage.backup.program import run_backup

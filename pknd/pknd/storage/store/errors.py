@@ -8,6 +8,7 @@ from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pknd.base.descriptors import OutOfDescriptors, are_exhausted
 from pknd.base.errors import DomainError
 
 _DISK_FULL_ERRNOS = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
@@ -110,6 +111,17 @@ class StoreUnreadable(DomainError):
         )
 
 
+class StoreLocked(DomainError):
+    """Another program holds the database's lock."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__(
+            "store-locked",
+            f"another program has locked the database {path}",
+            "close that program, and try again",
+        )
+
+
 class HomeInUse(DomainError):
     """Another daemon or a repair uses this home."""
 
@@ -162,5 +174,7 @@ def translate_error(error: BaseException, path: Path) -> BaseException:
     if primary_code in _SQLITE_CORRUPTION_CODES or (code in _BAD_SECTOR_CODES and path.is_file()):
         return StoreDamaged(path, str(error))
     if primary_code in _SQLITE_ACCESS_ERROR_CODES:
-        return StoreUnreadable(path, str(error))
+        return OutOfDescriptors() if are_exhausted() else StoreUnreadable(path, str(error))
+    if primary_code == sqlite3.SQLITE_BUSY:
+        return StoreLocked(path)
     return error

@@ -13,6 +13,7 @@ import asyncio
 import sqlite3
 from collections.abc import Callable
 from concurrent.futures import Future
+from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar
 
@@ -21,6 +22,7 @@ from pknd.base import (
     log,
     machine,  # noqa: TID251 - for programs that have no environment
 )
+from pknd.base.errors import DomainError
 from pknd.base.tasks import record_failure
 from pknd.base.threads import release_free_memory
 from pknd.storage.store.changes import ChangeNotifier, Topic
@@ -29,6 +31,7 @@ from pknd.storage.store.engine.backups import BACKUP_INTERVAL_MS, is_backup_due,
 from pknd.storage.store.engine.corruption import CorruptionState
 from pknd.storage.store.engine.database import (
     ALWAYS_CHECKED_BYTES,
+    APPLICATION_ID,
     DATABASE_NAME,
     empty_caches,
     open_database,
@@ -38,7 +41,7 @@ from pknd.storage.store.engine.maintenance import Maintenance, StoreClosing
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.readers import ReaderPool
 from pknd.storage.store.engine.writer import GroupWriter
-from pknd.storage.store.errors import StoreReplaced, translate_error
+from pknd.storage.store.errors import StoreDamaged, StoreReplaced, translate_error
 from pknd.storage.store.index import index
 from pknd.storage.store.pause import SharingPause
 from pknd.storage.store.records.deleting.kept_records import saved_items
@@ -180,6 +183,17 @@ class Store:
         """Whether this run found damage, which stops all writes."""
         return self._corruption.damage is not None
 
+    async def find_damage(self) -> StoreDamaged | None:
+        """Return the known damage. This notices a replaced file even before a write has failed."""
+        with suppress(StoreReplaced):
+            await asyncio.to_thread(self._corruption.check_before_opening)
+        return self._corruption.damage
+
+    @property
+    def write_refusal(self) -> DomainError | None:
+        """The reason why an undamaged database refused the last write, if it did."""
+        return self._writer.refusal
+
     @property
     def needs_repair(self) -> bool:
         return self.is_damaged and not isinstance(self._corruption.damage, StoreReplaced)
@@ -224,7 +238,7 @@ class Store:
         return await asyncio.wrap_future(self._maintenance.back_up())
 
     async def maintain(self, *, now: int) -> None:
-        """Retry erasure. Once a day, delete stray files and make a backup.
+        """Retry writing and erasure. Once a day, delete stray files and make a backup.
 
         The daemon calls this every few minutes, with `now` in ms. Failures are logged and retried by the next
         call.
@@ -238,6 +252,10 @@ class Store:
             self._eraser.retry()
 
         try:
+            if self.write_refusal is not None:
+                # An idle daemon would never learn that writing works again.
+                await self.write(_rewrite_header, quiet=True)
+                self._writer.refusal = None
             await self._writer.write(tidy, outside_transaction=True)
             await self.erase_traces()
             if await asyncio.to_thread(is_backup_due, self.home, now=now, size=self._page_file.size):
@@ -315,6 +333,11 @@ class Store:
         if has_items and is_backup_due(self.home, now=self._now(), size=self._page_file.size):
             self._automatic_backup = self._maintenance.back_up()
             self._automatic_backup.add_done_callback(_log_backup_failure)
+
+
+def _rewrite_header(db: sqlite3.Connection) -> None:
+    """Write a page to the disk, and change nothing."""
+    db.execute(f"PRAGMA application_id = {APPLICATION_ID}")
 
 
 def _log_backup_failure(backup: Future[Path]) -> None:

@@ -29,7 +29,9 @@ from pkn_protocol.control.work import (
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.base import log
+from pknd.base.descriptors import is_shortage
 from pknd.base.errors import DomainError
+from pknd.base.failures import known_cause
 from pknd.base.tasks import run_with_restarts
 from pknd.base.threads import threadsafe_callback
 from pknd.base.wakeup import Wakeup
@@ -687,15 +689,10 @@ class FolderFollower:
             # It was removed after the scan.
             self._notify_change()
         except Exception as error:
-            reason = (
-                _WATCH_LIMIT_MESSAGE
-                if isinstance(error, OSError)
-                else f"the system watches no folders: {error}"
-            )
             if self.state != SCANNED:
                 log.event("folder.not_watched", LogLevel.WARNING, path=self.folder.path, error=str(error))
             self.state = SCANNED
-            self.state_note = reason
+            self.state_note = _explain_watch_failure(error)
         else:
             self.state = WATCHED if volume_kind is None else SCANNED
             self.state_note = (
@@ -718,6 +715,12 @@ def list_held_changes(summary: ImportSummary) -> list[FileNote]:
     return [file for file in summary.credentials if NoticeCode.CREDENTIAL_IN_CHANGE.matches(file.note)]
 
 
+def _explain_watch_failure(error: Exception) -> str:
+    if cause := known_cause(error):
+        return cause.message
+    return _WATCH_LIMIT_MESSAGE if isinstance(error, OSError) else f"the system watches no folders: {error}"
+
+
 def _was_folder_renamed(folder: FollowedFolder) -> bool:
     """Tell whether a missing folder was renamed, rather than unplugged with its drive.
 
@@ -733,5 +736,7 @@ def _is_folder_access_denied(folder: Path) -> bool:
     try:
         os.scandir(folder).close()
     except OSError as error:
+        if is_shortage(error):
+            raise  # The scan would take the folder for empty.
         return isinstance(error, PermissionError)
     return False

@@ -12,7 +12,8 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pkn_protocol.control.status import LogLevel
 from pkn_system import system
 from pknd.base import log
-from pknd.base.worker import Worker, WorkerFailed
+from pknd.base.libraries.probe import DiagnosingWorker
+from pknd.base.worker import WorkerFailed
 from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis, analyse_items
 
 MIN_CHARS_FOR_PROCESS = (600_000, 5_000_000, 20_000_000)
@@ -70,7 +71,7 @@ class _QueuedWorker:
     """A process, and the thread that exchanges messages with it."""
 
     def __init__(self, timeout_s: float) -> None:
-        self._worker = Worker(
+        self._worker = DiagnosingWorker(
             "pknd.transfer.importing.analysis_process",
             seconds=timeout_s,
             # Loading numpy would start threads that spin on each core.

@@ -10,11 +10,9 @@ from typing import IO
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.media.facts import Facts, decode_facts, encode_facts
 from pknd.formats.media.reader import MediaReader
-from pknd.formats.missing_text import ExtractionProblem
+from pknd.formats.missing_text import PASSING_PROBLEMS
 from pknd.library.contents.media_texts import add_media_metadata, read_media_facts, with_media_facts
 from pknd.storage.store.contents.files import BlockFiles
-
-_PASSING_PROBLEMS = (ExtractionProblem.BUSY, ExtractionProblem.READER)
 
 
 class DocumentFacts:
@@ -37,7 +35,7 @@ class DocumentFacts:
             return add_media_metadata(parsed, self._reader)
         if facts is None:
             facts = read_media_facts(parsed, self._reader)
-            if facts is not None and facts.problem not in _PASSING_PROBLEMS:
+            if facts is not None and facts.problem not in PASSING_PROBLEMS:
                 self._store((path, digest), facts)
         return with_media_facts(parsed, facts)
 

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from io import BytesIO
 from pathlib import Path
 
+import psutil
 import pytest
 from PIL import Image
 
@@ -139,4 +140,4 @@ def test_the_process_can_open_neither_files_nor_sockets(reader: MediaReader) -> 
         pytest.skip("limits can be read on Linux alone")
     [line] = [line for line in limits.read_text().splitlines() if line.startswith("Max open files")]
     assert line.split()[3:5] == ["0", "0"]
-    assert Path(f"/proc/{reader.pid}/environ").read_bytes() == b""
+    assert psutil.Process(reader.pid).environ().keys() == {"PYTHONPATH"}

@@ -18,14 +18,8 @@ from zeroconf.asyncio import AsyncServiceInfo
 
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.records.ids import DeviceId
-from pknd.network.peers.mdns import (
-    SERVICE_TYPE,
-    FoundInstance,
-    LocalDiscovery,
-    blinded_id,
-    choose_reachable,
-    read_announcement,
-)
+from pknd.network.peers.interfaces import choose_reachable
+from pknd.network.peers.mdns import SERVICE_TYPE, FoundInstance, LocalDiscovery, blinded_id, read_announcement
 
 LOOPBACK = "127.0.0.1"
 PATIENCE_SECONDS = 20.0

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from aiohttp import web
 
-from pkn_protocol.alerts import AlertKind, Urgency, urgency_of
+from pkn_protocol.alerts import AlertKind, Urgency, urgency_of, without_problems
 from pkn_protocol.control.deliveries import Undelivered, undelivered_words
 from pkn_protocol.control.status import GIVE_LEADS_WARNING, NEWER_RELEASE, Alert, LeadsState, OpenDefault
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -47,7 +47,7 @@ def fault_notices(
     notices = [PageNotice("problem", Urgency.BROKEN, as_sentence(problem)) for problem in problems]
     if is_removed:
         notices.append(_removal_notice())
-    return notices + [_alert_notice(alert, back) for alert in alerts]
+    return notices + [_alert_notice(alert, back) for alert in without_problems(alerts)]
 
 
 def delivery_notice(

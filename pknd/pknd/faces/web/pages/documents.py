@@ -24,7 +24,7 @@ from pknd.formats.html.anchors import normalise_anchor
 from pknd.formats.html.csv_tables import csv_table
 from pknd.formats.html.outline import table_of_contents
 from pknd.formats.html.renderer import NotConverted
-from pknd.formats.html.sanitizer import WIDE_CLASS, sanitize_html
+from pknd.formats.html.sanitizer import WIDE_CLASS, sanitize_or_strip
 from pknd.library.editing.document_pages import CONVERTIBLE_SUFFIXES
 
 _PICTURE_SECURITY_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
@@ -84,7 +84,7 @@ def _format_document(markup: str, item: ItemDetail) -> FormattedText:
 
     markup = markup.replace("<table>", f'<div class="{WIDE_CLASS}" tabindex="0"><table>')
     markup = _add_heading_anchors(markup.replace("</table>", "</table></div>"), item.title)
-    safe_html = sanitize_html(markup, lambda _: None, picture_address)
+    safe_html = sanitize_or_strip(markup, lambda _: None, picture_address)
     return FormattedText(safe_html, table_of_contents(safe_html))
 
 

@@ -34,7 +34,7 @@ from pknd.formats.html.conflict_frames import FRAME_START, MergedVersion, add_ch
 from pknd.formats.html.diff import diff_html, mark_wording_differences
 from pknd.formats.html.outline import table_of_contents
 from pknd.formats.html.renderer import FallbackHtml, renderer_fingerprint
-from pknd.formats.html.sanitizer import sanitize_html
+from pknd.formats.html.sanitizer import find_sanitizer_failure, sanitize_or_strip
 from pknd.formats.html.tasks import add_task_buttons
 from pknd.library.links.embeds import RenderedText, assemble_html
 from pknd.library.links.resolved import Links
@@ -86,6 +86,9 @@ async def format_item_text(
         rendering = await items.renderings.find(item.item, digest := _hash_inputs(inputs))
     if rendering is None or not await _are_embedded_notes_unchanged(face, rendering):
         markup = await render_raw_html(face, item, item.media_type, task_mark=task_mark)
+        if failure := await asyncio.to_thread(find_sanitizer_failure):
+            markup = prepend_notice(markup, failure.notice)
+            return FormattedText(await asyncio.to_thread(clean_html, markup, links_of_item(item)))
         embedded_notes = list[ItemDetail | None]()
         text = RenderedText(
             item.item, item.title, prepend_notice(markup, incomplete_text_warning), links_of_item(item)
@@ -134,7 +137,7 @@ async def format_web_page(face: Face, item: ItemDetail) -> Markup | None:
     if item.page_markdown is None:
         return None
     markup = await render_raw_html(face, replace(item, text=item.page_markdown), "text/markdown")
-    return await asyncio.to_thread(sanitize_html, markup, lambda _: None)
+    return await asyncio.to_thread(sanitize_or_strip, markup, lambda _: None)
 
 
 def _as_formatted_text(rendering: Rendering) -> FormattedText:

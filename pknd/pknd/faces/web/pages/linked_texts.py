@@ -22,7 +22,7 @@ from pknd.formats.capture.syntax.code import without_code
 from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.html.renderer import FallbackHtml
-from pknd.formats.html.sanitizer import LinkResolver, sanitize_html
+from pknd.formats.html.sanitizer import LinkResolver, sanitize_or_strip
 from pknd.library.links.embeds import EmbedLoader, RenderedText
 from pknd.library.links.resolved import Links
 from pknd.library.links.titles import name_in_link
@@ -118,7 +118,9 @@ def clean_html(
     resolve_media: LinkResolver | None = None,
 ) -> Markup:
     """Sanitise HTML, resolve its links, and replace missing pictures by a placeholder. This blocks."""
-    safe_html = str(sanitize_html(links.rewrite_html(markup), resolve_link or links.find_url, resolve_media))
+    safe_html = str(
+        sanitize_or_strip(links.rewrite_html(markup), resolve_link or links.find_url, resolve_media)
+    )
     return Markup(_IMG_WITHOUT_SOURCE.sub(_picture_placeholder, safe_html))  # noqa: S704 - the new parts are escaped
 
 

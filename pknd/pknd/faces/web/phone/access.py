@@ -9,7 +9,6 @@ from dataclasses import replace
 from ipaddress import IPv4Interface, ip_address
 from urllib.parse import urlsplit
 
-import ifaddr
 from aiohttp import web
 
 from pkn_protocol.alerts import AlertKind
@@ -24,6 +23,7 @@ from pknd.faces.web.gate import HOST
 from pknd.faces.web.listening import listen
 from pknd.faces.web.phone.certificate import ensure_certificate
 from pknd.faces.web.phone.paired import PAIRING_CODE_SECONDS, PairedBrowsers
+from pknd.network.peers.interfaces import list_adapters
 from pknd.network.port_mapping.router import default_route
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -208,5 +208,5 @@ def is_on_local_network(host: str) -> bool:
 
 
 def _interfaces() -> list[IPv4Interface]:
-    addresses = (ip for adapter in ifaddr.get_adapters() for ip in adapter.ips)
+    addresses = (ip for adapter in list_adapters() for ip in adapter.ips)
     return [IPv4Interface((ip.ip, ip.network_prefix)) for ip in addresses if isinstance(ip.ip, str)]

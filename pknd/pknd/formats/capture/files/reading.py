@@ -14,6 +14,7 @@ from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, NOTEBOOK, suffix_of, tex
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
 from pkn_protocol.text.encodings import decode_non_utf8
+from pknd.base.libraries.registry import LibraryError, loading_libraries
 from pknd.formats.capture.fields.audience import PRIVATE, StatedAudience, determine_audience
 from pknd.formats.capture.fields.dates import date_in_name
 from pknd.formats.capture.fields.front_matter import read_front_matter
@@ -78,7 +79,13 @@ def capture_file(path: Path, *, honour_private_folders: bool = True) -> ParsedCo
     Raises:
         CaptureError: not a regular file, unreadable, or changed while it was read.
     """
-    parsed = _read_file(path)
+    try:
+        with loading_libraries():
+            parsed = _read_file(path)
+    except LibraryError as error:
+        raise CaptureError(
+            error.code, f"{format_path(path)} cannot be read: {error.message}", error.hint
+        ) from error
     if not honour_private_folders or (parsed.audience == PRIVATE and parsed.circle is None):
         return parsed
     parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())

@@ -10,13 +10,16 @@ import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 from importlib import import_module
-from typing import BinaryIO
+from typing import TYPE_CHECKING, BinaryIO
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, PAGE_BREAK, UNREAD_SUFFIXES, FileFormat, suffix_of
+from pknd.base.libraries.catalogue import find_culprit
 from pknd.formats.hidden_content import HiddenContent, in_order
-from pknd.formats.media.documents.blocks import Element, make_element, paragraph_texts
 from pknd.formats.media.facts import Facts
 from pknd.formats.missing_text import ExtractionProblem
+
+if TYPE_CHECKING:
+    from pknd.formats.media.documents.blocks import Element
 
 MAX_TEXT_CHARS = 4 * 1024 * 1024
 """Limit on the text extracted from one document, about 1,500 printed pages."""
@@ -71,7 +74,7 @@ class Extraction:
     If parsing fails halfway, what was collected until then is still used.
     """
 
-    def __init__(self, *, has_layout: bool = False) -> None:
+    def __init__(self, layout: Element | None = None) -> None:
         self.title = ""
         self.date_ms: int | None = None
         self.page_count: int | None = None
@@ -81,7 +84,7 @@ class Extraction:
         """Kinds of content that the document contains but does not display, such as hidden rows."""
         self.covered_pictures: Sequence[int | str] = ()
         """The pictures that a shape may partly cover: numbers from 1, or names such as "2 on slide 5"."""
-        self.layout = make_element("div") if has_layout else None
+        self.layout = layout
         """The document's formatted view as an HTML element, or None if only the text is wanted.
 
         The `src` of each picture is the name of that picture inside the document's file.
@@ -136,6 +139,9 @@ class Extraction:
 
         `page_starts` are the indexes of the children at which a page begins.
         """
+        # Formats without blocks, such as PDF, need no lxml.
+        from pknd.formats.media.documents.blocks import paragraph_texts
+
         if self.layout is not None:
             self.layout.append(block)
         pages_by_index = Counter(page_starts)
@@ -163,23 +169,32 @@ class Extraction:
             raise UnreadableDocument(self.timeout_problem)
 
     def read_document(self, file_format: FileFormat, file: BinaryIO) -> None:
-        """Run a format's reader on a file. If it fails, record the reason in `problem`."""
+        """Run a format's reader on a file. If it fails, record the reason in `problem`.
+
+        Raises ImportError if a library does not load.
+        """
         try:
-            load_reader(file_format)(file, self)
+            _load_reader(file_format)(file, self)
         except UnreadableDocument as error:
             self.problem = error.problem
         except MemoryError:
             self.problem = ExtractionProblem.TOO_LARGE
-        except ImportError:
+        except ImportError as error:
+            if find_culprit(error) is not None:
+                raise
             self.problem = ExtractionProblem.READER
         except Exception:  # the libraries raise whatever a damaged file makes them raise
             self.problem = ExtractionProblem.DAMAGED
 
 
-def load_reader(file_format: FileFormat) -> Callable[[BinaryIO, Extraction], None]:
+def reader_module(file_format: FileFormat) -> str:
+    return f"{__package__}.{file_format.reader.partition(':')[0]}"
+
+
+def _load_reader(file_format: FileFormat) -> Callable[[BinaryIO, Extraction], None]:
     """Import and return the reader function of a file format."""
-    module, _, name = file_format.reader.partition(":")
-    reader: Callable[[BinaryIO, Extraction], None] = getattr(import_module(f"{__package__}.{module}"), name)
+    name = file_format.reader.partition(":")[2]
+    reader: Callable[[BinaryIO, Extraction], None] = getattr(import_module(reader_module(file_format)), name)
     return reader
 
 

@@ -8,14 +8,12 @@ from pkn_protocol.file_formats import NOTEBOOK, FileFormat, suffix_of
 from pknd.formats.capture.syntax.lost_words import lost_words
 from pknd.formats.hidden_content import in_order
 from pknd.formats.media.documents.blocks import blocks_to_html, make_element
-from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument, read_whole_file
+from pknd.formats.media.documents.extraction import Extraction, read_whole_file
 from pknd.formats.media.documents.notebook_layout import extract_notebook_picture, notebook_layout
 from pknd.formats.media.documents.package import Package
 from pknd.formats.media.documents.pictures import load_picture
-from pknd.formats.media.documents.rtf import extract_rtf_picture
 from pknd.formats.media.documents.word import SIMPLE_LAYOUT_NOTICE
 from pknd.formats.media.facts import PICTURE_TYPES, Facts
-from pknd.formats.missing_text import ExtractionProblem
 
 _MAX_PICTURES = 1000
 _SIGNATURE_BYTES = 64
@@ -28,10 +26,9 @@ def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
     """
     if file_format.media_type == NOTEBOOK:
         return notebook_layout(file)
-    extraction = Extraction(has_layout=True)
+    root = make_element("div")
+    extraction = Extraction(root)
     extraction.read_document(file_format, file)
-    if (root := extraction.layout) is None:
-        raise UnreadableDocument(ExtractionProblem.READER)
     has_content = root.find(".//img") is not None or root.xpath("normalize-space()").replace(
         SIMPLE_LAYOUT_NOTICE, ""
     )
@@ -77,14 +74,11 @@ def extract_picture(file: BinaryIO, name: str) -> bytes:
     """
     head = file.read(_SIGNATURE_BYTES)
     file.seek(0)
-    is_zip = head.startswith(b"PK")
-    if not is_zip and b"{\\rtf" not in head:
+    if head.startswith(b"PK"):
+        return load_picture(name, lambda part: b"".join(Package(file).read_chunks(part)))
+    if b"{\\rtf" not in head:
         return extract_notebook_picture(file, name)
-    return load_picture(
-        name,
-        lambda part: (
-            b"".join(Package(file).read_chunks(part))
-            if is_zip
-            else extract_rtf_picture(read_whole_file(file), part)
-        ),
-    )
+    # The other formats work without its library.
+    from pknd.formats.media.documents.rtf import extract_rtf_picture
+
+    return load_picture(name, lambda part: extract_rtf_picture(read_whole_file(file), part))

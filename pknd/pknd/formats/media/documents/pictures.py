@@ -13,8 +13,6 @@ import io
 import re
 from collections.abc import Callable, Iterable
 
-from PIL import Image, ImageOps
-
 from pkn_protocol.file_formats import suffix_of
 from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.extraction import Extraction
@@ -66,6 +64,9 @@ def load_picture(name: str, read_part: Callable[[str], bytes]) -> bytes:
         return read_part(name)
     crop, _, part = name[1:].rpartition("/")[0].partition("/")
     unit, *edges = crop.split()
+    # A document's text is read without this library.
+    from PIL import Image, ImageOps
+
     picture: Image.Image = Image.open(io.BytesIO(read_part(part)))
     scale: tuple[float, ...] = picture.size
     if unit == UNIT_INCHES:

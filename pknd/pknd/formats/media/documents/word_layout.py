@@ -12,7 +12,6 @@ import re
 from copy import deepcopy
 from zipfile import ZipFile
 
-import mammoth
 from lxml import etree
 
 from pknd.formats.capture.syntax.html_markdown import parsed_html
@@ -36,6 +35,9 @@ def convert_with_mammoth(
     package: Package, trees: dict[str, Element], styles: bytes, extraction: Extraction
 ) -> Element | None:
     """Convert a file's normalised parts to HTML. Return None if Mammoth fails or loses a picture."""
+    # A document's text is read without this library.
+    import mammoth
+
     copy = io.BytesIO()
     pictures = dict[str, str]()
     with ZipFile(copy, "w") as archive:

@@ -185,7 +185,7 @@ class PageConverter:
         read_range = reader_of(data)
         facts = self._media.read_layout(DOCUMENT_BY_SUFFIX[suffix_of(path.name)], read_range, len(data))
         if facts.problem is not None or not facts.html:
-            raise _conversion_error(path, facts.problem or "it has no text")
+            raise _conversion_error(path, facts.library_failure or facts.problem or "it has no text")
         root = _parse_html(path, facts.html)
         losses.words = facts.lost_words
         losses.picture_count = facts.lost_pictures or 0

@@ -19,7 +19,7 @@ from pknd.formats.http_client.routes import Direct, Traffic
 from pknd.network.channel.limits import TOR_STREAM_SECONDS
 from pknd.network.channel.network import TOR_IS_OFF, Network
 from pknd.network.channel.route import TOR_ROUTE
-from pknd.network.peers.mdns import discovery_addresses
+from pknd.network.peers.interfaces import discovery_addresses
 from pknd.network.reach.tor.process import LOOPBACK, TorFailed, TorProcess
 from pknd.network.reach.tor.program import MIN_VERSION, find_obsolete_version, find_tor
 from pknd.network.reach.tor.streams import TorStreams

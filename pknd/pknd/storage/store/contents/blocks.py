@@ -21,6 +21,7 @@ from pkn_protocol.records.payload import BLOCK_BYTES, SEALED_CHUNK_BYTES, seal_c
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.base import log
+from pknd.base.descriptors import is_shortage
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import (
     OriginalChanged,
@@ -328,6 +329,8 @@ def read_own_file_chunk(
         finally:
             os.close(descriptor)
     except OSError as error:
+        if is_shortage(error):
+            raise
         raise OriginalChanged(path, f"cannot be read any more ({error.strerror})") from error
     block = plaintext if key is None else seal_chunk(key, position, plaintext)
     if not matches(cid, block):

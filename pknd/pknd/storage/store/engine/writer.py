@@ -11,8 +11,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from pknd.base.errors import DomainError
+from pknd.base.failures import summarise_error
 from pknd.storage.store.engine.corruption import CorruptionState
-from pknd.storage.store.errors import StoreDamaged
+from pknd.storage.store.errors import DiskFull, StoreDamaged, StoreLocked, StoreUnreadable
 
 T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
@@ -94,6 +96,8 @@ class GroupWriter:
         self._queue_slots = asyncio.Semaphore(MAX_WAITING_WRITES)
         self._closed = False
         self._idle_timeout: float | None = 0
+        self.refusal: DomainError | None = None
+        """The reason why the database refused a write, until it has accepted another."""
         self._thread = threading.Thread(target=self._process_queue, name="pkn-write", daemon=True)
         self._thread.start()
 
@@ -196,6 +200,7 @@ class GroupWriter:
 
     def _commit_group(self, jobs: list[WriteJob]) -> None:
         connection = self._connection
+        changes_before = connection.total_changes
         try:
             connection.execute("BEGIN IMMEDIATE")
             if len(jobs) == 1:
@@ -210,6 +215,9 @@ class GroupWriter:
         except Exception as error:
             self._on_rollback()
             failure = self._corruption.translate_error(error)
+            if isinstance(failure, DiskFull | StoreLocked | StoreUnreadable):
+                # A copy, since the traceback holds the jobs' texts.
+                self.refusal = summarise_error(failure)
             for job in jobs:
                 job.error = failure
             return
@@ -217,6 +225,8 @@ class GroupWriter:
             if connection.in_transaction:
                 with contextlib.suppress(sqlite3.Error):
                     connection.execute("ROLLBACK")
+        if connection.total_changes != changes_before:
+            self.refusal = None
         self._idle_timeout = self._after_commit(not all(job.quiet for job in jobs))
 
     def _run_in_savepoint(self, job: WriteJob) -> None:

@@ -1,0 +1,100 @@
+"""The libraries that the daemon can run without, and which of them an error comes from."""
+
+from __future__ import annotations
+
+import traceback
+from pathlib import PurePath
+from typing import NamedTuple
+
+_MAX_REASON_CHARS = 200
+
+
+class Library(NamedTuple):
+    """A library, and what the user loses without it."""
+
+    module: str
+    """A module whose import loads the library, with its compiled parts."""
+    distribution: str
+    """The name under which it is installed."""
+    loss: str
+    """The end of the sentence "it does not load, so …"."""
+    is_optional: bool = False
+    """Whether a sound installation may lack it."""
+
+    @property
+    def package(self) -> str:
+        return self.module.partition(".")[0]
+
+
+_NO_FORMATTING = "pages are shown as their source"
+_NO_DIAGRAMS = "diagrams are shown as their source"
+_NO_DOWNLOADS = "models cannot be downloaded"
+_NO_IGNORE_RULES = "folders with rules for ignoring files cannot be imported"
+
+LIBRARIES = {
+    library.package: library
+    for library in (
+        Library("zeroconf.asyncio", "zeroconf", "pkn finds nobody in the local network"),
+        Library("ifaddr", "ifaddr", "pkn knows neither its own addresses nor the local network"),
+        Library("async_upnp_client.aiohttp", "async-upnp-client", "pkn opens no port by UPnP"),
+        Library("pypdfium2", "pypdfium2", "PDF files are not read"),
+        Library("lxml.etree", "lxml", "office documents, feeds and diagrams are not read"),
+        Library("mammoth", "mammoth", "Word files are shown as plain text"),
+        Library("striprtf.striprtf", "striprtf", "RTF files are not read"),
+        Library("PIL.Image", "pillow", "pictures get no previews, and scans are not read"),
+        Library("tinytag", "tinytag", "recordings get no title or duration"),
+        Library("puremagic", "puremagic", "pictures and other binary files cannot be checked or published"),
+        Library("chardet", "chardet", "texts in old encodings are not read"),
+        Library("pylatexenc.latex2text", "pylatexenc", "titles and accents in LaTeX are not read"),
+        Library("trafilatura", "trafilatura", "bookmarks save their pages as plain text"),
+        Library("feedparser", "feedparser", "feeds are not read"),
+        Library("pathspec", "pathspec", _NO_IGNORE_RULES),
+        Library("wcmatch.glob", "wcmatch", _NO_IGNORE_RULES),
+        Library("watchfiles", "watchfiles", "changes in followed folders are noticed late"),
+        Library("jinja2", "jinja2", "there is no web interface"),
+        Library("segno", "segno", "the browser cannot show invitations"),
+        Library("nh3", "nh3", "pages are shown as plain text, and feeds and sites do not work"),
+        Library("markdown_it", "markdown-it-py", _NO_FORMATTING),
+        Library("mdit_py_plugins.footnote", "mdit-py-plugins", _NO_FORMATTING),
+        Library("linkify_it", "linkify-it-py", _NO_FORMATTING),
+        Library("pygments.lexers", "pygments", "code has no colours"),
+        Library("latex2mathml.converter", "latex2mathml", "formulas are shown as their source"),
+        Library("emoji", "emoji", "the short names of emoji stay text"),
+        Library("mmdr", "mmdr", _NO_DIAGRAMS, is_optional=True),
+        Library("novasvg", "novasvg", _NO_DIAGRAMS, is_optional=True),
+        Library("spellchecker", "pyspellchecker", "searches correct no spelling"),
+        Library("tokenizers", "tokenizers", "there is no search by meaning"),
+        Library("huggingface_hub", "huggingface-hub", _NO_DOWNLOADS),
+        Library("httpx2", "httpx2", _NO_DOWNLOADS),
+        Library("tqdm", "tqdm", _NO_DOWNLOADS),
+        Library("ctranslate2", "ctranslate2", "speech is not recognised", is_optional=True),
+    )
+}
+
+
+def find_culprit(error: BaseException) -> Library | None:
+    """Return the library whose import caused an error, or None. Of nested imports, the innermost counts.
+
+    A broken library may raise anything, such as an OSError for a blocked shared library.
+    """
+    frames = (frame for frame, _ in traceback.walk_tb(error.__traceback__))
+    modules = [frame.f_globals.get("__name__") for frame in frames if frame.f_code.co_name == "<module>"]
+    if isinstance(error, ImportError):
+        # The error of a compiled module has only the last part of its name, but also its file.
+        modules += [PurePath(error.path or "").parent.name, error.name]
+    packages = (str(module).partition(".")[0] for module in reversed(modules))
+    return next((LIBRARIES[package] for package in packages if package in LIBRARIES), None)
+
+
+class suppress_broken_library:  # noqa: N801 - as `suppress`
+    """Context manager that ends its block if a library does not load. `pkn doctor` names that library."""
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: BaseException | None, trace: object) -> bool:
+        return isinstance(error, Exception) and find_culprit(error) is not None
+
+
+def describe_error(error: BaseException) -> str:
+    return " ".join(str(error).split())[:_MAX_REASON_CHARS] or type(error).__name__

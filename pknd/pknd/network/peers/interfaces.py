@@ -1,0 +1,113 @@
+"""The addresses of this machine's network adapters."""
+
+from __future__ import annotations
+
+import ipaddress
+import socket
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from pkn_protocol.reach.addresses import is_ipv6, is_loopback
+from pknd.base.libraries.registry import LibraryError, loading_libraries
+
+if TYPE_CHECKING:
+    import ifaddr
+
+_MAX_ANNOUNCED_IPV6 = 2
+LINK_LOCAL_PREFIX = "169.254."
+_SELF_ASSIGNED_PREFIXES = (LINK_LOCAL_PREFIX, "192.0.0.")
+"""Prefixes of the addresses that a system gives itself where the network has no IPv4 (RFC 3927, 7335)."""
+
+Subnet = ipaddress.IPv4Interface | ipaddress.IPv6Interface
+
+
+def list_adapters() -> list[ifaddr.Adapter]:
+    """List the network adapters. The list is empty if their library does not load, which has an alert."""
+    with suppress(LibraryError), loading_libraries():
+        import ifaddr
+
+        return list(ifaddr.get_adapters())
+    return []
+
+
+def interface_addresses(*, both_families: bool = False) -> list[str]:
+    """List the addresses at which others may reach this machine.
+
+    These are its IPv4 addresses, and an IPv6 address for each adapter without IPv4. With `both_families`, the
+    adapters that have IPv4 add an IPv6 address too.
+    """
+    adapters = []
+    for adapter in list_adapters():
+        # Windows also lists the fixed address of an unplugged adapter. Plugging it in is then a change.
+        own_addresses = [ip.ip for ip in adapter.ips if isinstance(ip.ip, str) and is_own_address(ip.ip)]
+        if both_families or all(address.startswith(_SELF_ASSIGNED_PREFIXES) for address in own_addresses):
+            own_addresses += list(filter(is_own_address, _ipv6_addresses(adapter)))[:1]
+        adapters.append(own_addresses)
+    return choose_reachable(*adapters)
+
+
+def discovery_addresses() -> list[str]:
+    """List the addresses for mDNS. An adapter that has both IPv4 and IPv6 uses both (RFC 6762, 20)."""
+    return interface_addresses(both_families=True)
+
+
+def has_network() -> bool:
+    """Tell whether this machine has an address other than loopback. Assume so if none is known."""
+    return not all(map(is_loopback, interface_addresses())) or not list_adapters()
+
+
+def choose_reachable(*adapters: Sequence[str]) -> list[str]:
+    """Choose the addresses to announce, given one list of addresses for each network adapter.
+
+    Loopback addresses are chosen only if there are no others.
+
+    A link-local address is left out only if the same adapter has another IPv4 address (RFC 3927, 3). So a
+    direct cable between two computers is still announced beside Wi-Fi or a container bridge.
+    """
+    chosen = []
+    loopback_addresses = []
+    for addresses in adapters:
+        loopback_addresses += [address for address in addresses if address.startswith("127.")]
+        external = [address for address in addresses if not address.startswith("127.")]
+        assigned = [address for address in external if not address.startswith(LINK_LOCAL_PREFIX)]
+        chosen += external if all(map(is_ipv6, assigned)) else assigned
+    return (
+        sorted(chosen, key=lambda address: (address.startswith(LINK_LOCAL_PREFIX), is_ipv6(address)))
+        or loopback_addresses
+    )
+
+
+def interface_ipv6_addresses() -> list[str]:
+    """List some IPv6 addresses at which others may reach this machine, neither loopback nor link-local.
+
+    The list is short, to leave room for IPv4 addresses.
+    """
+    return [address for adapter in list_adapters() for address in _ipv6_addresses(adapter)][
+        :_MAX_ANNOUNCED_IPV6
+    ]
+
+
+def own_subnets() -> list[Subnet]:
+    subnets: list[Subnet] = []
+    for adapter in list_adapters():
+        for ip in adapter.ips:
+            if isinstance(ip.ip, str):
+                subnets.append(ipaddress.IPv4Interface((ip.ip, ip.network_prefix)))
+            elif ip.ip[0] in _ipv6_addresses(adapter):
+                subnets.append(ipaddress.IPv6Interface((ip.ip[0], ip.network_prefix)))
+    return subnets
+
+
+def _ipv6_addresses(adapter: ifaddr.Adapter) -> list[str]:
+    addresses = (ip.ip[0] for ip in adapter.ips if isinstance(ip.ip, tuple))
+    return [address for address in addresses if not (address.startswith("fe80:") or is_loopback(address))]
+
+
+def is_own_address(address: str) -> bool:
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            probe.bind((address, 0))
+    except OSError:
+        return False
+    return True
