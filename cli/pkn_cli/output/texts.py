@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Iterable, Iterator, Mapping
+from functools import cache
 
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import terminal_width
@@ -31,12 +33,25 @@ def text_lines(
     if text.strip() in ("", title):
         return ()
     if markdown and len(text) <= _MAX_RENDERED_CHARS:
-        from pkn_cli.output.markdown import render_markdown
-
-        lines = render_markdown(text, width - indent, title=title, targets=targets)
+        lines = _rendered_lines(text, width - indent, title, targets)
         if lines is not None:
             return lines
     return _plain_lines(text, width - indent)
+
+
+def _rendered_lines(text: str, width: int, title: str, targets: Mapping[str, str] | None) -> list[str] | None:
+    try:
+        from pkn_cli.output.markdown import render_markdown
+
+        return render_markdown(text, width, title=title, targets=targets)
+    except ImportError as error:
+        _warn_once(f"texts are not formatted, since a library does not load ({error}); install pkn again")
+        return None
+
+
+@cache
+def _warn_once(problem: str) -> None:
+    print(f"pkn: {sanitized(problem)}", file=sys.stderr)
 
 
 def _plain_lines(text: str, width: int) -> Iterator[str]:

@@ -57,6 +57,7 @@ LIBRARIES = {
         Library("markdown_it", "markdown-it-py", _NO_FORMATTING),
         Library("mdit_py_plugins.footnote", "mdit-py-plugins", _NO_FORMATTING),
         Library("linkify_it", "linkify-it-py", _NO_FORMATTING),
+        Library("rich.text", "rich", "a terminal shows texts as their source"),
         Library("pygments.lexers", "pygments", "code has no colours"),
         Library("latex2mathml.converter", "latex2mathml", "formulas are shown as their source"),
         Library("emoji", "emoji", "the short names of emoji stay text"),
