@@ -143,6 +143,7 @@ class _Tools:
         )
         # The hint depends on whether anything was found, a private note too.
         hints = [result.hint] if self._permissions.private and result.hint else []
+        hints += result.advice
         # Weak hits and missing words are judged anew, since the hidden hits must not show in them.
         hits = with_weak_marks([hit for hit in result.hits if self._may_see_item(hit)][:limit])
         notes = [_item_summary_json(hit) for hit in hits]

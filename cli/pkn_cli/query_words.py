@@ -1,15 +1,19 @@
-"""Check of a query's words for mistyped options."""
+"""The words of a query on the command line: joining them, and checking them for mistakes."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
+from dataclasses import replace
 
 import click
 
 from pkn_cli.context import App
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.safe_text import sanitized
-from pkn_protocol.search.guessed_filters import find_author_guess
+from pkn_protocol.control.filters import Filters
+from pkn_protocol.search.query_tokens import FIRST_FILTERS, read_tokens
+from pkn_protocol.search.typed_query import TypedQuery
 
 
 def check_query_words(app: App, words: Sequence[str]) -> None:
@@ -34,8 +38,43 @@ def check_query_words(app: App, words: Sequence[str]) -> None:
         app.note(
             f"pkn: {word} excludes the word '{word[1:]}'; did you mean {option}? A command goes in quotes."
         )
-    if guess := find_author_guess(" ".join(words)):
-        app.note(sanitized(f"pkn: to find only items by {guess.person}, type author:{guess.person}"))
+
+
+def join_query_words(words: Sequence[str]) -> str:
+    """Join arguments to a query, with the quotes that the shell took from `folder:"Tax papers"`."""
+    if len(words) == 1:
+        return words[0]
+    return " ".join(map(_quote_filter_value, words))
+
+
+def _quote_filter_value(argument: str) -> str:
+    name, _, value = argument.partition(":")
+    if " " not in value or value.startswith(" ") or re.search("[\"':]", value):
+        return argument
+    quoted = f'{name}:"{value}"'
+    token, *others = read_tokens(quoted)
+    if token.condition is None:
+        takes_names = token.foreign is not None and token.foreign.is_private
+    elif token.condition.name == "author":
+        # A script may pass "author:me some words" as one argument.
+        takes_names = value.istitle()
+    else:
+        takes_names = token.condition.type.is_private or token.condition.name == "title"
+    return quoted if takes_names and not others else argument
+
+
+def advice_lines(typed_query: TypedQuery) -> list[str]:
+    return [sanitized(str(advice)) for advice in typed_query.advice]
+
+
+def repeat_new_conditions(filters: Filters, typed_query: TypedQuery) -> Filters:
+    """Repeat typed filters in a field that an older daemon refuses. It would send them to peers as words."""
+    conditions = [
+        str(condition)
+        for condition in typed_query.conditions
+        if not (condition.is_plain and str(condition).startswith(FIRST_FILTERS))
+    ]
+    return replace(filters, conditions=(*filters.conditions, *conditions))
 
 
 def _build_unknown_option_error(option: str, words: Sequence[str]) -> click.NoSuchOption:

@@ -1165,7 +1165,8 @@ CREATE TABLE served_feed (
     number INTEGER PRIMARY KEY AUTOINCREMENT,
     secret TEXT NOT NULL UNIQUE,
     choice TEXT NOT NULL UNIQUE,
-    made INTEGER NOT NULL
+    made INTEGER NOT NULL,
+    first_filters_only INTEGER NOT NULL DEFAULT 0
 );
 
 CREATE TABLE setting (
@@ -1300,7 +1301,9 @@ CREATE TABLE watch (
     dated_from TEXT,
     dated_until TEXT,
     sections INTEGER NOT NULL DEFAULT 0,
-    only_texts INTEGER NOT NULL DEFAULT 0
+    only_texts INTEGER NOT NULL DEFAULT 0,
+    words TEXT,
+    conditions TEXT NOT NULL DEFAULT '[]'
 );
 CREATE TRIGGER news_change_22 AFTER INSERT ON watch WHEN EXISTS (SELECT 1 FROM news)
     BEGIN INSERT INTO news_change (item) VALUES (NULL); END;

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from pkn_protocol.control.query import QueryRequest
 from pknd.finding.search.matching.matcher import SPARE_MATCHES, MatcherFactory
-from pknd.finding.search.matching.query_filters import parse_request
+from pknd.finding.search.matching.query_filters import build_filter, parse_words, read_request
 from pknd.finding.search.matching.texts import no_text
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
@@ -23,5 +23,8 @@ def view_of(distances):
 def search(db, words, view, *, limit=10, text_of=no_text):
     """Parse, expand and rank a query by all signals. The result has at least the best `limit` hits."""
     matcher = MatcherFactory().for_user(db, view, _DEFAULTS, text_of)
-    parsed_query, filters = parse_request(matcher, view, QueryRequest(words), NOW, dict)
+    request = QueryRequest(words)
+    typed = read_request(request)
+    filters = build_filter(db, view, request, typed, NOW, {})
+    parsed_query = parse_words(matcher, request, typed, filters)
     return matcher.match(parsed_query, filters, limit + SPARE_MATCHES, in_comments=True)

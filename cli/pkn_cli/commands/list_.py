@@ -45,6 +45,13 @@ _PAGE_SIZE = 1_000
 @click.argument("places", metavar="[PERSON] [FOLDER/]", nargs=-1)
 @options.filters(default_limit=DEFAULT_LIMIT, maximum=MAX_ITEMS)
 @options.dates()
+@click.option(
+    "--filter",
+    "conditions",
+    multiple=True,
+    metavar="FILTER",
+    help="A filter of pkn query, such as ext:pdf or -tag:sold; repeatable.",
+)
 @options.audience_filter("Only items for this audience.")
 @options.team()
 @click.option("--mine", is_flag=True, help="Only your own items.")

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable
 from contextlib import suppress
+from inspect import cleandoc
 
 import click
 from click.core import ParameterSource
@@ -25,7 +27,7 @@ from pkn_cli.output.query_report import report_lines
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask, is_piped, terminal_height
 from pkn_cli.output.wrapping import wrap_for_stream
-from pkn_cli.query_words import check_query_words
+from pkn_cli.query_words import advice_lines, check_query_words, join_query_words, repeat_new_conditions
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.looking import KEEP_LOOKING, OngoingSearch
 from pkn_protocol.control.query import (
@@ -38,10 +40,19 @@ from pkn_protocol.control.query import (
     QueryResult,
     Scope,
 )
+from pkn_protocol.search.filter_types import FILTER_TYPES
+from pkn_protocol.search.typed_query import read_query
 from pkn_protocol.search.weak_hits import describe_missing_words
 
 _RESERVED_ROWS = 3
 """The rows of the typed command, of the gap below the results, and of the next prompt."""
+
+
+def _document_filters(function: Callable[..., None]) -> Callable[..., None]:
+    """Fill the list of filters into a command's help."""
+    rows = [f"{f'{row.name}:{row.example}':<16}{row.help}" for row in FILTER_TYPES.values()]
+    function.__doc__ = cleandoc(function.__doc__ or "").format(filters="\n".join(("\b", *rows)))
+    return function
 
 
 @command(
@@ -51,6 +62,7 @@ _RESERVED_ROWS = 3
     examples=[
         "pkn query layer -turbulent",
         "pkn query '\"boundary layer\" drag' --tag physics --since 30d",
+        "pkn query kiln folder:studio -tag:sold --sort newest",
         "pkn query 'git push --force'",
         "pkn query wireguard --keep-looking",
         "pkn query drag --local --explain",
@@ -62,6 +74,13 @@ _RESERVED_ROWS = 3
 @options.filters(default_limit=DEFAULT_HITS, maximum=MAX_HITS)
 @options.dates()
 @options.team("Only what is in this team, or private, trusted or public.")
+@click.option("--folder", metavar="PATH", help="Only what is in or below this folder, named from the top.")
+@click.option(
+    "--sort",
+    type=click.Choice(["best", "newest"]),
+    default="best",
+    help="Show the best results first (default), or the newest good ones.",
+)
 @click.option("--local", is_flag=True, help="Search only this computer; ask no peers.")
 @click.option("--everyone", is_flag=True, help="Ask strangers too.")
 @click.option("--keep-looking", is_flag=True, help="For seven days, ask those who did not answer.")
@@ -71,11 +90,13 @@ _RESERVED_ROWS = 3
 @click.option("--explain", is_flag=True, help="Show how each score was made.")
 @options.timeout("peers", DEFAULT_TIMEOUT_MS / 1000, MAX_TIMEOUT_MS / 1000)
 @options.pass_filters
+@_document_filters
 def query(
     app: App,
     words: tuple[str, ...],
     filters: Filters,
     limit: int,
+    sort: str,
     local: bool,
     everyone: bool,
     keep_looking: bool,
@@ -90,8 +111,10 @@ def query(
     A terminal shows the best results that fit, and folds weak ones away. With --limit it shows all.
 
     -WORD excludes a word, unless a text has it as an option, such as -p. Double quotes make a phrase; put
-    single quotes around them for the shell. tag:T, author:PERSON, kind:K and since:WHEN work like
-    the options.
+    single quotes around them for the shell. A minus before a filter leaves its items out, and OR joins
+    filters of one name. Among the words, these filters keep only items:
+
+    {filters}
 
     Your own disk answers first. Then your daemon asks the people within your horizon of trust, and
     your colleagues (see pkn team searches). They ask their friends. With --team only its readers are asked.
@@ -106,8 +129,13 @@ def query(
     if local and everyone:
         raise click.UsageError("--local and --everyone cannot be used together")
     scope = Scope.LOCAL if local else Scope.EVERYONE if everyone else Scope.HORIZON
+    text = join_query_words(words)
+    typed_query = read_query(text)
+    for line in advice_lines(typed_query):
+        app.note(line)
     request = QueryRequest(
-        query=" ".join(words),
+        query=text,
+        newest_first=sort == "newest",
         limit=limit,
         scope=scope,
         explain=explain,
@@ -117,18 +145,19 @@ def query(
         timeout_ms=max(round(timeout * 1000), 1),
         patient=timeout * 1000 == DEFAULT_TIMEOUT_MS and _is_given("timeout"),
     )
-    request = filters.applied_to(request)
+    request = repeat_new_conditions(filters, typed_query).applied_to(request)
+    team = typed_query.required("team") or filters.circle
     search = None
     if keep_looking:
         result, search = _keep_looking(app, request)
     else:
         result = app.read_result(QueryResult, _wait_for_final_result(app, request))
-    has_nobody_to_ask = scope is Scope.HORIZON and filters.circle is None and not result.peers_asked
+    has_nobody_to_ask = scope is Scope.HORIZON and team is None and not result.peers_asked
     trust_advice = _fetch_advice_on_strangers(app) if has_nobody_to_ask and result.peers_known else ""
     report = report_lines(result, app.home, local=local, timeout=timeout, trust_advice=trust_advice)
     report += describe_beginning(search) if search else offer_looking(result)
     _print_result(app, result, report, fits_screen=not _is_given("limit"))
-    if not result.hits and filters.circle is None:
+    if not result.hits and team is None:
         from pkn_cli.output.relationships import note_missing_trust
 
         note_missing_trust(app)
@@ -207,7 +236,7 @@ def _print_result(app: App, result: QueryResult, report: list[str], *, fits_scre
     notice = describe_missing_words(result.missing_words, result.did_you_mean)
     height = terminal_height()
     if fits_screen and height is not None:
-        notes = [wrap_for_stream(sys.stdout, line) for line in (notice, *report) if line]
+        notes = [wrap_for_stream(sys.stdout, line) for line in (*result.advice, notice, *report) if line]
         note_rows = sum(note.count("\n") + 1 for note in notes)
         screen = first_screen(result.hits, height - note_rows - _RESERVED_ROWS)
     else:

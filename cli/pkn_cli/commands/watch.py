@@ -25,7 +25,7 @@ from pkn_cli.output.piped import wording
 from pkn_cli.output.references import item_ref, person_ref, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
-from pkn_cli.query_words import check_query_words
+from pkn_cli.query_words import advice_lines, check_query_words, join_query_words, repeat_new_conditions
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.looking import OPEN_SEARCH, STOP_LOOKING
 from pkn_protocol.control.news import (
@@ -42,6 +42,7 @@ from pkn_protocol.control.news import (
     WatchMatch,
     WatchRequest,
 )
+from pkn_protocol.search.typed_query import read_query
 
 _TYPED_FILTERS = ("tag", "author", "kind", "since")
 """The filters that may stand among the words, as in tag:physics."""
@@ -129,7 +130,11 @@ def watch_for(
         watched = app.call_for_result(BEGIN_WATCHING, target)
         app.say(f"watching {_describe_watched_target(watched)}; {typed('news')} shows its changes")
         return
-    request = filters.applied_to(WatchRequest(" ".join(words)))
+    query = join_query_words(words)
+    typed_query = read_query(query)
+    for line in advice_lines(typed_query):
+        app.note(line)
+    request = repeat_new_conditions(filters, typed_query).applied_to(WatchRequest(query))
     if request == WatchRequest():
         raise click.UsageError("missing words to watch for")
     if name is not None and ready:
@@ -248,18 +253,22 @@ def _format_filters(saved: Watch) -> str:
     """Format the filters of a saved search, except those that are already written in its query."""
     filters = replace(Filters.of(saved), author=saved.author and person_ref(saved.author, saved.author_name))
     since = None if saved.since is None else _format_day(saved.since)
-    words = saved.query.split()
+    conditions = read_query(saved.query).conditions
 
     def is_in_query(name: str, value: str) -> bool:
-        prefix = f"tag:{value}" if name == "tag" else f"{name}:"
-        return any(word.startswith(prefix) for word in words)
+        if name == "filter":
+            return value.lstrip("-").partition(":")[0] in {condition.name for condition in conditions}
+        values = [entry.values[0] for entry in conditions if entry.name == name and entry.is_plain]
+        return value in values if name == "tag" else name != "folder" and bool(values)
 
     parts = []
     for name, value in filters.as_options(since=since):
-        if name not in _TYPED_FILTERS:
-            parts.append(f"--{name} {value}")
-        elif not is_in_query(name, value):
-            parts.append(f"{name}:{value}")
+        if is_in_query(name, value):
+            continue
+        if name == "filter":
+            parts.append(value)
+        else:
+            parts.append(f"{name}:{value}" if name in _TYPED_FILTERS else f"--{name} {value}")
     return sanitized(" ".join(parts + ["(pages and notes)"] * saved.only_texts))
 
 

@@ -20,6 +20,7 @@ from pkn_cli.output.references import key_ref, name_of, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import line_number
 from pkn_cli.output.terminal import dim, is_piped, is_terminal
+from pkn_cli.query_words import advice_lines, join_query_words
 from pkn_protocol.control.discovering import (
     DEFAULT_EXPERTS,
     MAX_EXPERTS,
@@ -31,6 +32,7 @@ from pkn_protocol.control.discovering import (
 )
 from pkn_protocol.control.people import Trust
 from pkn_protocol.naming import name_by_id, name_far_expert
+from pkn_protocol.search.typed_query import read_query
 
 _ITEM_REFERENCE = re.compile(r"(?=.*\d)[a-z2-7]{10}|\d{1,2}")
 """A short reference or a line number. A word of ten letters is neither."""
@@ -57,7 +59,10 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
     The order depends on how well their items match, and how near they are to you. Your daemon uses the
     summaries on this computer and asks no other, so nobody learns your question.
     """
-    result = app.call_for_result(WHO, WhoRequest(" ".join(words), limit))
+    query = join_query_words(words)
+    for line in advice_lines(read_query(query)):
+        app.note(line)
+    result = app.call_for_result(WHO, WhoRequest(query, limit))
     people = result.people if is_piped() else result.nearer_people
     numbered = remember_people(app.home, [expert.author for expert in people])
     for number, expert in enumerate(people, 1):

@@ -16,6 +16,7 @@ from pkn_cli.output.terminal import accent, bold, dim
 from pkn_protocol.control.looking import OngoingSearch, SearchNews
 from pkn_protocol.control.query import QueryResult
 from pkn_protocol.naming import name_go_between
+from pkn_protocol.search.typed_query import as_text, read_query
 
 
 def describe_state(search: OngoingSearch) -> str:
@@ -50,7 +51,8 @@ def print_search_news(line: SearchNews, number: str = "") -> None:
         click.echo(headline)
     if not (item or search.found):
         audience = search.filters.circle
-        ask = typed("ask {} --to {}", search.query, audience) if audience else typed("ask {}", search.query)
+        question = read_query(as_text(search.query)).shared_words or "QUESTION"
+        ask = typed("ask {} --to {}", question, audience) if audience else typed("ask {}", question)
         step = f"to ask people instead: {ask}"
     click.echo(dim(f"{' ' * len(number)}  {step}"))
 

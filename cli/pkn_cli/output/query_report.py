@@ -13,6 +13,7 @@ from pkn_cli.output.rare_hints import WEEK_SECONDS, claim_hint
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS, QueryResult
+from pkn_protocol.search.typed_query import read_query
 
 _MAX_OTHER_AUDIENCES = 3
 
@@ -108,7 +109,7 @@ def _choose_advice(result: QueryResult, home: Path, *, local: bool, trust_advice
 def _advise_asking(result: QueryResult) -> str:
     audience, *others = result.askable
     # On a terminal, `pkn ask` itself asks whether the question may be passed on.
-    ask_command = typed("ask {} --to {}", result.query, audience)
+    ask_command = typed("ask {} --to {}", _proposed_question(result), audience)
     advice = f"to send {_name_audience(audience)} a question: {ask_command}"
     options = [shell_command("--to {}", other) for other in others[:_MAX_OTHER_AUDIENCES]]
     if len(others) > len(options):
@@ -118,9 +119,14 @@ def _advise_asking(result: QueryResult) -> str:
 
 def _piped_advice_to_ask(result: QueryResult) -> Iterator[str]:
     for audience in result.askable:
-        yield f"to ask {_name_audience(audience)}: {typed('ask {} --to {} --onward', result.query, audience)}"
+        command = typed("ask {} --to {} --onward", _proposed_question(result), audience)
+        yield f"to ask {_name_audience(audience)}: {command}"
     if result.askable:
         yield "--onward lets them pass it on to a friend, a colleague or a team, with your name"
+
+
+def _proposed_question(result: QueryResult) -> str:
+    return read_query(result.query).shared_words or "QUESTION"
 
 
 def _name_audience(audience: str) -> str:

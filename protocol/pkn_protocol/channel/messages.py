@@ -590,6 +590,8 @@ class Ask:
     """The answer must be based on public items only."""
     elastic: bool = False
     """The asker waits beyond `timeout_ms` if the answer's first part names a `slack_ms`."""
+    filters: tuple[str, ...] = ()
+    """Further filters as they are typed, such as `-tag:sold`. None of them names a person, team or folder."""
 
 
 @value_class

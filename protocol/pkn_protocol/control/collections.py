@@ -30,6 +30,8 @@ class TreeRequest:
     """Whether private items are included."""
     dated_from: str | None = None
     dated_until: str | None = None
+    conditions: tuple[str, ...] = ()
+    """Further filters, each as it is typed in a query, such as `-tag:sold` or `ext:pdf OR ext:odt`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -30,6 +30,7 @@ class Filters:
     dated_until: str | None = None
     sections: bool = False
     only_texts: bool = False
+    conditions: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, shape: DataclassInstance) -> Filters:
@@ -67,7 +68,13 @@ class Filters:
 
 
 FILTER_NAMES = tuple(field.name for field in fields(Filters))
-_OPTION_NAMES = {"tags": "tag", "circle": "team", "dated_from": "from", "dated_until": "until"}
+_OPTION_NAMES = {
+    "tags": "tag",
+    "circle": "team",
+    "dated_from": "from",
+    "dated_until": "until",
+    "conditions": "filter",
+}
 _FILTER_BY_FIELD = {("ListFilter", "audience"): "circle"}
 """The released fields whose names differ from their filters'."""
 

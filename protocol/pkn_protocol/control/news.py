@@ -428,6 +428,7 @@ class WatchRequest:
     only_texts: bool = False
     """Only pages and notes."""
     sections: bool = False
+    conditions: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -454,6 +455,9 @@ class Watch:
     dated_until: str | None = None
     only_texts: bool = False
     sections: bool = False
+    conditions: tuple[str, ...] = ()
+    words: str | None = None
+    """The words of `query` without its filters, spelt for a `QueryRequest`."""
 
 
 @dataclass(frozen=True, slots=True)

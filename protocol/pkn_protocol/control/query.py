@@ -77,6 +77,10 @@ class QueryRequest:
     """Also search the summaries that this computer keeps of the public items of friends' friends."""
     only_texts: bool = False
     """Only pages and notes."""
+    conditions: tuple[str, ...] = ()
+    """Further filters, each as it is typed in a query, such as `-tag:sold` or `ext:pdf OR ext:odt`."""
+    newest_first: bool = False
+    """Sort the good hits by the date that they show, as `sort:newest` among the words does."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -195,7 +199,8 @@ class QueryResult:
     that were searched for instead of the typed words.
 
     `unquoted` is the query with its phrases split into single words. It is set if no item has the phrases,
-    but the single words find something. Any `hits` then belong to the `unquoted` query.
+    but the single words find something, or if an item has a pasted message with another quoted value. Any
+    `hits` then belong to the `unquoted` query.
 
     `meaning_problem` says why the chosen model for search by meaning was not used. `meaning_may_help` says
     that no model is chosen, and that the result is poor.
@@ -259,6 +264,8 @@ class QueryResult:
 
     awaitable: tuple[str, ...] = ()
     """The names of the people who did not answer, and whom the search would ask if it kept looking."""
+    advice: tuple[str, ...] = ()
+    """For each operator or filter in the query that was not obeyed, a clause that says what to type."""
 
     def looking_offer(self) -> str:
         """Return a clause that names who could still be asked, or "" if there is nobody or a good result."""

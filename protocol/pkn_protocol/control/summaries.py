@@ -160,6 +160,8 @@ class ListFilter:
     """
     only_texts: bool = False
     """Only pages and notes."""
+    conditions: tuple[str, ...] = ()
+    """Further filters, each as it is typed in a query, such as `-tag:sold` or `ext:pdf OR ext:odt`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,10 +1,11 @@
-"""Filters typed into a query: `tag:`, `author:`, `kind:`, `since:` (SPEC, Search, The query as typed)."""
+"""The first syntax of filters, by which a saved search without stored words is read. See `typed_query`."""
 
 from __future__ import annotations
 
 import re
 
-from pkn_protocol.search.query import BadQuery, straighten_quotes
+from pkn_protocol.search.query import BadQuery
+from pkn_protocol.search.quotes import straighten_quotes
 from pkn_protocol.values import value_class
 
 _FILTER_PATTERN = re.compile(r'(?<!\S)(tag|author|kind|since):(?:"([^"]*)"|(\S+))(?!\S)')

@@ -9,7 +9,9 @@ from functools import cached_property
 
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.caches import word_cache
+from pkn_protocol.search.quotes import straighten_quotes
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.typed_query import MAX_QUERY_CHARS
 from pkn_protocol.text.analysis import analyse, normal_words, stem_hash
 from pkn_protocol.text.asked import AskedWord, asked_words, plain_words
 from pkn_protocol.text.headings import heading_keys
@@ -17,8 +19,6 @@ from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer
 from pkn_protocol.text.languages import STEMMERS, STOP_WORDS, guess_language, primary
 from pkn_protocol.values import dataclass, value_class
 
-MAX_QUERY_CHARS = 8192
-"""Length limit of a query, enough for a few pasted paragraphs."""
 MAX_QUERY_TERMS = 1024
 """Limit on the distinct terms that are looked up locally. Further terms would add little."""
 MAX_SENT_CHARS = 1000
@@ -35,7 +35,6 @@ _STOP_WORD_DROP_THRESHOLD = 2
 A single stop word may be intended, or belong to another language.
 """
 _JAPANESE_PARTICLES = frozenset("がでとにのはへもやを")
-_QUOTED = re.compile(r'"[^"]*"|(?<![^\s:-])(?:["“”„][^"“”„]*["“”]|[«»][^"«»]*[«»]|「[^"「」]*」)')
 _EXCLUSION_DASH = re.compile(r"-(?![\d.,]*\d(?!\w))[^\s>-]")
 """Matches a dash that excludes the word after it.
 
@@ -260,11 +259,6 @@ def _disambiguate_stop_word_names(words: list[AskedWord], text: str) -> list[Ask
         else word
         for index, word in enumerate(words)
     ]
-
-
-def straighten_quotes(text: str) -> str:
-    """Replace paired typographic quotes, as phones and word processors write them, with straight ones."""
-    return text if text.isascii() else _QUOTED.sub(lambda pair: f'"{pair[0][1:-1]}"', text)
 
 
 def excluded_parts(text: str) -> tuple[str, ...]:

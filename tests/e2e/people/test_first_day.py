@@ -52,6 +52,6 @@ def test_a_guess_works_or_names_the_right_command(tmp_path):
         ):
             result = anna.run(*guess.split())
             assert (result.returncode, advice in result.stderr) == (status, True), (guess, result.stderr)
-        [address] = read_view(anna, "/search?q=from:Ben+commits").xpath("//*[@id='author-guess']//a/@href")
+        [address] = read_view(anna, "/search?q=from:Ben+commits").xpath("//*[@data-advice]//a/@href")
         assert "author%3ABen+commits" in address
         assert "Rebase" in read_view(anna, address).get_element_by_id("outcome").text_content()

@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 
 from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import (
-    MAX_QUERY_CHARS,
     MAX_QUERY_TERMS,
     MAX_SENT_CHARS,
     MAX_SENT_TERMS,
@@ -25,6 +24,7 @@ from pkn_protocol.search.query import (
     stop_languages,
 )
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.typed_query import MAX_QUERY_CHARS
 from pkn_protocol.text.analysis import analyse, query_stems
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.whole import whole_stems

@@ -24,13 +24,12 @@ from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import AuthorId, did_key
 from pknd.faces.web.search.addresses import parse_params, saved_search_address
-from pknd.finding.search.matching.query_filters import passes_filter
 from pknd.finding.search.peers.peer_query import filters_of
 from pknd.finding.search.unquoted_retry import final_result
 from pknd.library.reading.filters import resolve_filters
 from pknd.network.devices.topics import _watch_digest
 from pknd.storage.store.news.watches import SavedWatch
-from pknd.storage.store.records.lookup import ItemFilter
+from pknd.storage.store.records.lookup import ItemFilter, passes_filter
 from pknd.storage.store.records.lookup import list_items as list_stored_items
 from tests.support.harness import running
 from tests.support.inside import Inside
@@ -53,6 +52,7 @@ EVERY_FILTER = Filters(
     dated_until="2001",
     sections=True,
     only_texts=True,
+    conditions=("-kind:question",),
 )
 """Each of these, except `sections`, rules out a public question of today."""
 SINGLE_FILTERS = [
@@ -97,18 +97,21 @@ def test_a_url_keeps_every_filter(filters):
 
 
 def test_the_command_line_and_its_advice_keep_every_filter(tmp_path):
+    typed = WITH_OPTIONS.conditions
+
     def options(filters):
+        filters = replace(filters, conditions=())
         return [f"--{name}={value}" for name, value in filters.as_options(since="2096-10-02T07:06:40.123Z")]
 
     node = InsideNode("Anna", tmp_path)
     with running(node):
         node.pkn("team", "new", "aero")
         saved = json.loads(
-            node.run("watch", "seal", "--save", "seals", *options(WITH_OPTIONS), "--json").stdout
+            node.run("watch", "seal", *typed, "--save", "seals", *options(WITH_OPTIONS), "--json").stdout
         )
         assert Filters.of(from_json(Watch, saved, strict=True)) == WITH_OPTIONS
         query_filters = replace(WITH_OPTIONS, folder=None)
-        refusal = node.run("query", "tag:pump", *options(replace(query_filters, tags=("c++",))))
+        refusal = node.run("query", "tag:pump", *typed, *options(replace(query_filters, tags=("c++",))))
     assert refusal.returncode and "no words" in refusal.stderr
     advised = list_items.make_context(
         "list", shlex.split(re.findall(r" list (--[^`\n]*)", refusal.stderr)[0])
@@ -153,7 +156,9 @@ async def test_a_peer_gets_every_filter_but_those_that_the_asker_applies(anna):
         request = replace(EVERY_FILTER, circle="public").applied_to(QueryRequest("seal"))
         await final_result(anna.daemon.finding.queries.query(request))
     (ask,) = friend.asked
-    received = replace(Filters.of(filters_of(ask, 0)), author=did_key(ask.author), sections=False)
+    received = replace(
+        Filters.of(filters_of(ask, 0)), author=did_key(ask.author), sections=False, conditions=ask.filters
+    )
     assert received == replace(EVERY_FILTER, circle=None, sections=False, folder=None, only_texts=False)
     assert ask.public
 
@@ -165,11 +170,11 @@ async def test_each_filter_narrows_stored_items_and_peers_answers_alike(anna):
 
     def check(db):
         (question,) = list_stored_items(db, ItemFilter(now=anna.now()), limit=9)
-        assert passes_filter(ItemFilter(now=anna.now()), question.record)
+        assert passes_filter(db, ItemFilter(now=anna.now()), question.record)
         for filters in SINGLE_FILTERS:
             resolved = resolve_filters(db, anna.daemon.social.people.view, filters, anna.now(), {})
             assert not list_stored_items(db, resolved, limit=9), filters
-            assert not passes_filter(resolved, question.record), filters
+            assert not passes_filter(db, resolved, question.record), filters
 
     await anna.env.store.read(check)
 

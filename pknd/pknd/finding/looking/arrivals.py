@@ -10,7 +10,6 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import partial
 
-from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.ongoing import FIRST_RESULTS
 from pkn_protocol.search.query import BadQuery
 from pknd.base import log
@@ -127,7 +126,7 @@ class ArrivalMatcher:
     async def _find_lead_matches(self, watch: SavedWatch, docs: Collection[int]) -> list[StoredRecord]:
         """List those of `docs` that are good results of a saved search, the best first."""
         store = self._env.store
-        words, _ = split_filters(watch.query)
+        words = watch.search_words
         if not words:
             item_filter = replace(watch.filters, now=self._env.now(), leads=True)
             rows = await store.read(lambda db: filter_documents(db, docs, item_filter))

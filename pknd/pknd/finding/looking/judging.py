@@ -17,6 +17,9 @@ from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.folders import folder_stems
 from pkn_protocol.search.ongoing import FIRST_RESULTS, is_good_result
+from pkn_protocol.search.typed_query import (
+    as_text,
+)
 from pkn_protocol.text.whole import whole_stems
 from pknd.finding.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView
@@ -40,7 +43,9 @@ def build_request(words: str, filters: Filters) -> QueryRequest:
     It corrects no word, since a word that this computer lacks is the very thing that the user waits for. It
     loads no model, since nobody has asked for that at this moment.
     """
-    request = QueryRequest(words, limit=FIRST_RESULTS, scope=Scope.LOCAL, as_typed=True, words_only=True)
+    request = QueryRequest(
+        as_text(words), limit=FIRST_RESULTS, scope=Scope.LOCAL, as_typed=True, words_only=True
+    )
     person = only_member(filters.circle or "")
     return (replace(filters, circle=did_key(person)) if person else filters).applied_to(request)
 

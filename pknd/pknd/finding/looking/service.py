@@ -16,7 +16,6 @@ from pkn_protocol.control.news import MAX_WATCHES, WATCH_NAME_CHARS, WatchReques
 from pkn_protocol.control.query import MAX_HITS, Hit, QueryRequest, QueryResult, Scope
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, cid_text, parse_cid
-from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.ongoing import FIRST_RESULTS
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -122,8 +121,7 @@ class OngoingSearches:
         watch = build_saved_watch(
             db, view, watch_request, self._copies.recent_hits.claimed_names, self._env.now()
         )
-        words, _ = split_filters(request.query)
-        return words, replace(saved_filters(watch, view), circle=watch.filters.audience)
+        return watch.search_words, replace(saved_filters(watch, view), circle=watch.filters.audience)
 
     def _find_place(self, db: sqlite3.Connection, words: str, filters: Filters) -> StoredSearch | None:
         """Return the search with these words and filters, if any. Raise if no further search may look."""

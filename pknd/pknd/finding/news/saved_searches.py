@@ -16,17 +16,19 @@ from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.news import WatchRequest
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import ITEM_KINDS
 from pkn_protocol.records.recognised import recognition_kind_of
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import BadQuery, EmptyQuery, parse_query
+from pkn_protocol.search.typed_query import (
+    read_query,
+)
 from pknd.base.errors import DomainError
 from pknd.finding.search.matching.local import filter_documents
 from pknd.finding.search.matching.matcher import MatcherFactory
-from pknd.finding.search.matching.query_filters import build_filter
 from pknd.finding.search.matching.texts import TextLoader
-from pknd.library.reading.filters import with_sections
+from pknd.library.reading.filters import resolve_filters, with_sections
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.restricted import subset_of
 from pknd.storage.store.news.arrivals import QueuedArrival, last_arrival_seq
@@ -45,9 +47,10 @@ def build_saved_watch(
     Raises:
         DomainError: the query is invalid, or would match everything.
     """
+    typed = read_query(request.query)
+    words = typed.words
+    item_filter = resolve_filters(db, view, Filters.of(request), now, names, typed.conditions)
     try:
-        words, typed_filters = split_filters(request.query)
-        item_filter = build_filter(db, view, Filters.of(request), typed_filters, now, names)
         if words or item_filter == ItemFilter(now=now):
             parse_query(words, ())
     except EmptyQuery as error:
@@ -62,7 +65,15 @@ def build_saved_watch(
         made=now,
         after=last_arrival_seq(db),
         sections=request.sections and item_filter.audience is not None,
+        words=None if words == _words_by_first_syntax(request.query) else words,
     )
+
+
+def _words_by_first_syntax(query: str) -> str | None:
+    try:
+        return split_filters(query)[0]
+    except BadQuery:
+        return None
 
 
 class NewItems:
@@ -113,7 +124,7 @@ class NewItems:
             if (
                 indexed.rowid in hits
                 and (awaited if awaited and arrival.is_text else arrival).seq > watch.after
-                and watch.filters.author in (None, arrival.author)
+                and _admits_author(watch.filters, arrival.author)
             ):
                 self._matched_watches[arrival.rowid].append(watch.number)
                 if not (watch.number and awaited and watch.number in awaited.watches):
@@ -149,15 +160,23 @@ class NewItems:
         The flag is False if the search's quoted phrases could not be verified in the document's text.
         """
         # The author is that of the arrival, which `find_matches` checks. The index may have a later join.
-        item_filter = replace(watch.filters, author=None, now=now)
+        conditions = tuple(condition for condition in watch.filters.conditions if condition.name != "author")
+        item_filter = replace(watch.filters, author=None, conditions=conditions, now=now)
         if watch.sections:
             item_filter = with_sections(item_filter, self._view)
-        if not (words := split_filters(watch.query)[0]):
+        if not (words := watch.search_words):
             return dict.fromkeys(filter_documents(self._db, self._doc_rowids, item_filter), True)
         limit = len(self._doc_rowids) + 1
         parsed_query = self._matcher.parse_query(words, item_filter, limit, as_typed=True)
         hits = self._matcher.match(parsed_query, item_filter, limit, rescore=False).hits
         return {hit.stored.rowid: hit.confirmed for hit in hits}
+
+
+def _admits_author(filters: ItemFilter, author: AuthorId) -> bool:
+    conditions = (condition for condition in filters.conditions if condition.name == "author")
+    return filters.author in (None, author) and all(
+        (did_key(author) in condition.values) != condition.is_negated for condition in conditions
+    )
 
 
 class _NewItem(NamedTuple):

@@ -35,6 +35,9 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, count_lines, lines_of
+from pkn_protocol.search.typed_query import (
+    as_text,
+)
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.finding.news.addressed import mentions_user
@@ -596,6 +599,7 @@ def _describe_watch(saved: SavedWatch, view: PeopleView, unread_count: int) -> W
     return Watch(
         name=saved.name,
         query=saved.query,
+        words=as_text(saved.search_words),
         author_name=None if author is None else view.name(author)[0],
         made=saved.made,
         new=unread_count,

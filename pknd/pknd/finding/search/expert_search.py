@@ -20,6 +20,10 @@ from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import MAX_ITEMS_PER_EXPERT, WORD_THRESHOLD, RankedExpert, experts, may_know
 from pkn_protocol.search.rank import DAY_MS, Rank
 from pkn_protocol.search.related import query_of_stems, telling_stems
+from pkn_protocol.search.typed_query import (
+    TypedQuery,
+    read_query,
+)
 from pkn_protocol.text.languages import guess_language
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.far_experts import FarMatch, FarWriter, describe_far_experts, lead_matches
@@ -28,7 +32,7 @@ from pknd.finding.search.matching.answer_candidates import AnswerSearch
 from pknd.finding.search.matching.answering import shows_knowledge
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.matcher import Matcher, MatcherFactory
-from pknd.finding.search.matching.query_filters import may_find_leads, parse_request
+from pknd.finding.search.matching.query_filters import build_filter, may_find_leads, parse_words
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.solutions import Solution, solution_behind, solution_documents
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader
@@ -123,12 +127,13 @@ class ExpertSearch:
         Raises:
             DomainError: the query cannot be parsed.
         """
+        typed = read_query(request.query)
         if request.question:
             lang = guess_language(request.query, self._config.config.lang)
             question = await self._semantic_search.embed_question(request.query, lang)
             problem = ""
         else:
-            question, problem = await self._semantic_search.embed_query(request.query)
+            question, problem = await self._semantic_search.embed_query(typed.words)
         view = self._people.view
         holders = self._get_source_devices()
         audience = find_audience(view, request.audience or PUBLIC)
@@ -139,7 +144,7 @@ class ExpertSearch:
             if request.question:
                 credited = self._credit_answers(db, request, view, readers, question)
             else:
-                credited, corrections = self._credit_matches(db, request, view, question)
+                credited, corrections = self._credit_matches(db, request, typed, view, question)
             credited = [credit for credit in credited if readers is None or credit.person in readers]
             versions = {credit.version.record.id: credit.version for credit in credited}
             ranked = _rank_people(credited)
@@ -147,7 +152,7 @@ class ExpertSearch:
                 _describe_expert(db, person.author, person.score, person.items, versions, view, holders)
                 for person in ranked[: request.limit]
             )
-            far_matches = [*self._match_leads(db, request, view), *_match_far_solvers(credited)]
+            far_matches = [*self._match_leads(db, request, typed, view), *_match_far_solvers(credited)]
             far_people = describe_far_experts(db, far_matches, view, holders, request.limit)
             return Experts(request.query, people, corrections if credited else (), problem, far_people)
 
@@ -175,15 +180,20 @@ class ExpertSearch:
         return [*credited, *(_credit_solution(solution, _SOLUTION_RANK) for solution in solutions)]
 
     def _credit_matches(
-        self, db: sqlite3.Connection, request: WhoRequest, view: PeopleView, embedding: QueryEmbedding | None
+        self,
+        db: sqlite3.Connection,
+        request: WhoRequest,
+        typed: TypedQuery,
+        view: PeopleView,
+        embedding: QueryEmbedding | None,
     ) -> tuple[list[_Credit], tuple[Suggestion, ...]]:
         """Credit the items and solutions that match a query. Also return the query's corrections."""
         # A correction may be a word of a private note.
         query_request = QueryRequest(request.query, limit=MAX_RANKED_MATCHES, as_typed=not request.private)
         matcher = self._build_matcher(db, view)
-        parsed_query, item_filter = parse_request(
-            matcher, view, query_request, self._env.now(), self._recent_hits.claimed_names
-        )
+        names = self._recent_hits.claimed_names
+        item_filter = build_filter(db, view, query_request, typed, self._env.now(), names)
+        parsed_query = parse_words(matcher, query_request, typed, item_filter)
         item_filter = replace(item_filter, private=request.private)
         hits = list(matcher.match(parsed_query, item_filter, MAX_RANKED_MATCHES, embedding=embedding).hits)
         solution_docs = self._solution_documents(db)
@@ -197,7 +207,9 @@ class ExpertSearch:
                     hits.append(hit)
         return _credit_hits(db, hits, view), parsed_query.corrections
 
-    def _match_leads(self, db: sqlite3.Connection, request: WhoRequest, view: PeopleView) -> list[FarMatch]:
+    def _match_leads(
+        self, db: sqlite3.Connection, request: WhoRequest, typed: TypedQuery, view: PeopleView
+    ) -> list[FarMatch]:
         """Match the items of leads on their own, so that they change no rank of a known person."""
         if request.question or request.audience:
             return []
@@ -205,14 +217,15 @@ class ExpertSearch:
         query_request = QueryRequest(request.query, limit=MAX_RANKED_MATCHES, as_typed=True)
         now = self._env.now()
         names = self._recent_hits.claimed_names
-        if not may_find_leads(db, view, query_request, now, names):
+        item_filter = build_filter(db, view, query_request, typed, now, names)
+        if not may_find_leads(view, typed, item_filter):
             return []
         documents = self._matchers.catalogue.readable_subset(
             db, lambda group: group.author in view.leads and not group.scope
         )
         text_of = cached_text_loader(self._texts.read_text)
         matcher = self._matchers.for_subset(db, documents, text_of, leads=True)
-        parsed_query, item_filter = parse_request(matcher, view, query_request, now, names)
+        parsed_query = parse_words(matcher, query_request, typed, item_filter)
         return lead_matches(matcher.match(parsed_query, item_filter, MAX_RANKED_MATCHES).hits, view)
 
     async def find_similar_solved(self, request: SolvedRequest) -> Related:

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pkn_protocol.control.query import QueryRequest
-from pkn_protocol.search.query import Term, parse_query, sent_part
+from pkn_protocol.search.query import EmptyQuery, Term, parse_query, sent_part
+from pkn_protocol.search.typed_query import (
+    TypedQuery,
+)
 from pkn_protocol.search.variants import VariantGroup, Variants
 from pkn_protocol.text.languages import STEMMERS
 from pknd.finding.search.far_reranking import hits_to_collect
@@ -17,7 +21,7 @@ from pknd.finding.search.matching.affixes import with_affixed_forms
 from pknd.finding.search.matching.answering import is_solved
 from pknd.finding.search.matching.local import statistics_for_peers
 from pknd.finding.search.matching.matcher import MAX_MATCHES, SPARE_MATCHES, Matcher, MatcherFactory
-from pknd.finding.search.matching.query_filters import may_find_leads, parse_request
+from pknd.finding.search.matching.query_filters import build_filter, may_find_leads, parse_words
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import ItemTextReader, TextLoader, cached_text_loader
 from pknd.finding.search.matching.unread_documents import has_unindexed
@@ -71,13 +75,13 @@ class LocalSearch:
         self._texts = ItemTextReader(env.store.files)
 
     async def search(
-        self, request: QueryRequest, *, is_local_only: bool
+        self, request: QueryRequest, typed: TypedQuery, *, is_local_only: bool
     ) -> tuple[QueryState, DisplayedResults | None]:
         """Search the local index. With few matches, also build the displayed hits, to save a thread switch.
 
         `is_local_only` means that no peer will be asked, so these hits are final.
         """
-        search = await self._begin(request, is_local_only=is_local_only)
+        search = await self._begin(request, typed, is_local_only=is_local_only)
         while True:
             state, displayed_results = await self._env.store.read(lambda db: self._run_pass(db, search))
             groups = await state.get_groups(search.view, request)
@@ -86,13 +90,14 @@ class LocalSearch:
             # Copies of a few texts must not keep all others out.
             search.raise_limit()
 
-    async def _begin(self, request: QueryRequest, *, is_local_only: bool) -> _Search:
+    async def _begin(self, request: QueryRequest, typed: TypedQuery, *, is_local_only: bool) -> _Search:
         embedding = None
         meaning_problem = ""
         if not request.words_only:
-            embedding, meaning_problem = await self._meaning.embed_query(request.query)
+            embedding, meaning_problem = await self._meaning.embed_query(typed.words)
         return _Search(
             request=request,
+            typed=typed,
             is_local_only=is_local_only,
             embedding=embedding,
             meaning_problem=meaning_problem,
@@ -115,14 +120,15 @@ class LocalSearch:
         """Collect up to `search.limit` matches. This runs in a database reader thread."""
         request = search.request
         view = search.view
-        leads = may_find_leads(db, view, request, self._env.now(), self._recent_hits.claimed_names)
-        matcher = self._matchers.for_user(db, view, self._config.config, search.text_of, leads=leads)
-        parsed_query, filters = parse_request(
-            matcher, view, request, self._env.now(), self._recent_hits.claimed_names
+        filters = build_filter(
+            db, view, request, search.typed, self._env.now(), self._recent_hits.claimed_names
         )
+        leads = request.leads and may_find_leads(view, search.typed, filters)
+        matcher = self._matchers.for_user(db, view, self._config.config, search.text_of, leads=leads)
+        parsed_query = parse_words(matcher, request, search.typed, filters)
         state = search.collect_hits(matcher, parsed_query, filters)
         if not search.is_local_only:
-            _prepare_for_peers(state, matcher, as_typed=request.as_typed)
+            _prepare_for_peers(state, matcher, search.typed, as_typed=request.as_typed)
         return state, search.present_if_cheap(db, state)
 
 
@@ -131,6 +137,7 @@ class _Search:
     """Inputs and caches that the passes of one search share. `limit` is the number of matches to collect."""
 
     request: QueryRequest
+    typed: TypedQuery
     is_local_only: bool
     embedding: QueryEmbedding | None
     meaning_problem: str
@@ -209,13 +216,15 @@ def _first_pass_match_limit(request: QueryRequest, embedding: QueryEmbedding | N
     return hits_to_collect(embedding, limit)
 
 
-def _prepare_for_peers(state: QueryState, matcher: Matcher, *, as_typed: bool) -> None:
+def _prepare_for_peers(state: QueryState, matcher: Matcher, typed: TypedQuery, *, as_typed: bool) -> None:
     """Prepare a query for peers: stem its words in all languages of sketches, without local expansions."""
     query = state.query
     plain = parse_query(query.text, STEMMERS)
-    state.sent_to_peers = sent_part(
-        plain, statistics_for_peers(matcher.db, plain, matcher.index, matcher.excluded)
-    )
+    # If only a word such as `from:Ben` was typed, nothing is sent.
+    with suppress(EmptyQuery):
+        shared = plain if typed.shared_words == typed.words else parse_query(typed.shared_words, STEMMERS)
+        statistics = statistics_for_peers(matcher.db, shared, matcher.index, matcher.excluded)
+        state.sent_to_peers = sent_part(shared, statistics)
     plain = with_affixed_forms(plain, STEMMERS, None)
     plain = with_accent_variants(plain, STEMMERS, None)
     terms = tuple(

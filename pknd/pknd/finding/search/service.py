@@ -20,11 +20,16 @@ from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.fanout import AskPeer, Effect, FanOut, TopChanged
 from pkn_protocol.search.query import Query, excluded_parts
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.typed_query import (
+    TypedQuery,
+)
 from pkn_protocol.search.weak_hits import words_missing_in_all
 from pknd.base.services import QueryUpdate
+from pknd.finding.search.date_order import query_newest_first
 from pknd.finding.search.far_reranking import FarReranker, PausedQueries, RerankTiming, hits_to_collect
 from pknd.finding.search.local_search import LocalSearch
 from pknd.finding.search.matching.matcher import MatcherFactory
+from pknd.finding.search.matching.query_filters import read_request
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.peer_answers import PeerHitMerger
 from pknd.finding.search.peers.peer_query import AnswerPart, PeerHit, build_ask_message, seen_hash
@@ -68,6 +73,7 @@ class _QueryRun:
     """Everything that the steps of one running query share."""
 
     request: QueryRequest
+    typed: TypedQuery
     started_at: float
     has_default_timeout: bool
     timeout_ms: int
@@ -129,10 +135,16 @@ class Queries:
             rerank_timing=rerank_timing,
             context=context or QueryContext(),
         )
+        typed = read_request(request)
+        run_with_retry = partial(query_with_retry, run_query=run_query)
+        if typed.newest_first:
+            updates = query_newest_first(request, typed, run_with_retry)
+        else:
+            updates = run_with_retry(request, typed)
         self._running_count += 1
         self._idle.clear()
         try:
-            async with aclosing(query_with_retry(request, run_query)) as updates:
+            async with aclosing(updates):
                 async for update in updates:
                     yield update
         finally:
@@ -146,7 +158,7 @@ class Queries:
 
     async def search_locally(self, request: QueryRequest, stored_hits: Sequence[Record] = ()) -> QueryState:
         """Rank this computer's matches and `stored_hits`, in a state that peers' answers can join."""
-        state, _ = await self._local_search.search(request, is_local_only=False)
+        state, _ = await self._local_search.search(request, read_request(request), is_local_only=False)
         await self._merge_stored_hits(state, stored_hits)
         return state
 
@@ -177,6 +189,7 @@ class Queries:
     async def _run_query(
         self,
         request: QueryRequest,
+        typed: TypedQuery,
         *,
         has_default_timeout: bool,
         rerank_timing: RerankTiming,
@@ -188,7 +201,7 @@ class Queries:
             if resume_paused_query:
                 yield QueryUpdate(await resume_paused_query(), final=True)
                 return
-        run = await self._start_locally(request, has_default_timeout=has_default_timeout)
+        run = await self._start_locally(request, typed, has_default_timeout=has_default_timeout)
         if context.stored_hits:
             await self._merge_stored_hits(run.state, context.stored_hits)
             run.local_results = None
@@ -204,11 +217,15 @@ class Queries:
             async for update in updates:
                 yield update
 
-    async def _start_locally(self, request: QueryRequest, *, has_default_timeout: bool) -> _QueryRun:
+    async def _start_locally(
+        self, request: QueryRequest, typed: TypedQuery, *, has_default_timeout: bool
+    ) -> _QueryRun:
         """Choose the recipients and search the local index."""
         started_at = self._env.monotonic()
-        recipients = self.choose_recipients(request.scope, request.circle)
-        state, local_results = await self._local_search.search(request, is_local_only=not recipients.peers)
+        recipients = self.choose_recipients(request.scope, typed.required("team") or request.circle)
+        state, local_results = await self._local_search.search(
+            request, typed, is_local_only=not recipients.peers
+        )
         local_scores = {cid: rank.score for cid, rank in state.ranks.items()}
         timeout_ms = request.timeout_ms
         if has_default_timeout:
@@ -216,6 +233,7 @@ class Queries:
             timeout_ms = ENOUGH_MS + round(1000 * slack_seconds)
         return _QueryRun(
             request=request,
+            typed=typed,
             started_at=started_at,
             has_default_timeout=has_default_timeout,
             timeout_ms=timeout_ms,
@@ -308,7 +326,7 @@ class Queries:
         if not await asyncio.to_thread(state.has_wrong_correction):
             return
         as_typed_request = replace(run.request, as_typed=True)
-        as_typed_state, _ = await self._local_search.search(as_typed_request, is_local_only=False)
+        as_typed_state, _ = await self._local_search.search(as_typed_request, run.typed, is_local_only=False)
         as_typed_state.hit_sources = state.hit_sources
         for connection, part in run.fan_out.parts:
             await self._peer_hit_merger.merge_hits(as_typed_state, part.hits, connection.peer.author)
@@ -363,6 +381,7 @@ class Queries:
             hits=shown.hits,
             missing_words=words_missing_in_all(shown.hits),
             hint=hint_for(state.query, has_results=has_hits, is_sent_to_peers=planner.asked > 0),
+            advice=tuple(map(str, run.typed.advice)),
             excluded=excluded_parts(state.query.text),
             did_you_mean=shown.suggestions,
             corrected=shown.corrections,

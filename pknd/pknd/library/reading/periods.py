@@ -35,11 +35,13 @@ def checked_moment(text: str | None, now: int) -> int | None:
         raise DomainError(ErrorCode.BAD_QUERY, f"since: {error}") from error
 
 
-def format_moment(time_ms: int | None) -> str | None:
+def format_moment(time_ms: int | None, *, in_utc: bool = False) -> str | None:
     """Write a time as `checked_moment` and the option --since read it. A local midnight is just its date."""
     if time_ms is None:
         return None
     moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=min(max(time_ms, 0), _MAX_MOMENT_MS))
+    if in_utc:
+        return moment.isoformat(timespec="milliseconds")
     # Windows has no local time for the ends of the calendar, which then stay in UTC.
     with suppress(OverflowError, OSError, ValueError):
         moment = moment.astimezone()

@@ -75,12 +75,7 @@ class OwnState:
         name_if_unnamed(db, keys.device)
         topics = self._replace_invalidated_settings()
         settings = stored_settings(db)
-        # A release that did not know feeds has kept them without following them.
-        feeds = (stored for stored in settings.values() if stored.setting.topic == "feed")
-        if unfollowed_feeds := [
-            stored.setting for stored in feeds if stored.last_local_value == UNSET != stored.setting.value
-        ]:
-            self._write_settings(unfollowed_feeds)
+        settings |= self._apply_kept_settings(settings)
         values = self._read_values()
         now = self.env.now() if settings or is_source else _UNKNOWN_TIME
         unset_values = {key: UNSET for key, stored in settings.items() if _can_unset(stored.setting)}
@@ -96,6 +91,25 @@ class OwnState:
                 key, value, time, seen=value, after=None if previous is None else previous.setting
             )
         return topics
+
+    def _apply_kept_settings(self, settings: Mapping[str, StoredSetting]) -> dict[str, StoredSetting]:
+        """Apply the feeds and saved searches that an earlier release has kept without understanding them.
+
+        Return the saved searches' new states. One that had to be renamed must not be applied again.
+        """
+        kept = [
+            stored.setting
+            for stored in settings.values()
+            if stored.setting.topic in ("feed", "watch")
+            and stored.last_local_value == UNSET != stored.setting.value
+        ]
+        applied = {}
+        for key in self._write_settings(kept) if kept else ():
+            stored = settings[key]
+            if stored.setting.topic == "watch":
+                applied[key] = stored._replace(last_local_value=stored.setting.value)
+                save_setting(self.db, applied[key])
+        return applied
 
     def apply_records(self, records: Sequence[Record]) -> set[str]:
         """Apply the verified records of another device, and return the topics that have changed."""

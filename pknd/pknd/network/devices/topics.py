@@ -16,6 +16,12 @@ from pkn_protocol.records.fields import Fields, checked_list, checked_text
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, did_key
 from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch
 from pkn_protocol.records.settings import ADDRESS, PETNAME, TRUST, UNSET
+from pkn_protocol.search.filter_types import (
+    MAX_FILTER_VALUES,
+)
+from pkn_protocol.search.typed_query import (
+    read_conditions,
+)
 from pkn_protocol.values import value_class
 from pknd.formats.http_client.urls import parse_web_address
 from pknd.network.peers.service import parse_address
@@ -288,6 +294,9 @@ def _encode_watch(watch: SavedWatch) -> bytes:
         "until": filters.dated_until,
         "sections": watch.sections or None,
         "only_texts": filters.only_texts or None,
+        # A release that lacks these two keeps the setting without running the search.
+        "conditions": [str(condition) for condition in filters.conditions] or None,
+        "words": watch.words,
     }
     return encode({name: value for name, value in fields.items() if value is not None})
 
@@ -313,6 +322,7 @@ def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
     fields = _decode_fields(value)
     author = fields.optional_bytes("author", KEY_BYTES, KEY_BYTES)
     tags = fields.take("tags")
+    words = fields.take("words")
     filters = ItemFilter(
         tags=tuple(
             checked_text(tag, "tags", _MAX_TEXT_BYTES, 0) for tag in checked_list(tags, "tags", 0, len(value))
@@ -325,6 +335,7 @@ def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
         dated_from=fields.optional_text("from", _MAX_TEXT_BYTES),
         dated_until=fields.optional_text("until", _MAX_TEXT_BYTES),
         only_texts=fields.take("only_texts") is True,
+        conditions=read_conditions(fields.texts("conditions", MAX_FILTER_VALUES, _MAX_TEXT_BYTES)),
     )
     watch = SavedWatch(
         name=fields.text("name", _MAX_TEXT_BYTES),
@@ -332,6 +343,7 @@ def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
         filters=filters,
         made=fields.integer("made", 0, _MAX_TIME_MS),
         sections=fields.take("sections") is True,
+        words=None if words is None else checked_text(words, "words", _MAX_TEXT_BYTES, 0),
     )
     if _watch_digest(watch) != name:
         raise ValueError("a saved search with unknown fields")

@@ -87,6 +87,7 @@ OWN_STATE_RESTORED_AT = Setting("own-state-came-back", DIGITS)  # the time of th
 ROLLBACK = Setting("rollback", JSON)  # the last restore or repair
 NIGHTLY_BACKUP = Setting("nightly-backup", JSON)  # the folder and time of the last one
 PEER_REACHABILITY = Setting("reach", JSON)  # ways to friends and colleagues
+FEED_ID_SECRET = Setting("feed-id-secret", BYTES)  # hides the names in the filters of the user's feeds
 
 # The web interface
 WEB_PORT = Setting("web:port", Codec[int](lambda port: port.to_bytes(2), int.from_bytes))

@@ -11,7 +11,6 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from hashlib import blake2b
-from urllib.parse import urlencode
 
 from pkn_protocol.control.feeds import MAX_ITEMS, FeedChoice
 from pkn_protocol.control.filters import Filters
@@ -21,7 +20,11 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import MAX_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.ids import Cid, did_key, parse_cid, parse_did_key
-from pkn_protocol.search.filters import split_filters
+from pkn_protocol.search.typed_query import (
+    as_text,
+    read_query,
+    with_first_filters_only,
+)
 from pkn_protocol.values import value_class
 from pknd.finding.search.service import Queries
 from pknd.finding.search.unquoted_retry import final_result
@@ -33,15 +36,17 @@ from pknd.library.reading.filters import saved_filters
 from pknd.library.versions.incomplete_text import incomplete_item_warning
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
-from pknd.social.trust.references import find_person
-from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.watches import find_watch
 from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.settings import FEED_ID_SECRET
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, render_atom
+from pknd.transfer.exporting.feed_labels import FeedLabel, label_feed
 from pknd.transfer.exporting.rss import render_rss
 
 _FETCH_TIMEOUT_S = 10.0
+_ID_SECRET_BYTES = 32
 _EMBEDDED_MEDIA_TYPES = ("image/", "audio/", "video/")
 _EPISODE_MEDIA_TYPES = ("audio/", "video/", "application/ogg")
 
@@ -57,16 +62,6 @@ def is_allowed_in_feed(choice: FeedChoice, audience: str) -> bool:
     return not widens_audience(audience, choice.audience)
 
 
-def _with_key_as_author(db: sqlite3.Connection, view: PeopleView, choice: FeedChoice) -> FeedChoice:
-    """Name a feed's author by key. The user may have typed a petname, which the id and title would show."""
-    words, typed_filters = split_filters(choice.query or "")
-    author = choice.author or typed_filters.author
-    if author is None:
-        return choice
-    query = words if typed_filters.author else choice.query
-    return replace(choice, author=did_key(find_person(db, view, author)), query=query)
-
-
 def _suits_feed_type(choice: FeedChoice, item: ItemSummary) -> bool:
     """Tell whether an item suits the type of feed. A podcast takes only audio and video."""
     return choice.podcast is None or (item.media_type or "").startswith(_EPISODE_MEDIA_TYPES)
@@ -77,6 +72,7 @@ class FeedItems:
     """The items of a feed, newest first. `etag` changes whenever one of the items changes."""
 
     choice: FeedChoice
+    label: FeedLabel
     items: tuple[ItemSummary, ...]
     versions: tuple[Cid, ...] = ()
     """The ids of the versions that make up the items' texts, which `etag` also covers.
@@ -100,18 +96,23 @@ class FeedWriter:
         self.items = items
         self._query_service = queries
 
-    async def select_items(self, choice: FeedChoice) -> FeedItems:
-        """Find the items of a feed.
+    async def select_items(self, choice: FeedChoice, *, first_filters_only: bool = False) -> FeedItems:
+        """Find the items of a feed. `StoredServedFeed` explains `first_filters_only`.
 
         Raises:
             DomainError: a filter names something that does not exist.
         """
+        query = choice.query or ""
+        if first_filters_only:
+            query = with_first_filters_only(query)
         found_items = await (
-            self._list_items(choice) if choice.query is None else self._query_items(choice, choice.query)
+            self._list_items(choice) if choice.query is None else self._query_items(choice, query)
         )
         view = self._people.view
         choice = self.normalise_audience(choice)
-        choice = await self._env.store.read(partial(_with_key_as_author, view=view, choice=choice))
+        label = await self._env.store.read(
+            partial(label_feed, view=view, choice=choice, typed=read_query(query))
+        )
         allowed_items = [
             item
             for item in found_items
@@ -120,7 +121,9 @@ class FeedWriter:
         allowed_items.sort(key=lambda item: (item.time, item.id), reverse=True)
         items = tuple(allowed_items[: choice.limit])
         states = await self._env.store.read(lambda db: [state_of(db, parse_cid(item.item)) for item in items])
-        return FeedItems(choice, items, tuple(cid for state in states for cid in state.readable_versions))
+        return FeedItems(
+            choice, label, items, tuple(cid for state in states for cid in state.readable_versions)
+        )
 
     async def record_saved_feed(self, text: bytes, choice: FeedChoice) -> None:
         """Remember who may read a feed that is written to a file, so that pkn recognises the file later."""
@@ -154,13 +157,12 @@ class FeedWriter:
         entries = [entry for entry in built_entries if entry is not None]
         view = self._people.view
         choice = selection.choice
-        author = entries[0].author if choice.author and entries else view.name(view.me)[0]
-        parameters = {"tag": choice.tags, "author": choice.author or (), "q": choice.query or ()}
-        filters = urlencode(parameters, doseq=True)
-        title_parts = [choice.query or "", *(f"#{tag}" for tag in choice.tags)]
+        label = selection.label
+        author = entries[0].author if label.author and entries else view.name(view.me)[0]
+        filters = label.parameters(await self._load_id_secret() if label.hidden else b"")
         feed = AtomFeed(
             id=f"{did_key(view.me)}?{filters}" if filters else did_key(view.me),
-            title=": ".join(part for part in (author, " ".join(filter(None, title_parts))) if part),
+            title=": ".join(part for part in (author, label.title) if part),
             author=author,
             entries=entries,
             url=url,
@@ -168,6 +170,17 @@ class FeedWriter:
         if choice.podcast is None:
             return await asyncio.to_thread(render_atom, feed, now=self._env.now()), len(entries)
         return await asyncio.to_thread(render_rss, feed, choice.podcast, now=self._env.now()), len(entries)
+
+    async def _load_id_secret(self) -> bytes:
+        """Return the secret of the feeds' ids. It lies in the database, so that a restore keeps the ids."""
+
+        def create(db: sqlite3.Connection) -> bytes:
+            secret = FEED_ID_SECRET.get(db) or self._env.random_bytes(_ID_SECRET_BYTES)
+            FEED_ID_SECRET.put(db, secret)
+            return secret
+
+        stored = await self._env.store.read(FEED_ID_SECRET.get)
+        return stored or await self._env.store.write(create)
 
     async def _list_items(self, choice: FeedChoice) -> list[ItemSummary]:
         # One list for each audience: a thousand private notes must not hide the public ones.
@@ -197,9 +210,9 @@ class FeedWriter:
         If `query` names a watch (a saved search), use the watch's query and apply the watch's filters too.
         """
         includes_other_authors = choice.everybody or choice.author is not None
-        watch = await self._env.store.read(lambda db: find_watch(db, query))
+        watch = await self._env.store.read(lambda db: find_watch(db, choice.query or ""))
         request = QueryRequest(
-            query if watch is None else watch.query,
+            query if watch is None else as_text(watch.search_words),
             limit=MAX_HITS,
             scope=Scope.LOCAL,
             each=True,

@@ -175,9 +175,10 @@ class OwnFeeds:
         Raises:
             DomainError: no feed has this secret.
         """
-        choice = await self._load_choice(secret)
+        stored = await self._load_feed(secret)
+        choice = _choice_of(stored)
         site = await self._start_site()
-        selection = await self._writer.select_items(choice)
+        selection = await self._writer.select_items(choice, first_filters_only=stored.first_filters_only)
         media_type = "application/rss+xml" if choice.podcast else "application/atom+xml"
         if selection.etag == known_etag:
             return selection.etag, None, media_type
@@ -197,7 +198,7 @@ class OwnFeeds:
         Raises:
             DomainError: no feed has this secret, or the feed's readers may not see the item.
         """
-        choice = await self._load_choice(secret)
+        choice = _choice_of(await self._load_feed(secret))
         if item_id_in_link(f"pkn:{item}") is None:
             # The answer would tell which titles exist.
             raise _no_such_feed_error()
@@ -211,14 +212,18 @@ class OwnFeeds:
             detail.id, timeout_s=_CONTENT_TIMEOUT_S, first=first, last=last
         )
 
-    async def _load_choice(self, secret: str) -> FeedChoice:
+    async def _load_feed(self, secret: str) -> StoredServedFeed:
         def read_feed(db: sqlite3.Connection) -> StoredServedFeed | None:
             return served_feed_by_secret(db, secret)
 
         stored = await self._env.store.read(read_feed)
         if stored is None or self._env.store.pause.is_blocked(f"feed {stored.number}"):
             raise _no_such_feed_error()
-        return from_json(FeedChoice, json.loads(stored.filter_json))
+        return stored
+
+
+def _choice_of(stored: StoredServedFeed) -> FeedChoice:
+    return from_json(FeedChoice, json.loads(stored.filter_json))
 
 
 def _feed_url_path(secret: str) -> str:
@@ -229,7 +234,7 @@ def _to_served_feed(stored: StoredServedFeed, site: str) -> ServedFeed:
     return ServedFeed(
         stored.number,
         f"{site}{_feed_url_path(stored.secret)}/feed.xml",
-        from_json(FeedChoice, json.loads(stored.filter_json)),
+        _choice_of(stored),
         stored.created_at,
     )
 

@@ -30,6 +30,10 @@ from pkn_protocol.records.fields import (
 )
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import KIND_BYTES, TAG_BYTES, TAGS, TIME_MOST
+from pkn_protocol.search.filter_types import (
+    MAX_FILTER_VALUE_BYTES,
+    MAX_FILTER_VALUES,
+)
 
 _QUERY_ID_BYTES = 16
 _MAX_WORD_BYTES = 256
@@ -91,6 +95,7 @@ def _read_query_message(fields: Fields) -> m.Ask:
         dated_until=_read_period(fields, "until"),
         public=flag(fields, "public"),
         elastic=flag(fields, "elastic"),
+        filters=fields.texts("filters", MAX_FILTER_VALUES, MAX_FILTER_VALUE_BYTES),
         seen=tuple(
             checked_bytes(part, "seen", HASH_BYTES, HASH_BYTES)
             for part in listed(fields, "seen", m.MAX_SEEN_DEVICES)
@@ -117,6 +122,8 @@ def _write_query_message(ask: m.Ask) -> dict[str, Value]:
         fields["tags"] = list(ask.tags)
     if ask.excluded_phrases:
         fields["excluded_phrases"] = [list(phrase) for phrase in ask.excluded_phrases]
+    if ask.filters:
+        fields["filters"] = list(ask.filters)
     if ask.seen:
         fields["seen"] = list(ask.seen)
     fields |= _omit_none({"author": ask.author, "kind": ask.kind, "since": ask.since})

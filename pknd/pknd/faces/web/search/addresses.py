@@ -4,25 +4,28 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
+from functools import cached_property
+from typing import Any
 from urllib.parse import parse_qs, urlencode
 
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import Watch
 from pkn_protocol.control.query import Suggestion
-from pkn_protocol.search.filters import BadFilter, split_filters
-from pkn_protocol.values import value_class
+from pkn_protocol.search.typed_query import TypedQuery, as_text, read_query
+from pkn_protocol.values import dataclass
 from pknd.library.reading.periods import checked_moment, format_moment
 
 DEFAULT_HIT_LIMIT = 20
 SHOW_MORE_HIT_LIMIT = 100
 _ANY_TEXT_KIND = "text"
 _AGE_BY_PERIOD_NAME = {"week": "7d", "month": "31d", "year": "366d"}
-_FORM_CONTROLS = frozenset(("team", "folder", "by", "kind", "since", "from", "until"))
+_LABEL_BY_AGE = {age: f"Past {name}" for name, age in _AGE_BY_PERIOD_NAME.items()}
+_FORM_CONTROLS = frozenset(("team", "folder", "by", "kind", "from", "until"))
 """The filters that have a control on the search page. The form keeps all others in hidden fields."""
 
 
-@value_class
+@dataclass(frozen=True)
 class SearchParams:
     """The parameters of a search, as its URL has them."""
 
@@ -37,10 +40,24 @@ class SearchParams:
     as_typed: bool = False
     explains: bool = False
     """Whether the results explain the ranking of each hit."""
+    newest_first: bool = False
+
+    @cached_property
+    def typed(self) -> TypedQuery:
+        return read_query(self.words)
+
+    @property
+    def team(self) -> str | None:
+        """The team that limits who is asked, whether it was typed or chosen."""
+        return self.typed.required("team") or self.filters.circle
+
+    @property
+    def is_sorted_by_date(self) -> bool:
+        return self.newest_first or self.typed.newest_first
 
     @property
     def is_narrowed(self) -> bool:
-        return self.unanswered or bool(self.filter_parameters())
+        return self.unanswered or bool(self.filter_parameters() or self.typed.conditions)
 
     @property
     def kind_choice(self) -> str | None:
@@ -53,15 +70,15 @@ class SearchParams:
         bounds = filter(None, (self.filters.dated_from, self.filters.dated_until))
         return "date" if all(len(bound) == len("2019-03-01") for bound in bounds) else "text"
 
-    def time_choices(self) -> list[tuple[str, str]]:
-        """List the values and labels that the form offers for `since`."""
-        choices = [("", "Changed any time"), *((name, f"This {name}") for name in _AGE_BY_PERIOD_NAME)]
-        if self.since and self.since not in _AGE_BY_PERIOD_NAME:
-            choices.append((self.since, f"Since {self.since.partition('T')[0]}"))
-        return choices
+    def date_choices(self) -> dict[str, str]:
+        """Map the labels of the usual periods to the URLs of this search within them."""
+        ages = {"Any date": None} | {label: age for age, label in _LABEL_BY_AGE.items()}
+        return {label: self.address(**{"from": age}, until=None, since=None) for label, age in ages.items()}
 
     @property
     def dates_label(self) -> str:
+        if self.filters.dated_from in _LABEL_BY_AGE and not self.filters.dated_until:
+            return _LABEL_BY_AGE[self.filters.dated_from]
         bounds = (self.filters.dated_from or "", self.filters.dated_until or "")
         return " – ".join(bounds) if any(bounds) else "Any date"
 
@@ -101,6 +118,7 @@ class SearchParams:
             ("unanswered", "1" if self.unanswered else None),
             ("as_typed", "1" if self.as_typed else None),
             ("why", "1" if self.explains else None),
+            ("sort", "newest" if self.newest_first else None),
         ]
         unchanged = [(name, value) for name, value in parameters if name not in changes]
         return "/search?" + urlencode(
@@ -113,7 +131,14 @@ class SearchParams:
         return self.address(q=pattern.sub(lambda _: suggestion.instead, self.words))
 
     def address_without_filters(self) -> str:
-        return SearchParams(self.words, Filters(), local_only=self.local_only).address()
+        words = as_text(self.typed.words) if self.typed.conditions else self.words
+        return SearchParams(
+            words, Filters(), local_only=self.local_only, newest_first=self.is_sorted_by_date
+        ).address()
+
+    def address_without_condition(self, removed: str) -> str:
+        conditions = tuple(condition for condition in self.filters.conditions if condition != removed)
+        return replace(self, filters=replace(self.filters, conditions=conditions)).address()
 
     def address_without_tag(self, removed_tag: str) -> str:
         tags = tuple(tag for tag in self.filters.tags if tag != removed_tag)
@@ -137,6 +162,7 @@ def parse_params(query_string: str, now: int) -> SearchParams:
         dated_until=query.get("until"),
         sections="team" in query and query.get("sections") != "no",
         only_texts=_ANY_TEXT_KIND in kinds,
+        conditions=tuple(dict.fromkeys(values.get("filter", ()))),
     )
     params = SearchParams(
         words=query.get("q", "").strip(),
@@ -148,6 +174,7 @@ def parse_params(query_string: str, now: int) -> SearchParams:
         limit=SHOW_MORE_HIT_LIMIT if "more" in query else DEFAULT_HIT_LIMIT,
         as_typed="as_typed" in query,
         explains="why" in query,
+        newest_first=query.get("sort") == "newest",
     )
     return _adopt_lone_filters(params, now)
 
@@ -155,26 +182,29 @@ def parse_params(query_string: str, now: int) -> SearchParams:
 def saved_search_address(watch: Watch) -> str:
     """Return the URL that runs a saved search on this computer."""
     # The saved filters include the typed ones, with the people and times that these meant on that day.
-    words, _ = split_filters(watch.query)
+    words = watch.query if watch.words is None else watch.words
     return SearchParams(words, Filters.of(watch), format_moment(watch.since), local_only=True).address()
 
 
 def _adopt_lone_filters(params: SearchParams, now: int) -> SearchParams:
     """Treat filters that were typed without words, such as `tag:pump`, as if chosen in the form."""
-    try:
-        words, typed = split_filters(params.words)
-    except BadFilter:
-        # The search itself reports the contradiction.
+    typed = params.typed
+    if typed.words or typed.advice or not params.words:
         return params
-    if words:
-        return params
-    chosen = params.filters
-    filters = replace(
-        chosen,
-        tags=tuple(dict.fromkeys((*chosen.tags, *typed.tags))),
-        author=typed.author or chosen.author,
-        kind=typed.kind or chosen.kind,
-        only_texts=chosen.only_texts and not typed.kind,
-        since=checked_moment(typed.since, now) if typed.since else chosen.since,
-    )
-    return replace(params, words="", filters=filters, since=typed.since or params.since)
+    filters = params.filters
+    since = params.since
+    for condition in typed.conditions:
+        value = condition.values[0]
+        # A second value stays a condition, so that the search reports the contradiction.
+        is_first = condition.is_plain and value == typed.required(condition.name)
+        if condition.name == "tag" and condition.is_plain:
+            filters = replace(filters, tags=tuple(dict.fromkeys((*filters.tags, value))))
+        elif condition.name == "since" and is_first:
+            filters = replace(filters, since=checked_moment(value, now))
+            since = value
+        elif condition.type.field and is_first:
+            chosen: dict[str, Any] = {condition.type.field: value}
+            filters = replace(filters, only_texts=filters.only_texts and condition.name != "kind", **chosen)
+        else:
+            filters = replace(filters, conditions=(*filters.conditions, str(condition)))
+    return replace(params, words="", filters=filters, since=since)

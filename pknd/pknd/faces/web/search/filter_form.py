@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import NamedTuple
 
 from pkn_protocol.control.collections import TreeRequest
-from pkn_protocol.control.people import Person
+from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.records.paths import MAX_FOLDER_DEPTH, TOP, trail, typed_path
+from pkn_protocol.search.filter_types import Condition, ValueType
+from pkn_protocol.search.typed_query import read_conditions
 from pknd.faces.web.face import Face, KnownPeople
 from pknd.faces.web.search.addresses import SearchParams
+from pknd.social.trust.audiences import audience_label
 from pknd.storage.store.records.folders.trees import Folder
 from pknd.storage.store.records.items.places import name_sort_key
 
 _MAX_FOLDERS = 200
+_MAX_FRIENDS = 30
+"""Limit on the friends whose folders are offered. Choosing a person offers that person's folders."""
 _AUDIENCES = {"private": "Private notes", "trusted": "Notes for friends", "public": "Public notes"}
 _KINDS = {
     "": "Any kind",
@@ -21,6 +27,7 @@ _KINDS = {
     "question": "Questions",
     "bookmark": "Bookmarks",
 }
+_ORDERS = {"": "Best first", "newest": "Newest first"}
 _REACHES = {"": "Other computers too", "here": "Only this computer"}
 
 
@@ -44,7 +51,7 @@ class FilterList(NamedTuple):
 async def filter_lists(face: Face, params: SearchParams, known_people: KnownPeople) -> list[FilterList]:
     filters = params.filters
     author = chosen_author(params, known_people)
-    folders = dict(await _folder_choices(face, params))
+    folders = dict(await _folder_choices(face, params, known_people))
     kinds = dict(_KINDS)
     if filters.kind:
         kinds.setdefault(filters.kind, f"{filters.kind.capitalize()}s")
@@ -56,9 +63,35 @@ async def filter_lists(face: Face, params: SearchParams, known_people: KnownPeop
         ),
         FilterList("kind", "Kind", kinds, params.kind_choice),
         FilterList("only", "Where to search", _REACHES, "here" if params.local_only else None),
-        FilterList("since", "Time", dict(params.time_choices()), params.since),
     ]
+    if params.words:
+        lists.append(FilterList("sort", "Order", _ORDERS, "newest" if params.is_sorted_by_date else None))
     return [filter_list for filter_list in lists if len(filter_list.options) > 1]
+
+
+def further_filters(face: Face, params: SearchParams, known_people: KnownPeople) -> dict[str, str]:
+    """Map the labels of the filters that have no list to the URLs of the search without them."""
+    addresses = {}
+    if params.since:
+        addresses[f"since:{params.since.partition('T')[0]}"] = params.address(since=None)
+    for text in params.filters.conditions:
+        label = " ".join(
+            _label_condition(face, condition, known_people) for condition in read_conditions([text])
+        )
+        addresses[label] = params.address_without_condition(text)
+    return addresses
+
+
+def _label_condition(face: Face, condition: Condition, known_people: KnownPeople) -> str:
+    """Write a condition with names in place of the keys and ids that a saved search has."""
+
+    def name_of(value: str) -> str:
+        if condition.type.value_type is ValueType.AUDIENCE:
+            return audience_label(face.social.people.view, value)
+        person = known_people[value] if condition.type.value_type is ValueType.PERSON else None
+        return known_people.display_name(person) if person else value
+
+    return str(replace(condition, values=tuple(map(name_of, condition.values))))
 
 
 def chosen_author(params: SearchParams, known_people: KnownPeople) -> Person | None:
@@ -87,20 +120,31 @@ def _people_labels(known_people: KnownPeople, author: Person | None) -> dict[str
     return labels
 
 
-async def _folder_choices(face: Face, params: SearchParams) -> list[tuple[str, str]]:
+def _searched_trees(face: Face, params: SearchParams, known_people: KnownPeople) -> list[TreeRequest]:
+    """List the trees of folders that a search covers: friends', the user's own, and teams'."""
+    teams = face.library.collections.circle_names()
+    if params.team in teams:
+        return [TreeRequest(params.team)]
+    author = chosen_author(params, known_people)
+    friends = [person for person in known_people.people if person.trust is Trust.TRUSTED][:_MAX_FRIENDS]
+    trees = [TreeRequest(author=person.id) for person in ([author] if author else friends)]
+    if author is None:
+        trees.append(TreeRequest())
+    return trees if params.team else [*trees, *map(TreeRequest, teams)]
+
+
+async def _folder_choices(
+    face: Face, params: SearchParams, known_people: KnownPeople
+) -> list[tuple[str, str]]:
     """List the folders that the search's folder filter offers, as paths and labels.
 
     These are the top-level folders, and the subfolders of the chosen folder and of each folder above it.
     """
     collections = face.library.collections
     labels = dict[str, str]()
-    teams: list[str | None] = [
-        name for name in collections.circle_names() if params.filters.circle in (None, name)
-    ]
+    trees = _searched_trees(face, params, known_people)
     paths = trail(typed_path(params.filters.folder or TOP))[:MAX_FOLDER_DEPTH]
-    tree_requests = [
-        TreeRequest(team, folder=path, limit=_MAX_FOLDERS) for team in teams or [None] for path in paths
-    ]
+    tree_requests = [replace(tree, folder=path, limit=_MAX_FOLDERS) for tree in trees for path in paths]
     for level in filter(None, await collections.list_folders(tree_requests)):
         labels |= {child.path: child.label for child in level.children if isinstance(child, Folder)}
     labels = {path: path.rpartition("/")[2] for path in paths[1:]} | labels

@@ -8,6 +8,7 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.query import QueryRequest, Scope
+from pkn_protocol.search.typed_query import as_text
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, form_field, query_number, redirect_to
 from pknd.faces.web.news.inbox import is_seen_by_user, recount_unread
@@ -59,7 +60,7 @@ async def _show_search(request: web.Request) -> web.StreamResponse:
         near=known_people,
         unmarked_audience=unmarked_audience,
         askable=audience_choices(results.result.askable, known_people),
-        params=SearchParams(search.query, search.filters, format_moment(search.filters.since)),
+        params=SearchParams(as_text(search.query), search.filters, format_moment(search.filters.since)),
     )
 
 

@@ -12,7 +12,6 @@ from yarl import URL
 from pkn_protocol import amounts
 from pkn_protocol.control.query import Hit, QueryResult
 from pkn_protocol.control.summaries import ItemSummary
-from pkn_protocol.search.guessed_filters import find_author_guess
 from pkn_protocol.search.weak_hits import describe_missing_words, words_missing_in_all
 from pkn_protocol.values import value_class
 from pknd.faces.web.common.advice import StepLink
@@ -141,12 +140,6 @@ class SearchPage:
         return "" if self.result.unquoted else self.result.hint
 
     @property
-    def author_link(self) -> StepLink | None:
-        """The search that a word such as `from:Ben` may have meant."""
-        guess = find_author_guess(self.params.words)
-        return StepLink(f"author:{guess.person}", self.params.address(q=guess.query)) if guess else None
-
-    @property
     def more_link(self) -> StepLink | None:
         if self.cursor:
             return StepLink("Older ones", self.params.address(after=self.cursor))
@@ -182,7 +175,7 @@ class SearchPage:
             )
         if params.is_narrowed:
             consequence = "without the filters"
-            if params.filters.circle and not params.local_only:
+            if params.team and not params.local_only:
                 consequence += ", so friends and colleagues may see your words"
             searches.append(WiderSearch("Look everywhere", params.address_without_filters(), consequence))
         if self.search_of_strangers:

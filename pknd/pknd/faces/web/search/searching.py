@@ -25,13 +25,16 @@ from pkn_protocol.control.query import (
 )
 from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.search.filter_types import FILTER_TYPES
+from pkn_protocol.search.newest import newest_first
+from pkn_protocol.search.typed_query import read_query
 from pkn_protocol.search.weak_hits import with_weak_marks
 from pkn_protocol.text.normal import normal_form
 from pknd.faces.web.face import FACE, IN_PLACE_HEADER, Face, form_field, query_number, redirect_to
 from pknd.faces.web.questions.asking import audience_choices
 from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.search.addresses import DEFAULT_HIT_LIMIT, SHOW_MORE_HIT_LIMIT, parse_params
-from pknd.faces.web.search.filter_form import filter_lists
+from pknd.faces.web.search.filter_form import filter_lists, further_filters
 from pknd.faces.web.search.page import SearchPage
 from pknd.faces.web.search.rows import result_rows, usual_audience
 from pknd.faces.web.search.typing_help import may_end_mid_word
@@ -79,9 +82,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
     peer_names = (
         ()
         if is_local
-        else face.finding.queries.choose_recipients(scope, filters.circle).likely_recipient_names(
-            params.words
-        )
+        else face.finding.queries.choose_recipients(scope, params.team).likely_recipient_names(params.words)
     )
     wait_ms = min(1000 * query_number(request.query, "wait"), MAX_TIMEOUT_MS) or DEFAULT_TIMEOUT_MS
     # A browser gets this disk's results at once, and its script then asks for the rest.
@@ -97,6 +98,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
             leads=not is_live,
             timeout_ms=wait_ms,
             as_typed=params.as_typed,
+            newest_first=params.is_sorted_by_date,
         )
         query_request = filters.applied_to(query_request)
         run_query = partial(_run_query, face, _choose_ordering(request, is_browser=is_browser))
@@ -106,7 +108,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
             if filters.only_texts and filters.kind is None
             else search(query_request)
         )
-        if params.kind_choice is None and params.limit == DEFAULT_HIT_LIMIT:
+        if params.kind_choice is None and params.limit == DEFAULT_HIT_LIMIT and not params.is_sorted_by_date:
             result, has_more = await _limit_pictures(search, query_request, result)
         # The list may have been merged from several searches.
         result = replace(result, hits=with_weak_marks(result.hits))
@@ -150,6 +152,8 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         near=known_people,
         unmarked_audience=unmarked_audience,
         filter_lists=await filter_lists(face, params, known_people),
+        further_filters=further_filters(face, params, known_people),
+        filter_types=FILTER_TYPES.values(),
         askable=audience_choices(result.askable if result else (), known_people),
         model=await face.finding.queries.suggest_model() if result and result.meaning_may_help else "",
         model_bytes=MODEL_BYTES,
@@ -176,7 +180,7 @@ async def _save_search(request: web.Request) -> web.StreamResponse:
     labels = [filters.circle, (filters.folder or "").rpartition("/")[2]]
     labels += [value for _, value in other_filters.as_options(since=params.since)]
     suffix = "".join(f", {label}" for label in labels if label)[: WATCH_NAME_CHARS // 2]
-    name = words[: WATCH_NAME_CHARS - len(suffix)] + suffix
+    name = words.lstrip("- ")[: WATCH_NAME_CHARS - len(suffix)] + suffix
     await face.finding.news.save_search(name, filters.applied_to(WatchRequest(words)))
     return redirect_to("/watched#searches")
 
@@ -253,7 +257,10 @@ async def _search_text_kinds(search: _SearchFunction, query_request: QueryReques
     best_result = max(results, key=lambda result: (bool(result.hits), not result.corrected))
     hits = [hit for result in results if result.corrected == best_result.corrected for hit in result.hits]
     asked_peers = tuple(sorted({name for result in results for name in result.asked}))
-    hits = sorted(hits, key=lambda hit: -hit.score)[: query_request.limit]
+    hits.sort(key=lambda hit: -hit.score)
+    if query_request.newest_first:
+        hits = list(newest_first(hits))
+    hits = hits[: query_request.limit]
     return replace(
         best_result, asked=asked_peers, hits=tuple(hits), ordering=any(result.ordering for result in results)
     )
@@ -321,7 +328,8 @@ async def _show_tags(request: web.Request) -> web.StreamResponse:
 async def _show_experts(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     experts = await face.finding.expert_search.find_experts(WhoRequest(request.query.get("q", "")))
-    askable = face.finding.queries.choose_recipients(Scope.LOCAL, None).askable_audiences()
+    typed = read_query(experts.query)
+    askable = face.finding.queries.choose_recipients(Scope.LOCAL, typed.required("team")).askable_audiences()
     known_people = await face.known_people()
     choices = audience_choices(askable, known_people)
-    return face.render(request, "who.html", experts=experts, askable=choices, near=known_people)
+    return face.render(request, "who.html", experts=experts, typed=typed, askable=choices, near=known_people)

@@ -28,7 +28,8 @@ from pkn_protocol.search.experts import (
     take_near_best,
 )
 from pkn_protocol.search.names import Name, best_name
-from pkn_protocol.search.query import BadQuery, Query, parse_query, straighten_quotes
+from pkn_protocol.search.query import BadQuery, Query, parse_query
+from pkn_protocol.search.quotes import straighten_quotes
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics, corrected_mean_length
 from pknd.finding.search.matching.accents import with_accent_variants

@@ -14,8 +14,8 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.experts import SUGGESTION_LANGUAGE
-from pkn_protocol.search.filters import split_filters
-from pkn_protocol.search.query import MAX_QUERY_CHARS, BadQuery, wanted_text
+from pkn_protocol.search.query import wanted_text
+from pkn_protocol.search.typed_query import MAX_QUERY_CHARS
 from pkn_protocol.text.languages import primary
 from pknd.base.tasks import Tasks, run_with_restarts
 from pknd.base.wakeup import Wakeup
@@ -93,18 +93,14 @@ class MeaningSearch:
         return self._session
 
     async def embed_query(self, query: str) -> tuple[QueryEmbedding | None, str]:
-        """Embed a query's words, without its excluded words and without filters such as `tag:x`.
+        """Embed a query's words, without the excluded ones. `query` has no filters.
 
         Return (embedding, "") on success, and (None, reason) if the model fails or is not ready. Return
         (None, "") if search by meaning is off or does not apply to the query.
         """
         if self._session is None or len(query) > MAX_QUERY_CHARS:
             return None, ""
-        try:
-            text = wanted_text(split_filters(query)[0])
-        except BadQuery:
-            # The search by words reports it.
-            return None, ""
+        text = wanted_text(query)
         # The beginning of a word has no meaning.
         if all(word.endswith("*") for word in text.split()):
             return None, ""

@@ -24,7 +24,7 @@ from pknd.finding.search.matching.full_texts import load_term_vector
 from pknd.finding.search.matching.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.local import LocalHit, is_withheld, rank_hit
 from pknd.finding.search.matching.outsiders import OutsiderRanker
-from pknd.finding.search.matching.query_filters import find_obsolete_ids, passes_filter
+from pknd.finding.search.matching.query_filters import find_obsolete_ids
 from pknd.finding.search.matching.ratings import Ratings
 from pknd.finding.search.matching.signals import OwnStatistics, score_received_hit
 from pknd.finding.search.matching.texts import FIRST_READ_BYTES, TextLoader, is_searchable, no_text
@@ -35,7 +35,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.versions import PUBLIC_SCOPE
-from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.records.lookup import StoredRecord, get_record, passes_filter
 from pknd.storage.store.sources.web_pages import web_page_stems
 
 _CLAIM_SIGNAL = "peer"
@@ -251,7 +251,7 @@ class _Scorer:
         """Return a hit with its text score, or None if it fails the filters, words or phrases."""
         db = self._db
         state = self._state
-        if not passes_filter(state.filters, stored.record):
+        if not passes_filter(self._db, state.filters, stored.record):
             return None
         text_of = state.text_of if stored.rowid else no_text
         rank = self._claimed_rank(stored.record, claim) if claim else self._rank_by_words(stored, text_of)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Iterable, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from dataclasses import fields, replace
 from hashlib import blake2b
 from typing import Any
@@ -17,9 +17,18 @@ from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.model import Device, Item, Record
 from pkn_protocol.search.budget import Budget
+from pkn_protocol.search.filter_types import (
+    MAX_FILTER_VALUE_BYTES,
+    MAX_FILTER_VALUES,
+    Condition,
+    ValueType,
+)
 from pkn_protocol.search.passages import Line, Passage, to_one_line
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.typed_query import (
+    read_conditions,
+)
 from pkn_protocol.text.whole import heard
 from pkn_protocol.values import value_class
 from pknd.finding.search.passages.sections import with_page_number, with_timestamp
@@ -32,6 +41,8 @@ from pknd.storage.store.records.lookup import ItemFilter, get_record
 
 _SEEN_HASH_PERSONALISATION = b"pkn query seen 1"
 _MAX_HIGHLIGHTS = 32
+MAX_ANSWER_HITS = 50
+"""The most hits that a peer gives from its own index. An asker who must filter them itself asks for all."""
 
 
 @value_class
@@ -96,7 +107,7 @@ def build_ask_message(
         excluded_phrases=query.excluded_phrases,
         documents=statistics.documents,
         mean_length=int(statistics.mean_length),
-        limit=limit,
+        limit=max(limit, MAX_ANSWER_HITS) if filters.conditions or filters.folder else limit,
         nodes=budget.nodes,
         most_bytes=budget.bytes,
         hops=budget.hops,
@@ -105,13 +116,46 @@ def build_ask_message(
         public=filters.audience == PUBLIC,
         seen=seen[: m.MAX_SEEN_DEVICES],
         elastic=elastic,
-        **_sent_filters(filters),
+        filters=_spell_public_conditions(filters.conditions),
+        **_sent_filters(_with_date_bounds(filters)),
     )
 
 
 def filters_of(ask: m.Ask, now: int) -> ItemFilter:
     """Return the filters of a peer's search request."""
-    return ItemFilter(now=now, only_author_tags=True, **_sent_filters(ask))
+    conditions = _read_peer_conditions(ask.filters)
+    return ItemFilter(now=now, only_author_tags=True, conditions=conditions, **_sent_filters(ask))
+
+
+def _may_be_sent(condition: Condition) -> bool:
+    return not condition.type.is_private and condition.type.value_type is not ValueType.MOMENT
+
+
+def _spell_public_conditions(conditions: Iterable[Condition]) -> tuple[str, ...]:
+    texts = map(str, filter(_may_be_sent, conditions))
+    return tuple(text for text in texts if len(text.encode()) <= MAX_FILTER_VALUE_BYTES)
+
+
+def _read_peer_conditions(texts: Iterable[str]) -> tuple[Condition, ...]:
+    """Read the conditions that a peer may set. The asker applies the others, such as a later release's."""
+    conditions: list[Condition] = []
+    for text in texts:
+        with suppress(ValueError):
+            conditions += filter(_may_be_sent, read_conditions([text]))
+    value_count = sum(len(condition.values) for condition in conditions)
+    return tuple(conditions) if value_count <= MAX_FILTER_VALUES else ()
+
+
+def _with_date_bounds(filters: ItemFilter) -> ItemFilter:
+    """Repeat `before:` and `after:` in the bounds that older peers know. These include the date itself."""
+    for condition in filters.conditions:
+        if condition.type.value_type is not ValueType.PERIOD:
+            continue
+        if (condition.name == "after") != condition.is_negated:
+            filters = replace(filters, dated_from=filters.dated_from or min(condition.values))
+        elif len(condition.values) == 1:
+            filters = replace(filters, dated_until=filters.dated_until or condition.values[0])
+    return filters
 
 
 def _sent_filters(source: ItemFilter | m.Ask) -> dict[str, Any]:

@@ -23,7 +23,13 @@ from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader, is_searchable
 from pknd.finding.search.passages.hit_passages import matching_passages
 from pknd.finding.search.peers.forwarding import Forwarder
-from pknd.finding.search.peers.peer_query import build_answer_hit, filters_of, query_of, trim_to_budget
+from pknd.finding.search.peers.peer_query import (
+    MAX_ANSWER_HITS,
+    build_answer_hit,
+    filters_of,
+    query_of,
+    trim_to_budget,
+)
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import TRUSTED
@@ -31,7 +37,6 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.catalogue import DocumentGroup
 
-_MAX_ANSWER_HITS = 50
 _DocsByCorrection = Mapping[tuple[str, str], Container[int]]
 """For each (typed word, correction), the documents that have the corrected word."""
 
@@ -108,7 +113,7 @@ class Responder:
 def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[AuthorId] = ()) -> LocalAnswer:
     """Find the hits for a peer's query. `leads` are the authors whose summaries may answer without a text."""
     filters = filters_of(ask, now)
-    limit = min(ask.limit, _MAX_ANSWER_HITS)
+    limit = min(ask.limit, MAX_ANSWER_HITS)
     query_text = _text_of_query(ask)
     try:
         parsed_query = matcher.parse_query(query_text, filters, limit, as_typed=ask.as_typed, is_remote=True)

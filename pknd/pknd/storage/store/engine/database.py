@@ -17,6 +17,7 @@ from pknd.base import (
 )
 from pknd.storage.store.engine.backups import make_backup
 from pknd.storage.store.engine.corruption import check_integrity
+from pknd.storage.store.engine.functions import add_functions
 from pknd.storage.store.engine.migration import MIGRATIONS, count_applied_migrations, migrate
 from pknd.storage.store.engine.readers import BUSY_TIMEOUT_MS
 from pknd.storage.store.engine.replacement import finish_replacing
@@ -78,6 +79,7 @@ def open_database(
             path.touch(mode=0o600)
         connection = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
         try:
+            add_functions(connection)
             _configure_and_migrate(connection, path, now())
         except BaseException:
             connection.close()

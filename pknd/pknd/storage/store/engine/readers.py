@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from pknd.storage.store.engine.corruption import CorruptionState
+from pknd.storage.store.engine.functions import add_functions
 from pknd.storage.store.errors import StoreReplaced
 
 T = TypeVar("T")
@@ -34,6 +35,7 @@ def open_reader(path: Path) -> sqlite3.Connection:
         connection.execute(f"PRAGMA cache_size = -{_READER_CACHE_KIB}")
         connection.execute("PRAGMA temp_store = MEMORY")
         connection.execute("PRAGMA query_only = ON")
+        add_functions(connection)
     except sqlite3.Error:  # a damaged schema
         connection.close()
         raise

@@ -82,7 +82,7 @@ def search_by_number(db: sqlite3.Connection, number: int) -> StoredSearch | None
 
 def _decode_filters(text: str) -> Filters:
     values = json.loads(text)
-    return Filters(**values | {"tags": tuple(values["tags"])})
+    return Filters(**values | {name: tuple(values.get(name, ())) for name in ("tags", "conditions")})
 
 
 def add_search(

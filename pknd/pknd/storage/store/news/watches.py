@@ -8,6 +8,10 @@ from dataclasses import asdict, fields
 from typing import Any
 
 from pkn_protocol.control.filters import FILTER_NAMES
+from pkn_protocol.search.filters import split_filters
+from pkn_protocol.search.typed_query import (
+    read_conditions,
+)
 from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.news.arrivals import last_arrival_seq
@@ -32,6 +36,12 @@ class SavedWatch:
     number: int = 0
     sections: bool = False
     """Whether the search also covers its team's sections (restricted parts), including later ones."""
+    words: str | None = None
+    """The words of `query`. None stands for those that `split_filters` finds, as all releases do."""
+
+    @property
+    def search_words(self) -> str:
+        return split_filters(self.query)[0] if self.words is None else self.words
 
 
 # The columns of the table `watch` have the names of the fields of `SavedWatch` and of its `filters`.
@@ -57,6 +67,7 @@ def save_watch(db: sqlite3.Connection, watch: SavedWatch) -> None:
     """Save a search for future arrivals. Its name must be unused."""
     values = asdict(watch.filters) | asdict(watch)
     values |= {"tags": json.dumps(watch.filters.tags), "after": last_arrival_seq(db), "number": None}
+    values["conditions"] = json.dumps([str(condition) for condition in watch.filters.conditions])
     db.execute(f"INSERT INTO watch ({_COLUMNS}) VALUES (:{', :'.join(_COLUMN_NAMES)})", values)  # noqa: S608
 
 
@@ -74,6 +85,7 @@ def remove_watch(db: sqlite3.Connection, name: str) -> None:
 def _watch_from_row(row: tuple[Any, ...]) -> SavedWatch:
     values = dict(zip(_COLUMN_NAMES, row, strict=True))
     values["tags"] = tuple(json.loads(values["tags"]))
+    values["conditions"] = read_conditions(json.loads(values["conditions"]))
     values |= {flag: bool(values[flag]) for flag in ("sections", "only_texts")}
     filters = ItemFilter(**{name: values.pop(name) for name in _FILTER_COLUMNS})
     return SavedWatch(filters=filters, **values)

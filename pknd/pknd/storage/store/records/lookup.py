@@ -2,23 +2,35 @@
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.kinds import TEXT_KINDS
-from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
+from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS, REFUSED_AHEAD_MS
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
-from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Record
+from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Item, Record
+from pkn_protocol.search.filter_types import (
+    Condition,
+)
 from pkn_protocol.values import value_class
+from pknd.storage.store.records.item_facts import (
+    TAGGINGS,
+    Clause,
+    Facts,
+    condition_clause,
+    filter_clause,
+    received_facts,
+    stored_facts,
+)
 from pknd.storage.store.records.items.audience_changes import earlier_items, redirect_notice_of
 from pknd.storage.store.records.items.links import LINKS_TO_ITEM
 from pknd.storage.store.records.visibility import (
     by_colleague_sql,
     by_known_sql,
-    in_circle_sql,
     introduced_sql,
     listed_clauses,
     no_attachment_sql,
@@ -32,7 +44,6 @@ from pknd.storage.store.records.visibility import (
     visible_sql,
 )
 from pknd.storage.store.rows import select_from_values
-from pknd.storage.store.settings import OWNER_SQL
 
 MAX_RECORDS_PER_SHORT_ID = 4
 """Limit on the records returned for one short id of an author. Collisions only happen on purpose."""
@@ -43,20 +54,6 @@ The corrected record is then refused. The margin is wide, since ordinary clock s
 refused.
 """
 ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
-
-
-def own_date_sql(alias: str = "record") -> str:
-    """Return SQL for the date that a record states for its item, or else the record's time."""
-    return f"coalesce({alias}.dated, {alias}.time)"
-
-
-def _calendar_day_sql(alias: str) -> str:
-    """Return SQL for the calendar day of `own_date_sql`, in local time.
-
-    A date without a time is stored as midnight in UTC, and counts as the same day in every time zone.
-    """
-    zone = f"iif({alias}.dated % 86400000 = 0, '+0 days', 'localtime')"
-    return f"date({own_date_sql(alias)} / 1000, 'unixepoch', {zone})"
 
 
 @value_class
@@ -75,17 +72,6 @@ class StoredRecord:
     """The tag of the circle key with which the record is sealed. It is empty for a public record."""
 
 
-_TAGGINGS = (
-    "record AS said JOIN tag ON tag.record = said.rowid"  # noqa: S608
-    " WHERE said.kind = 'tagging' AND said.shown"
-    " AND (said.author IN (SELECT author FROM person WHERE trust = 'trusted')"
-    f" OR {in_circle_sql('said')}"
-    f" OR said.author = {OWNER_SQL})"
-)
-"""SQL for the tags that the user, trusted people and members of a circle have given to items.
-
-Tags by anybody else are ignored, since such people could give every tag to every item.
-"""
 COLUMNS = "record.rowid, record.block, record.received, record.head, record.shown, record.scope"
 RecordRow: TypeAlias = tuple[int, bytes, int, int, int, bytes]
 
@@ -235,6 +221,7 @@ class ItemFilter:
     - `strangers`: authors whose items are left out unless introduced. `passers_by`: only those items instead.
     - `leads`: include the items of leads, as only a query does.
     - `only_texts`: only pages and notes.
+    - `conditions`: further typed filters, with keys, ids and dates in place of names and ages.
     """
 
     tags: tuple[str, ...] = ()
@@ -259,6 +246,7 @@ class ItemFilter:
     in_transit: bool = False
     leads: bool = False
     only_texts: bool = False
+    conditions: tuple[Condition, ...] = ()
 
 
 def filter_clauses(item_filter: ItemFilter, alias: str = "record") -> tuple[str, list[object]]:
@@ -267,9 +255,6 @@ def filter_clauses(item_filter: ItemFilter, alias: str = "record") -> tuple[str,
     `alias` is the query's name for the table `record`.
     """
     clauses, values = listed_clauses(alias, item_filter.now, leads=item_filter.leads)
-    if item_filter.author is not None:
-        clauses.append(f"{alias}.author = ?")
-        values.append(item_filter.author)
     if item_filter.strangers:
         placeholders = ", ".join("?" * len(item_filter.strangers))
         is_passer_by = f"({alias}.author IN ({placeholders}) AND NOT {introduced_sql(alias)})"
@@ -281,32 +266,6 @@ def filter_clauses(item_filter: ItemFilter, alias: str = "record") -> tuple[str,
         values += [item_filter.owner] * 2
     if item_filter.one_per_item:
         clauses.append(f"EXISTS (SELECT 1 FROM item_state WHERE item_state.record = {alias}.rowid)")  # noqa: S608
-    if item_filter.kind is not None:
-        clauses.append(f"{alias}.kind = ?")
-        values.append(item_filter.kind)
-    if item_filter.only_texts:
-        clauses.append(f"+{alias}.kind IN ({', '.join('?' * len(TEXT_KINDS))})")
-        values += TEXT_KINDS
-    if item_filter.since is not None:
-        clauses.append(f"{alias}.time >= ?")
-        values.append(item_filter.since)
-    for operator, date_bound in ((">=", item_filter.dated_from), ("<=", item_filter.dated_until)):
-        if date_bound is not None:
-            clauses.append(f"substr({_calendar_day_sql(alias)}, 1, {len(date_bound)}) {operator} ?")
-            values.append(date_bound)
-    if item_filter.audience == "public":
-        clauses.append(f"{alias}.scope = x''")
-    elif item_filter.audience == "sealed":
-        clauses.append(f"{alias}.scope <> x''")
-    elif item_filter.audience is not None:
-        clauses.append(f"{alias}.audience IN (?{', ?' * len(item_filter.sections)})")
-        values += [item_filter.audience, *item_filter.sections]
-    if item_filter.folder is not None:
-        clauses.append(
-            f"EXISTS (SELECT 1 FROM item_state AS placed WHERE placed.item = {alias}.item"  # noqa: S608
-            " AND placed.folder >= ? AND placed.folder < ?)"
-        )
-        values += [item_filter.folder + "/", item_filter.folder + "0"]
     if item_filter.known_askers:
         clauses.append(f"{alias}.kind = 'question' AND ({by_known_sql(alias)} OR {by_colleague_sql(alias)})")
     if not item_filter.attachments:
@@ -317,21 +276,61 @@ def filter_clauses(item_filter: ItemFilter, alias: str = "record") -> tuple[str,
         clauses.append(f"{alias}.audience IS NOT 'private'")
     if not item_filter.feeds:
         clauses.append(no_feed_entry_sql(alias))
-    for tag in item_filter.tags:
-        # Tags nest by "/", and a tag includes its descendants.
-        casefolded_tag = tag.casefold()
-        tag_values = [casefolded_tag, casefolded_tag + "/", casefolded_tag + "0"]
-        tag_matches = "(tag.tag = ? OR (tag.tag >= ? AND tag.tag < ?))"
-        clause = f"EXISTS (SELECT 1 FROM tag WHERE tag.record = {alias}.rowid AND {tag_matches})"  # noqa: S608
-        if item_filter.only_author_tags:
-            clauses.append(clause)
-            values += tag_values
-        else:
-            clauses.append(
-                f"({clause} OR {alias}.item IN (SELECT said.item FROM {_TAGGINGS} AND {tag_matches}))"  # noqa: S608
-            )
-            values += tag_values * 2
+    facts = stored_facts(alias, only_author_tags=item_filter.only_author_tags)
+    for clause, parameters in _chosen_clauses(item_filter, alias, facts):
+        clauses.append(clause)
+        values += parameters
     return " AND ".join(clauses), values
+
+
+def passes_filter(db: sqlite3.Connection, item_filter: ItemFilter, record: Record) -> bool:
+    """Tell whether a peer's hit, stored or not, passes the filters that the user chose."""
+    item = record.body
+    has_expired = record.expires is not None and record.expires <= item_filter.now
+    is_valid = record.understood and not has_expired and record.time <= item_filter.now + MAX_AHEAD_MS
+    if not is_valid or not isinstance(item, Item):
+        return False
+    clauses = list(_chosen_clauses(item_filter, "hit", received_facts("hit")))
+    if not clauses:
+        return True
+    row = {name: getattr(record, name) for name in ("author", "kind", "time", "dated", "audience", "block")}
+    row |= {
+        "item": record.item_id,
+        "scope": (record.audience or "").encode(),
+        "folder": f"{(item.path or '').rstrip('/')}/",
+        "title": item.title,
+        "name": item.name,
+        "tags": json.dumps([tag.casefold() for tag in item.tags]),
+    }
+    columns = ", ".join(f"? AS {name}" for name in row)
+    condition = " AND ".join(clause for clause, _ in clauses)
+    values = [*row.values(), *(value for _, parameters in clauses for value in parameters)]
+    return bool(db.execute(f"SELECT 1 FROM (SELECT {columns}) AS hit WHERE {condition}", values).fetchone())  # noqa: S608
+
+
+def _chosen_clauses(item_filter: ItemFilter, alias: str, facts: Facts) -> Iterator[Clause]:
+    """Yield the conditions that a user can choose. They judge stored items and peers' hits alike."""
+    for name in ("author", "kind", "since"):
+        if (value := getattr(item_filter, name)) is not None:
+            yield filter_clause(facts, name, value)
+    if item_filter.only_texts:
+        yield f"+{alias}.kind IN ({', '.join('?' * len(TEXT_KINDS))})", [*TEXT_KINDS]
+    for name, bound in (("before", item_filter.dated_from), ("after", item_filter.dated_until)):
+        if bound is not None:
+            yield filter_clause(facts, name, bound, is_negated=True)
+    if item_filter.audience == "public":
+        yield f"{alias}.scope = x''", []
+    elif item_filter.audience == "sealed":
+        yield f"{alias}.scope <> x''", []
+    elif item_filter.audience is not None:
+        sections = item_filter.sections
+        yield f"{alias}.audience IN (?{', ?' * len(sections)})", [item_filter.audience, *sections]
+    if item_filter.folder is not None:
+        yield f"instr({facts['folder']}, ?) = 1", [item_filter.folder + "/"]
+    for tag in item_filter.tags:
+        yield filter_clause(facts, "tag", tag.casefold())
+    for condition in item_filter.conditions:
+        yield condition_clause(facts, condition)
 
 
 def list_items(
@@ -490,7 +489,7 @@ def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -
             "SELECT tag, count(*) AS n FROM ("  # noqa: S608
             f"SELECT tag.tag, {by_known_sql()} AS known FROM tag JOIN record ON record.rowid = tag.record"
             f" WHERE {is_shown_sql}"
-            f" UNION ALL SELECT tag, 1 FROM (SELECT DISTINCT tag.tag, said.item FROM {_TAGGINGS}) AS other"
+            f" UNION ALL SELECT tag, 1 FROM (SELECT DISTINCT tag.tag, said.item FROM {TAGGINGS}) AS other"
             f" WHERE EXISTS (SELECT 1 FROM record WHERE record.item = other.item AND {is_shown_sql})"
             " AND NOT EXISTS (SELECT 1 FROM record JOIN tag ON tag.record = record.rowid"
             f" WHERE record.item = other.item AND {is_shown_sql} AND tag.tag = other.tag)"

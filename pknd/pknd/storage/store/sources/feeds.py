@@ -14,7 +14,8 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import RECOGNISED_MARK as WORDS
 from pkn_protocol.values import value_class
 from pknd.formats.media.feed_facts import MAX_ENTRIES
-from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, own_date_sql
+from pknd.storage.store.records.item_facts import own_date_sql
+from pknd.storage.store.records.lookup import ItemFilter, filter_clauses
 from pknd.storage.store.rows import select_in, slice_into_batches
 from pknd.storage.store.settings import OWNER_SQL
 

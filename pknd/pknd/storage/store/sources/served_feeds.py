@@ -15,9 +15,11 @@ class StoredServedFeed:
     secret: str
     filter_json: str
     created_at: int
+    first_filters_only: bool
+    """Whether the query is from the time when only `tag:`, `author:`, `kind:` and `since:` were filters."""
 
 
-_COLUMNS = "number, secret, choice, made"
+_COLUMNS = "number, secret, choice, made, first_filters_only"
 
 
 def served_feeds(db: sqlite3.Connection) -> list[StoredServedFeed]:
@@ -35,6 +37,8 @@ def serve_feed(db: sqlite3.Connection, secret: str, filter_json: str, *, now: in
 
     If a feed with the same filter is served already, return that feed, which keeps its address.
     """
+    # The user has typed the query again, so today's syntax applies.
+    db.execute("UPDATE served_feed SET first_filters_only = 0 WHERE choice = ?", (filter_json,))
     row = db.execute(f"SELECT {_COLUMNS} FROM served_feed WHERE choice = ?", (filter_json,)).fetchone()  # noqa: S608
     if row is None:
         row = db.execute(

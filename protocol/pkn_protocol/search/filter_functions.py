@@ -1,0 +1,74 @@
+"""The functions that the tests of `filter_types` call from SQL. `block` is an item's encoded record."""
+
+from __future__ import annotations
+
+import unicodedata
+from collections.abc import Callable
+
+from pkn_protocol.caches import word_cache
+from pkn_protocol.media_types import media_type_for, suffix_for
+from pkn_protocol.records.codec import decode_record
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.paths import TOP
+from pkn_protocol.search.believed import analysed_as
+from pkn_protocol.search.phrases import has_phrases
+from pkn_protocol.search.query import EmptyQuery, Term, parse_query
+from pkn_protocol.text.asked import plain_words
+from pkn_protocol.text.normal import normal_form
+from pkn_protocol.text.whole import whole_stems
+
+_SHARED_LETTERS = 2
+"""The forms of a word begin alike. Looking for that beginning spares decoding most records."""
+
+
+def is_in_folder(path: str | None, folder: str) -> bool:
+    """Tell whether a path, which ends in a slash, lies in a folder. Only "/folder" must be at the top."""
+    names = _folder_key(f"/{folder.strip('/')}/").replace("//", TOP)
+    path = _folder_key(path or TOP)
+    return path.startswith(names) if folder.startswith(TOP) else names in path
+
+
+def title_has(title: str | None, block: bytes, text: str) -> bool:
+    """Tell whether a title has a word in any form, a beginning such as `kil*`, or several words in a row."""
+    words = plain_words(text)
+    if not title or not words or words[0][:_SHARED_LETTERS] not in normal_form(title):
+        return False
+    if text.endswith("*"):
+        return f" {' '.join(words)}" in f" {' '.join(plain_words(title))}"
+    if has_phrases(title, [words]):
+        return True
+    if len(words) > 1 or not isinstance(item := decode_record(block).body, Item):
+        return False
+    lang = analysed_as(item)
+    stems = set(whole_stems(title, lang))
+    terms = _terms_of(text, lang)
+    return bool(terms) and all(not stems.isdisjoint(term.stems) for term in terms)
+
+
+def has_extension(file_name: str | None, block: bytes, extension: str) -> bool:
+    """Tell whether a file's name has an extension. An item without one goes by the type of its content."""
+    suffix = "." + extension.lstrip("*.").lower()
+    if not file_name or "." not in file_name:
+        item = decode_record(block).body
+        if not isinstance(item, Item) or item.payload is None:
+            return False
+        file_name = "file" + suffix_for(item.payload.type)
+    media_type = media_type_for("file" + suffix) or ""
+    # Nobody remembers whether a picture ends in .jpg or .jpeg.
+    is_same_format = media_type.startswith("image/") and media_type == media_type_for(file_name)
+    return is_same_format or file_name.lower().endswith(suffix)
+
+
+def _folder_key(path: str) -> str:
+    return unicodedata.normalize("NFC", path).casefold()
+
+
+@word_cache(maxsize=64)
+def _terms_of(word: str, lang: str) -> tuple[Term, ...]:
+    try:
+        return parse_query(word, [lang]).terms
+    except EmptyQuery:
+        return ()
+
+
+FILTER_FUNCTIONS: tuple[Callable[..., bool], ...] = (is_in_folder, title_has, has_extension)

@@ -1,0 +1,84 @@
+"""Splitting of a typed query into words, phrases and filters (SPEC, Search, The query as typed)."""
+
+from __future__ import annotations
+
+import re
+
+from pkn_protocol.search.filter_types import FILTER_TYPES, Condition
+from pkn_protocol.search.foreign_filters import ForeignFilter, recognise_foreign_filter
+from pkn_protocol.search.quotes import straighten_quotes
+from pkn_protocol.values import dataclass
+
+OPERATORS = ("NOT", "OR", "AND")
+FIRST_FILTERS = ("tag:", "author:", "kind:", "since:")
+"""The filters that every release reads. In this spelling they are filters whatever their value."""
+
+# The quote of 5" opens no phrase.
+_TOKEN = re.compile(r"""[-(]{0,4}\w{1,12}:'[^']*'(?!\w)\S*|(?:(?<![^\W_])"[^"]*"|\S)+""")
+_NAME_AND_VALUE = re.compile(r"([-+!(]{0,4})([A-Za-z_]{2,12}):(.+)")
+_QUOTED_VALUE = re.compile(r"""(["'])(.*)\1([),;.?]*)""")
+_ESCAPE = re.compile(r"^([-+!(]{0,4}[A-Za-z_]{2,12})\\(?=:)|^\\(?=(?:NOT|OR|AND)$)")
+_LOGIN_SHELL = re.compile(r"-[\w/][\w/.-]+[:$#]")
+"""Matches the name with which a login shell begins its errors and prompts, as in `-bash: kubectl: …`."""
+_IS_NEWEST_FIRST = dict.fromkeys(("newest", "new", "date", "recent", "latest"), True) | dict.fromkeys(
+    ("best", "relevance"), False
+)
+
+
+@dataclass(slots=True)
+class Token:
+    """A part of a query between spaces. A quoted phrase is one token."""
+
+    typed: str
+    words: str = ""
+    """What the token adds to the search words."""
+    condition: Condition | None = None
+    newest_first: bool | None = None
+    """The order that the token chooses, if it does."""
+    foreign: ForeignFilter | None = None
+
+    @property
+    def is_phrase(self) -> bool:
+        text = self.words.strip("()")
+        return len(text) > 1 and text[0] == text[-1] == '"'
+
+
+def read_tokens(text: str) -> list[Token]:
+    parts = _TOKEN.findall(" ".join(straighten_quotes(text).split()))
+    has_operators = any(part in OPERATORS for part in parts)
+    return [_read_token(part, has_operators=has_operators) for part in parts]
+
+
+def escape_token(token: Token) -> str:
+    """Spell a token so that it is read as text, and not as a filter or an operator."""
+    if token.typed in OPERATORS:
+        return f"\\{token.typed}"
+    return token.typed if token.words else token.typed.replace(":", "\\:", 1)
+
+
+def _read_token(typed: str, *, has_operators: bool) -> Token:
+    if _LOGIN_SHELL.fullmatch(typed):
+        return Token(typed, typed[1:])
+    match = _NAME_AND_VALUE.fullmatch(typed)
+    if match is None:
+        return Token(typed, _ESCAPE.sub(r"\1", typed))
+    signs, name, rest = match.groups()
+    name = name.lower()
+    value, punctuation = _split_value(rest)
+    if name == "sort" and not signs and value.lower() in _IS_NEWEST_FIRST:
+        return Token(typed, newest_first=_IS_NEWEST_FIRST[value.lower()])
+    if filter_type := FILTER_TYPES.get(name):
+        is_code = ("(" in signs and not has_operators) or punctuation.endswith((",", ";"))
+        # In doubt a name is a filter, since as a word it would go to peers.
+        is_filter = filter_type.accepts(value) and (filter_type.is_private or not is_code)
+        if is_filter or typed.startswith(FIRST_FILTERS):
+            return Token(typed, condition=Condition(name, (value,), "-" in signs or "!" in signs))
+    return Token(typed, typed, foreign=recognise_foreign_filter(name, value))
+
+
+def _split_value(text: str) -> tuple[str, str]:
+    """Split what follows a colon into the value without its quotes, and the punctuation after it."""
+    if quoted := _QUOTED_VALUE.fullmatch(text):
+        return quoted[2], quoted[3]
+    value = text.rstrip(",;" if "(" in text else ",;)") or text
+    return value, text[len(value) :]

@@ -1,0 +1,67 @@
+"""Typed filters beside a release that reads them as words."""
+
+import re
+from urllib.request import urlopen
+
+import pytest
+
+from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
+from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.released import ReleasedNode
+
+pytestmark = pytest.mark.slow
+
+
+def saved_names(node):
+    return {watch["name"] for watch in node.pkn("watch", "list")["watches"]}
+
+
+def test_an_old_computer_keeps_a_new_saved_search_and_runs_it_once_upgraded(tmp_path):
+    desk = Node("Anna", tmp_path)
+    old_laptop = ReleasedNode("Laptop", tmp_path, "0.10.0")
+    with running(desk):
+        for name, words in ("new", "kiln -tag:sold"), ("team", "kiln team:public"), ("plain", "kiln tag:gas"):
+            desk.pkn("watch", "for", words, "--save", name)
+        words = str(desk.control.json(RECOVERY_WORDS, RecoveryWordsRequest())["words"])
+        invitation = desk.pkn("device", "invite", text=words)["invitation"]
+        try:
+            old_laptop.pkn("up", "--join", invitation, "--listen", "127.0.0.1:0", "--no-mdns")
+            wait_for("the plain search", lambda: saved_names(old_laptop) == {"plain"})
+            old_laptop.pkn("watch", "for", "title:oven", "--save", "old")
+            wait_for("the old search", lambda: saved_names(desk) == {"new", "team", "plain", "old"})
+        finally:
+            old_laptop.run("down")
+        with running(laptop := Node("Laptop", tmp_path)):
+            wait_for("all searches", lambda: saved_names(laptop) == {"new", "team", "plain", "old"})
+            conditions = {
+                watch["name"]: watch["conditions"] for watch in laptop.pkn("watch", "list")["watches"]
+            }
+            assert (conditions["new"], conditions["old"]) == (["-tag:sold"], [])
+
+
+def test_a_served_feed_keeps_its_id_and_its_entries(tmp_path):
+    def read_ids(node):
+        with urlopen(node.pkn("feed", "serve", "--list")["feeds"][0]["address"]) as reply:
+            return re.findall(b"<id>([^<]*)", reply.read())
+
+    old = ReleasedNode("Anna", tmp_path, "0.10.0")
+    with running(old):
+        old.publish("# Rota\n\nEmpty the kiln.\n", "--to", "public")
+        old.pkn("feed", "serve", "--query", "author:me title:kiln folder:studio")
+        ids = read_ids(old)
+        refusal = Node("Anna", tmp_path).run("query", "kiln", "team:private")
+        assert refusal.returncode and "restart" in refusal.stderr
+    with running(new := Node("Anna", tmp_path)):
+        assert read_ids(new) == ids and len(ids) == 2
+
+
+def test_the_asker_applies_what_an_old_peer_ignores(tmp_path):
+    anna = Node("Anna", tmp_path)
+    ben = ReleasedNode("Ben", tmp_path, "0.10.0")
+    with running(anna, ben):
+        trust_each_other(anna, ben)
+        anna.connect(ben)
+        for title, tag in ("Former kiln", "sold"), ("New kiln", "gas"):
+            ben.publish(f"# {title}\n", "--to", "public", "--tag", tag)
+        result = anna.pkn("query", "title:kiln", "-tag:sold", "after:2020", "--timeout", "30")
+        assert ([hit["title"] for hit in result["hits"]], result["complete"]) == (["New kiln"], True)
