@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cache
 from itertools import pairwise
 from urllib.parse import unquote
@@ -203,9 +204,10 @@ class _Renderer:
         language = node.info.split(" ")[0] if node.type == "fence" else ""
         text = Text(code)
         if self._use_colour and language and len(code) <= _MAX_HIGHLIGHT_CHARS:
-            from pkn_cli.output.code import highlight_code
+            with suppress(ImportError):  # `pkn doctor` names the library.
+                from pkn_cli.output.code import highlight_code
 
-            text = highlight_code(code, sanitized(language))
+                text = highlight_code(code, sanitized(language))
         # The terminal itself wraps long lines: a command that is copied stays one line.
         return _prefix_lines(
             Text(_CODE_INDENT), Text(_CODE_INDENT), [*text.split("\n", allow_blank=True)], width

@@ -39,14 +39,15 @@ def text_lines(
     return _plain_lines(text, width - indent)
 
 
-def _rendered_lines(text: str, width: int, title: str, targets: Mapping[str, str] | None) -> list[str] | None:
+def _rendered_lines(
+    text: str, width: int, title: str, targets: Mapping[str, str] | None
+) -> Iterator[str] | None:
     try:
         from pkn_cli.output.markdown import render_markdown
-
-        return render_markdown(text, width, title=title, targets=targets)
     except ImportError as error:
         _warn_once(f"texts are not formatted, since a library does not load ({error}); install pkn again")
         return None
+    return render_markdown(text, width, title=title, targets=targets)
 
 
 @cache

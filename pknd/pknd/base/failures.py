@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pknd.base.descriptors import OutOfDescriptors, is_shortage
@@ -11,11 +13,19 @@ from pknd.base.libraries.registry import explain_import_error
 
 def known_cause(error: BaseException) -> DomainError | None:
     """Return the error in the user's words, or None if it is a bug."""
+    # First, since an error that wraps the shortage would blame a file or its permissions.
+    if any(map(is_shortage, _chain_of(error))):
+        return OutOfDescriptors()
     if isinstance(error, DomainError):
         return error
-    if is_shortage(error):
-        return OutOfDescriptors()
     return explain_import_error(error)
+
+
+def _chain_of(error: BaseException | None) -> Iterator[BaseException]:
+    """Yield an error, and those during whose handling it was raised."""
+    while error is not None:
+        yield error
+        error = error.__context__
 
 
 def summarise_error(error: BaseException) -> DomainError:

@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Body, Profile, Record
 from pknd.base.errors import DomainError
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.storage.keys.secrets import read_author_seed, remove_author_secret
+from pknd.storage.keys.secrets import has_author_secret, read_author_seed, remove_author_secret
 from pknd.storage.keys.words import are_words_unseen, fingerprint, mark_words_shown, recovery_words
 from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.settings import STARTED_WITHOUT_NAME
@@ -68,7 +68,7 @@ class Identity:
         return await self._env.store.read(STARTED_WITHOUT_NAME.get) is not None
 
     async def has_secret_on_disk(self) -> bool:
-        return await asyncio.to_thread(read_author_seed, self._keys_folder) is not None
+        return await asyncio.to_thread(has_author_secret, self._keys_folder)
 
     async def rename(self, name: str) -> None:
         """Publish a profile with another name; nothing is written if the name is the same."""

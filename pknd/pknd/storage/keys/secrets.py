@@ -218,6 +218,10 @@ def remove_author_secret(folder: Path) -> None:
     system.sync_path(folder)
 
 
+def has_author_secret(folder: Path) -> bool:
+    return (folder / _AUTHOR_SECRET_FILE).exists()
+
+
 def read_author_seed(folder: Path) -> bytes | None:
     """Read the author's secret seed, or return None if it is not on this machine."""
     path = folder / _AUTHOR_SECRET_FILE
