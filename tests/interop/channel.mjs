@@ -64,8 +64,8 @@ function holderStatistics (value) {
 
 function readHits ({ hits, details }) {
   const found = list(hits, 200).map(([id, score, passage, marks, confirmed]) => ({ type: 'answerhit', id: hex(id.bytes), score, passage, marks, confirmed, detail: null }))
-  for (const { hit, relevance, page = null, seconds = null, corrected, lines, statistics } of list(details, 200)) {
-    found[integer(hit, 0, found.length - 1)].detail = { type: 'hitdetail', relevance: integer(relevance, 0, COUNT), page, seconds, corrected: list(corrected, 3), lines: list(lines, 8), statistics: statistics === undefined ? null : holderStatistics(statistics) }
+  for (const { hit, relevance, page = null, seconds = null, corrected, lines, part, statistics } of list(details, 200)) {
+    found[integer(hit, 0, found.length - 1)].detail = { type: 'hitdetail', relevance: integer(relevance, 0, COUNT), page, seconds, corrected: list(corrected, 3), lines: list(lines, 8), part: list(part, 64).map((gain) => integer(gain, 0, 220)), statistics: statistics === undefined ? null : holderStatistics(statistics) }
   }
   return found
 }

@@ -166,7 +166,7 @@ def _messages() -> list[tuple[str, m.Message]]:
                         "",
                         (),
                         False,
-                        m.HitDetail(9, statistics=m.HolderStatistics(3, 210, (1, 0))),
+                        m.HitDetail(9, statistics=m.HolderStatistics(3, 210, (1, 0)), part=(138, 0)),
                     ),
                 ),
                 1,

@@ -617,6 +617,8 @@ class HitDetail:
     lines: tuple[tuple[int, bool], ...] = ()
     """The start of each line of the hit's passage, and whether the line is code."""
     statistics: HolderStatistics | None = None
+    part: tuple[int, ...] = ()
+    """For each term of the query, its gain in the best part of a long text, in hundredths."""
 
 
 @value_class

@@ -169,9 +169,11 @@ class Hit(ItemSummary):
     missing_words: tuple[str, ...] = ()
     """The query's words that the item is known to lack. Of a long text that is not here, none are known."""
     weak: bool = False
-    """Whether the hit lacks a word and scores far below the best, so that screens fold it away."""
+    """Whether the hit lacks a word or is scattered, and scores far below the best. Screens fold it away."""
     signals: Mapping[str, float] | None = None
     """With `explain`, the amount that each ranking signal has added. Their sum is the factor `text`."""
+    scattered: bool | None = False
+    """Whether a long text has some of the words only far from the others. None if its summary cannot tell."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -269,7 +271,9 @@ class QueryResult:
 
     def looking_offer(self) -> str:
         """Return a clause that names who could still be asked, or "" if there is nobody or a good result."""
-        has_good_hit = any(not (hit.missing_words or hit.by_meaning) for hit in self.hits)
+        has_good_hit = any(
+            hit.scattered is False and not (hit.missing_words or hit.by_meaning) for hit in self.hits
+        )
         if not self.awaitable or (has_good_hit and not self.unquoted):
             return ""
         return f"ask {_join_names(self.awaitable)} later"

@@ -175,10 +175,10 @@ def text_score(
     if not has_words(query, terms, lang):
         return None
     classes = [best_class(term, terms.classes) for term in query.terms]
-    return bm25(classes, terms.length, statistics) + _title_and_tag_bonus(terms.names, query, statistics)
+    return bm25(classes, terms.length, statistics) + title_and_tag_bonus(terms.names, query, statistics)
 
 
-def _title_and_tag_bonus(names: Mapping[int, int], query: Query, statistics: Statistics) -> float:
+def title_and_tag_bonus(names: Mapping[int, int], query: Query, statistics: Statistics) -> float:
     """Return the bonus for matches in an item's name."""
     if query.stems.isdisjoint(names):
         return 0.0
@@ -253,7 +253,7 @@ def full_text_scores(
         scores.append(
             bm25_of(row[:term_count], length, statistics)
             + heading_score
-            + _title_and_tag_bonus(names, query, statistics)
+            + title_and_tag_bonus(names, query, statistics)
         )
     return scores
 

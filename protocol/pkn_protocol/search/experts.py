@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
 import numpy as np
@@ -11,6 +11,10 @@ from numpy.typing import NDArray
 
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.search.best_part import Coverage
+from pkn_protocol.search.names import Name, best_name
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
 
 FADING = 0.7
@@ -35,6 +39,7 @@ MIN_SHARED_WORDS = 2
 
 If the question has fewer words, the note must have them all.
 """
+_FULL_MATCH_SHARE = 0.9
 _TITLE_WEIGHT = 0.7
 _RELEVANCE_WEIGHT = 0.3
 _T = TypeVar("_T")
@@ -98,6 +103,24 @@ def experts(hits: Iterable[tuple[AuthorId, Cid, float]]) -> list[RankedExpert]:
     return sorted(ranked_experts, key=lambda expert: (-expert.score, expert.author))
 
 
+def find_full_matches(coverages: Sequence[Coverage], *, by_meaning: bool) -> list[bool]:
+    """Tell for each match whether it has all the words together, or else nearly as many as any has.
+
+    With a search `by_meaning`, a match with fewer words may well be the better one, so only all will do.
+    """
+    if by_meaning or any(coverage.has_all for coverage in coverages):
+        return [coverage.has_all for coverage in coverages]
+    min_share = _FULL_MATCH_SHARE * max((coverage.share for coverage in coverages), default=0.0)
+    return [coverage.has_most and coverage.share >= min_share for coverage in coverages]
+
+
+def partial_match_factor(full_scores: Sequence[float], partial_scores: Sequence[float]) -> float:
+    """Return the factor at which any number of partial matches add up to less than one full match."""
+    if not (full_scores and partial_scores):
+        return 1.0
+    return min(1.0, (1 - FADING) * min(full_scores) / max(partial_scores))
+
+
 def may_know(ranked: Sequence[RankedExpert], reader: AuthorId, asker: AuthorId) -> bool:
     """Tell whether the reader is a top expert, not counting the asker. `ranked` is best first."""
     others = [expert for expert in ranked if expert.author != asker][:ASKED]
@@ -113,6 +136,17 @@ def score_by_words(relevance: float, title_share: float) -> float:
     is the fraction of that total weight which falls on terms in the note's title.
     """
     return relevance + _TITLE_WEIGHT * title_share
+
+
+def title_share(query: Query, statistics: Statistics, names: Mapping[int, int]) -> float:
+    """Return the share of a query's weight that is in a title. `names` has the roles of the name's stems."""
+    weights = statistics.weights()
+    title_weight = sum(
+        weight
+        for term, weight in zip(query.terms, weights, strict=True)
+        if best_name(term.stems, names) not in (None, Name.TAG)
+    )
+    return title_weight / sum(weights)
 
 
 def score_by_meaning(cosine: float, relevance: float) -> float:

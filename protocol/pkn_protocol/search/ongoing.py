@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping
+from collections.abc import Mapping
 
+from pkn_protocol.search.best_part import Coverage
 from pkn_protocol.search.budget import MAX_BYTES, MAX_HOPS, MAX_NODES, Budget
-from pkn_protocol.search.experts import MIN_SHARED_WORDS, WORD_THRESHOLD, score_by_words
-from pkn_protocol.search.names import Name, best_name
+from pkn_protocol.search.experts import MIN_SHARED_WORDS, WORD_THRESHOLD, score_by_words, title_share
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 
@@ -40,22 +40,15 @@ def late_budget(
 
 
 def is_good_result(
-    query: Query, statistics: Statistics, stems: Container[int], names: Mapping[int, int], text_score: float
+    query: Query, statistics: Statistics, coverage: Coverage, names: Mapping[int, int], text_score: float
 ) -> bool:
-    """Tell whether an item has all the words of a query, or may answer it as a note may answer a question.
+    """Tell whether an item has all the words together, or may answer as a note may answer a question.
 
-    `stems` are those that the item is known to have, and `names` those of its title and tags, with roles.
+    `names` are the stems of the item's title and tags, with roles.
     """
-    found_terms = [term for term in query.terms if any(stem in stems for stem in term.stems)]
-    if all(term in found_terms for term in query.content_terms or query.terms):
+    if coverage.has_all:
         return True
-    if len({term.word for term in found_terms}) < MIN_SHARED_WORDS:
+    if coverage.word_count < MIN_SHARED_WORDS:
         return False
-    weights = statistics.weights()
-    title_weight = sum(
-        weight
-        for term, weight in zip(query.terms, weights, strict=True)
-        if best_name(term.stems, names) not in (None, Name.TAG)
-    )
-    total_weight = sum(weights)
-    return score_by_words(text_score / total_weight, title_weight / total_weight) >= WORD_THRESHOLD.score
+    relevance = coverage.answer_relevance(text_score / sum(statistics.weights()))
+    return score_by_words(relevance, title_share(query, statistics, names)) >= WORD_THRESHOLD.score

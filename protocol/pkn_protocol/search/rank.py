@@ -89,6 +89,8 @@ class Rank:
     """The factor that lowers a hit whose summary is doubtful, or whose author is a passer-by."""
     ratings: float = 1.0
     solved: float = 1.0
+    summary: float = 1.0
+    """The factor that places a long text's summary among the other hits of one list."""
     shares: Shares = ()
 
     @property
@@ -97,6 +99,11 @@ class Rank:
 
     @property
     def score(self) -> float:
+        return self.own_score * self.summary
+
+    @property
+    def own_score(self) -> float:
+        """The score without the factor `summary`, which says nothing outside its list."""
         score = self.text * self.distance * self.crowd * self.ratings * self.freshness * self.claim
         return score * self.solved
 
@@ -115,7 +122,15 @@ class Rank:
     def _with(self, text: float, shares: Shares) -> Rank:
         # `replace` takes several times as long, and each signal calls this for each hit.
         return Rank(
-            text, self.distance, self.crowd, self.freshness, self.claim, self.ratings, self.solved, shares
+            text,
+            self.distance,
+            self.crowd,
+            self.freshness,
+            self.claim,
+            self.ratings,
+            self.solved,
+            self.summary,
+            shares,
         )
 
     def explained(self) -> dict[str, float]:
@@ -128,6 +143,7 @@ class Rank:
             "freshness": self.freshness,
             "claim": self.claim,
             **({} if self.solved == 1.0 else {"solved": self.solved}),
+            **({} if self.summary == 1.0 else {"summary": self.summary}),
         }
 
 

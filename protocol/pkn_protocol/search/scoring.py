@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import cached_property
 from math import ceil, log1p
+from typing import TYPE_CHECKING, TypeVar
 
 from pkn_protocol.text.sketch import CLASS_FREQUENCY
 from pkn_protocol.values import dataclass
 
+if TYPE_CHECKING:
+    import numpy as np
+    from numpy.typing import NDArray
+
+_Frequency = TypeVar("_Frequency", float, "NDArray[np.float64]")
 K1 = 1.2
 """BM25's parameter k1, which limits how much the repetition of a term adds to the score."""
 B = 0.75
@@ -90,20 +96,29 @@ def rounded(number: int) -> int:
 
 def bm25(classes: Sequence[int | None], length: int, statistics: Statistics) -> float:
     """Score a document from each term's frequency class (0 to 3, or None)."""
-    frequencies = [
+    return bm25_of(class_frequencies(classes), length, statistics)
+
+
+def class_frequencies(classes: Iterable[int | None]) -> list[float]:
+    """Return the frequency that each class stands for, and 0 for None."""
+    return [
         0.0 if frequency_class is None else CLASS_FREQUENCY[frequency_class] for frequency_class in classes
     ]
-    return bm25_of(frequencies, length, statistics)
 
 
 def bm25_of(frequencies: Sequence[float], length: int, statistics: Statistics) -> float:
     """Score a document from each term's frequency and its length in stems."""
     length_normaliser = norm_of(length, statistics.mean_length)
     return sum(
-        weight * frequency * (K1 + 1) / (frequency + length_normaliser)
+        weight * saturated(frequency, length_normaliser)
         for frequency, weight in zip(frequencies, statistics.weights(), strict=True)
         if frequency
     )
+
+
+def saturated(frequency: _Frequency, norm: _Frequency | float) -> _Frequency:
+    """Return BM25's factor for a term's frequency, given the `norm_of` the text's length."""
+    return frequency * (K1 + 1) / (frequency + norm)
 
 
 def norm_of(length: int, mean_length: float) -> float:

@@ -14,12 +14,12 @@ _SHARE_OF_SECOND = 0.6
 
 
 def with_weak_marks(hits: Sequence[Hit]) -> tuple[Hit, ...]:
-    """Mark the hits that are known to lack a word and score far below the best. The first is never weak."""
+    """Mark the hits after the first that lack a word or are scattered, and score far below the best."""
     best, second, *_ = [*sorted((hit.score for hit in hits), reverse=True), 0.0, 0.0]
     threshold = min(max(_SHARE_OF_SECOND * second, _MIN_SHARE_OF_BEST * best), _MAX_SHARE_OF_BEST * best)
     marked_hits = []
     for position, hit in enumerate(hits):
-        is_weak = position > 0 and bool(hit.missing_words) and hit.score < threshold
+        is_weak = position > 0 and bool(hit.missing_words or hit.scattered) and hit.score < threshold
         marked_hits.append(hit if hit.weak == is_weak else replace(hit, weak=is_weak))
     return tuple(marked_hits)
 

@@ -130,6 +130,11 @@ def decode_sketch(blob: bytes) -> Sketch:
     return sketch_with(blob, _decode_stems(blob[HEADER_BYTES:], stem_count(blob)))
 
 
+def stated_length(blob: bytes) -> int:
+    """Return the text's length that the header of an encoded sketch states, or 0 if it has no header."""
+    return length_of_code(blob[1]) if len(blob) >= HEADER_BYTES else 0
+
+
 def stem_count(blob: bytes) -> int:
     """Return the number of stems that the header of an encoded sketch announces.
 

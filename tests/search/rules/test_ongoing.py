@@ -3,6 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pkn_protocol.search.best_part import judge_coverage, terms_among
 from pkn_protocol.search.names import Name
 from pkn_protocol.search.ongoing import LATE_NODES, is_good_result, late_budget
 from pkn_protocol.search.query import parse_query
@@ -29,7 +30,16 @@ def test_a_good_result_has_all_words_or_most_of_them_in_its_title():
     score = 0.5 * sum(statistics.weights())
     three = stems["vacuum"] | stems["pump"] | stems["oil"]
     in_title = dict.fromkeys(three, max(Name))
-    assert is_good_result(query, statistics, three | stems["change"], {}, 0.1)
-    assert is_good_result(query, statistics, three, in_title, 1.2 * score)
-    assert not is_good_result(query, statistics, three, {}, score)
-    assert not is_good_result(query, statistics, stems["oil"], in_title, 2 * score)
+
+    def is_good(found, names, score, length=50):
+        terms = terms_among(query, found)
+        coverage = judge_coverage(
+            query, statistics, length=length, anywhere=terms, in_part={0}, is_best_part=True
+        )
+        return is_good_result(query, statistics, coverage, names, score)
+
+    assert not is_good(query.stems, {}, 2 * score, length=5000)
+    assert is_good(three | stems["change"], {}, 0.1)
+    assert is_good(three, in_title, 1.2 * score)
+    assert not is_good(three, {}, score)
+    assert not is_good(stems["oil"], in_title, 2 * score)

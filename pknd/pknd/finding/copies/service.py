@@ -59,7 +59,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import is_complete, put_payloads
-from pknd.storage.store.news.ongoing_searches import is_reported_result
+from pknd.storage.store.news.ongoing_searches import is_text_wanted
 from pknd.storage.store.news.unread import report_text_arrived
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import get_wire_record
@@ -438,7 +438,7 @@ class Copies:
         is_awaited = copy is not None and copy.awaited
         was_readable = had_content and (copy is None or copy.opened)
         await self.refresh_copy(item)
-        if not was_readable and await store.read(partial(is_reported_result, item=item)):
+        if not was_readable and await store.read(partial(is_text_wanted, item=item)):
             await self.fetch_short_text(item)
         version = await self._fetch_current_contents(item) if is_awaited or was_readable else None
         if is_awaited and version:

@@ -13,17 +13,14 @@ from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import Cid, did_key
-from pkn_protocol.search.believed import analysed_as
-from pkn_protocol.search.documents import terms_of
-from pkn_protocol.search.folders import folder_stems
+from pkn_protocol.search.documents import text_score as summary_score
+from pkn_protocol.search.names import names_of
 from pkn_protocol.search.ongoing import FIRST_RESULTS, is_good_result
 from pkn_protocol.search.typed_query import (
     as_text,
 )
-from pkn_protocol.text.whole import whole_stems
 from pknd.finding.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.store import Store
 
@@ -35,6 +32,8 @@ class RankedResult(NamedTuple):
     is_good: bool
     items: frozenset[Cid]
     """The result's item, and the other items that have the same text."""
+    is_undecided: bool
+    """Whether only its missing text can tell if the result is good."""
 
 
 def build_request(words: str, filters: Filters) -> QueryRequest:
@@ -58,27 +57,19 @@ async def judge_first_results(
     for group in await state.get_groups(view, request):
         shown = group.shown.record
         items = frozenset({shown.item_id, *(variant.record.item_id for variant, _ in group.variants)})
-        is_good = await store.read(partial(_is_good, state=state, cid=shown.id))
-        results.append(RankedResult(state.records[shown.id], is_good, items))
+        results.append(await store.read(partial(_judge, state=state, cid=shown.id, items=items)))
     return results
 
 
-def _is_good(db: sqlite3.Connection, state: QueryState, cid: Cid) -> bool:
+def _judge(db: sqlite3.Connection, state: QueryState, cid: Cid, items: frozenset[Cid]) -> RankedResult:
     stored = state.records[cid]
     query = state.multilingual_query or state.query
-    if query.phrases and cid not in state.confirmed:
-        return False
-    if stored.rowid in state.compound_docs:
-        query = state.parsed_query.widened_query or query
-    item = body_of(stored.record)
-    terms = terms_of(stored.record)
-    stems = {*terms.classes, *folder_stems(item.path or "", analysed_as(item))}
-    # A sketch lacks the late words of a long text. The index or the peer's passage may have them.
-    if passage := state.peer_passages.get(cid):
-        stems.update(whole_stems(passage.text, analysed_as(item)))
-    if stored.rowid:
-        index = IndexReader(db)
-        for term in query.terms:
-            if stored.rowid in index.documents_with_any(term.stems):
-                stems |= term.stems
-    return is_good_result(query, state.statistics, stems, terms.names, state.ranks[cid].text)
+    coverage = state.scoring.coverage.of(db, stored)
+    text_score = state.ranks[cid].text
+    if coverage.is_long:
+        # The rule takes the score of the whole text, which neither a best part nor a peer's claim is.
+        text_score = min(text_score, summary_score(stored.record, query, state.statistics) or 0.0)
+    has_phrases = not query.phrases or cid in state.confirmed
+    names = names_of(body_of(stored.record))
+    is_good = has_phrases and is_good_result(query, state.statistics, coverage, names, text_score)
+    return RankedResult(stored, is_good, items, coverage.is_undecided)

@@ -87,7 +87,7 @@ class LateResults:
             return {}
         known = results_of(db, number)
         first_items = {item for result in first_results for item in result.items}
-        weak_items = {item for item, state in known.items() if state is ResultState.WEAK}
+        weak_items = {item for item, state in known.items() if state.is_only_listed}
         remove_results(db, number, weak_items - first_items)
         view = self._people.view
         remove_unreserved_copies(db, view.known_people, view.leads)
@@ -95,7 +95,7 @@ class LateResults:
             return {}
         seen_items = known.keys() - weak_items
         states = {
-            result.stored.record.item_id: ResultState.FETCHING if result.is_good else ResultState.WEAK
+            result.stored.record.item_id: _first_state(result)
             for result in first_results
             if result.stored.record.id in arrived and not self._has_seen(db, result, seen_items)
         }
@@ -113,21 +113,31 @@ class LateResults:
         store = self._env.store
         while True:
             async with self.lock:
-                unreported = await store.read(_list_unreported)
-            await asyncio.gather(
-                *(self._copies.fetch_short_text(item) for item in {item for _, item in unreported})
-            )
+                unreported = await store.read(partial(_list_results, wanted=ResultState.FETCHING))
+                undecided = await store.read(partial(_list_results, wanted=ResultState.UNDECIDED))
+            await self._fetch_texts(unreported)
             if unreported:
                 await store.write(partial(_report_results, results=unreported))
+            # The index reads each text that arrives, which brings its result back to `admit`.
+            await self._fetch_texts(undecided)
             await self._wakeup.wait()
 
+    async def _fetch_texts(self, results: Sequence[tuple[int, Cid]]) -> None:
+        await asyncio.gather(*map(self._copies.fetch_short_text, {item for _, item in results}))
 
-def _list_unreported(db: sqlite3.Connection) -> list[tuple[int, Cid]]:
+
+def _first_state(result: RankedResult) -> ResultState:
+    if result.is_good:
+        return ResultState.FETCHING
+    return ResultState.UNDECIDED if result.is_undecided else ResultState.WEAK
+
+
+def _list_results(db: sqlite3.Connection, wanted: ResultState) -> list[tuple[int, Cid]]:
     return [
         (search.number, item)
         for search in ongoing_searches(db)
         for item, state in results_of(db, search.number).items()
-        if state is ResultState.FETCHING
+        if state is wanted
     ]
 
 

@@ -279,5 +279,5 @@ def _add_shown_results(db: sqlite3.Connection, number: int, hits: Sequence[Hit])
     """Note what the user has seen. The results that an earlier run has reported stay late ones."""
     known = results_of(db, number)
     items = {parse_cid(hit.item) for hit in hits}
-    new_items = [item for item in items if known.get(item, ResultState.WEAK) is ResultState.WEAK]
+    new_items = [item for item in items if known.get(item, ResultState.WEAK).is_only_listed]
     put_results(db, number, dict.fromkeys(new_items, ResultState.SHOWN))

@@ -30,6 +30,7 @@ from pknd.finding.search.far_experts import FarMatch, FarWriter, describe_far_ex
 from pknd.finding.search.guess_cache import GuessCache
 from pknd.finding.search.matching.answer_candidates import AnswerSearch
 from pknd.finding.search.matching.answering import shows_knowledge
+from pknd.finding.search.matching.evidence import weigh_as_evidence
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.matcher import Matcher, MatcherFactory
 from pknd.finding.search.matching.query_filters import build_filter, may_find_leads, parse_words
@@ -195,7 +196,10 @@ class ExpertSearch:
         item_filter = build_filter(db, view, query_request, typed, self._env.now(), names)
         parsed_query = parse_words(matcher, query_request, typed, item_filter)
         item_filter = replace(item_filter, private=request.private)
-        hits = list(matcher.match(parsed_query, item_filter, MAX_RANKED_MATCHES, embedding=embedding).hits)
+        result = matcher.match(parsed_query, item_filter, MAX_RANKED_MATCHES, embedding=embedding)
+        # An open question has all the words of its subject, and counts for nobody.
+        counted_hits = [hit for hit in result.hits if _credit_version(db, hit.stored, view, hit.rank)]
+        hits = weigh_as_evidence(db, result.scoring, counted_hits)
         solution_docs = self._solution_documents(db)
         if solution_docs and item_filter.kind in (None, "question"):
             # Comments count for nobody, except for the answers that solved a question.
@@ -226,7 +230,8 @@ class ExpertSearch:
         text_of = cached_text_loader(self._texts.read_text)
         matcher = self._matchers.for_subset(db, documents, text_of, leads=True)
         parsed_query = parse_words(matcher, query_request, typed, item_filter)
-        return lead_matches(matcher.match(parsed_query, item_filter, MAX_RANKED_MATCHES).hits, view)
+        result = matcher.match(parsed_query, item_filter, MAX_RANKED_MATCHES)
+        return lead_matches(weigh_as_evidence(db, result.scoring, result.hits), view)
 
     async def find_similar_solved(self, request: SolvedRequest) -> Related:
         """Find the solved questions that resemble a new question."""

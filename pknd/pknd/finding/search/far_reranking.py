@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from enum import Enum, auto
@@ -14,6 +15,7 @@ from pkn_protocol.search.meaning import MAX_EMBEDDED_REMOTE_HITS
 from pkn_protocol.search.rank import DAY_MS
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.long_texts import place_long_summaries
 from pknd.finding.search.matching.signals import Meaning
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.query_state import QueryState
@@ -114,10 +116,14 @@ class FarReranker:
             state.meaning_problem = f"results from afar are ordered by words only: {vectors}"
             return
         vectors_by_id = {record.id: vectors.get(record.id) for record in self._remote_records}
+
+        def rank_again(db: sqlite3.Connection) -> list[LocalHit]:
+            hits = question.blend_with_far_hits(db, [*state.hits_by_id().values()], vectors_by_id)
+            return place_long_summaries(db, state.scoring, hits)
+
         # Two tabs may resume one query.
         async with self._rerank_lock:
-            hits = [LocalHit(state.records[cid], rank.text, False, rank) for cid, rank in state.ranks.items()]
-            for hit in await store.read(lambda db: question.blend_with_far_hits(db, hits, vectors_by_id)):
+            for hit in await store.read(rank_again):
                 state.add_hit(hit.stored, hit.rank.credited_to(Meaning.name), None, confirmed=False)
 
 

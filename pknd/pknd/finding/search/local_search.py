@@ -236,4 +236,5 @@ def _prepare_for_peers(state: QueryState, matcher: Matcher, typed: TypedQuery, *
         for local_term, plain_term in zip(query.terms, plain.terms, strict=True)
     )
     state.multilingual_query = replace(query, terms=terms, excluded=query.excluded + plain.excluded)
+    state.scoring.coverage.received_query = state.multilingual_query
     state.correctable_words = () if as_typed else state.parsed_query.unknown_words

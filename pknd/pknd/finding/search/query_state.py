@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
@@ -23,6 +24,7 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
 from pknd.finding.search.hit_source import HitSource
 from pknd.finding.search.matching.comments import CommentsByItem
+from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.outsiders import has_all_words
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.ranking_context import Scoring
@@ -101,6 +103,18 @@ class QueryState:
         self.ranks[cid] = rank
         if passage is not None:
             self.peer_passages.setdefault(cid, passage)
+
+    def hits_by_id(self) -> dict[Cid, LocalHit]:
+        return {
+            cid: LocalHit(self.records[cid], rank.text, cid in self.confirmed, rank)
+            for cid, rank in self.ranks.items()
+        }
+
+    def is_scattered(self, db: sqlite3.Connection, stored: StoredRecord) -> bool | None:
+        """Tell whether a hit has words of the query only far apart. None if its summary cannot tell."""
+        if any(comment.has_all_words for comment in self.comments.get(stored.record.item_id, ())):
+            return False
+        return self.scoring.coverage.is_scattered(db, stored)
 
     def unconfirmed_authors(self, limit: int) -> set[AuthorId]:
         """Return the authors of the top `limit` hits that are not yet known to match the quoted phrases.

@@ -40,6 +40,8 @@ _MAX_WORD_BYTES = 256
 _MAX_QUERY_TEXT_BYTES = 4096
 _MAX_CORRECTIONS = 3
 _MAX_HOLDER_DOCUMENTS = 255
+_MAX_PART_GAIN = 220
+"""BM25's limit for one term, k1 + 1, in hundredths."""
 _MAX_HIT_PAGE_OR_SECOND = 10_000_000
 """The limit on a hit's position: a page number in a scan, or a time in seconds in a recording."""
 
@@ -185,6 +187,12 @@ def _write_statistics(statistics: m.HolderStatistics | None) -> Value | None:
     return [statistics.documents, statistics.mean_length, list(statistics.frequencies)]
 
 
+def _read_part(fields: Fields) -> tuple[int, ...]:
+    return tuple(
+        checked_integer(gain, "part", 0, _MAX_PART_GAIN) for gain in listed(fields, "part", m.MAX_TERMS)
+    )
+
+
 def _read_hits(fields: Fields) -> tuple[m.AnswerHit, ...]:
     """Read the hits, and attach their details.
 
@@ -200,6 +208,7 @@ def _read_hits(fields: Fields) -> tuple[m.AnswerHit, ...]:
             tuple(map(_read_correction, listed(detail_fields, "corrected", _MAX_CORRECTIONS))),
             tuple(map(_read_line, listed(detail_fields, "lines", m.MAX_PASSAGE_LINES))),
             _read_statistics(detail_fields.take("statistics")),
+            _read_part(detail_fields),
         )
         hits[position] = replace(hits[position], detail=detail)
     return tuple(hits)
@@ -216,6 +225,7 @@ def _write_hit_details(answers: m.Answers) -> dict[str, Value]:
                 "corrected": [list(pair) for pair in detail.corrected] or None,
                 "lines": [list(line) for line in detail.lines] or None,
                 "statistics": _write_statistics(detail.statistics),
+                "part": list(detail.part) or None,
             }
         )
         for position, hit in enumerate(answers.hits)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
+from heapq import nlargest
 from itertools import islice, takewhile
 from typing import NamedTuple, cast
 
@@ -15,6 +16,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.referrals import SOLVED
 from pkn_protocol.search.believed import analysed_as
+from pkn_protocol.search.best_part import LONG_TEXT_STEMS
 from pkn_protocol.search.experts import (
     MEANING_THRESHOLD,
     MIN_RELEVANCE,
@@ -26,8 +28,8 @@ from pkn_protocol.search.experts import (
     score_by_meaning,
     score_by_words,
     take_near_best,
+    title_share,
 )
-from pkn_protocol.search.names import Name, best_name
 from pkn_protocol.search.query import BadQuery, Query, parse_query
 from pkn_protocol.search.quotes import straighten_quotes
 from pkn_protocol.search.rank import Rank
@@ -35,15 +37,17 @@ from pkn_protocol.search.scoring import Statistics, corrected_mean_length
 from pknd.finding.search.matching.accents import with_accent_variants
 from pknd.finding.search.matching.affixes import with_affixed_forms
 from pknd.finding.search.matching.answering import is_solved
+from pknd.finding.search.matching.coverage import CoverageCheck
 from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.local import LocalHit, filter_documents
 from pknd.finding.search.matching.solutions import Solution, find_solution
+from pknd.finding.search.matching.texts import no_text
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.comments import comments_with_any
-from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.index import IndexReader, documents_longer_than
 from pknd.storage.store.index.postings import Uint32Array
 from pknd.storage.store.index.scores import RankedMatches
-from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, stored_from_row
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, get_by_rowid, stored_from_row
 from pknd.storage.store.rows import select_in
 
 _MAX_MATCHES = 1_000
@@ -56,6 +60,8 @@ _MAX_EMBEDDING_COMPARISONS = 64
 
 The question's nearest neighbours in the vector index are compared as well.
 """
+_MAX_LONG_TEXTS = 100
+"""Maximum number of long texts that are checked for whether they have the words together."""
 _MAX_SOLVED_QUESTIONS = 3
 _MAX_EXAMINED_SOLUTIONS = 20
 """Number of the best solved questions whose writers are looked up. A hint names only two people."""
@@ -199,17 +205,47 @@ class AnswerSearch:
             lambda match: match[1] >= MIN_RELEVANCE * total_weight, islice(matches, _MAX_MATCHES)
         )
         relevances = {doc: score / total_weight for doc, score in relevant_matches}
-        by_words = _scores_by_words(self._index, parsed, relevances)
+        check = CoverageCheck(parsed.query, parsed.statistics, no_text)
+        by_words = _scores_by_words(
+            self._index, parsed, self._judge_long_texts(parsed, matches, check, relevances)
+        )
         if self._embedding is None:
             return _NoteScores(by_words, {}, {})
         cosines = self._embedding.cosines(
             self._db, [*by_words, *islice(relevances, _MAX_EMBEDDING_COMPARISONS)]
         )
-        by_meaning = {
-            doc: score_by_meaning(cosines[doc], score / total_weight)
-            for doc, score in (matches.scores_of(cosines) if cosines else {}).items()
-        }
+        by_meaning = {}
+        for doc, score in (matches.scores_of(cosines) if cosines else {}).items():
+            relevance = score / total_weight
+            if score_by_meaning(cosines[doc], max(relevance, 1.0)) >= MEANING_THRESHOLD.score:
+                relevance = self._answer_relevance(check, doc, relevance)
+            by_meaning[doc] = score_by_meaning(cosines[doc], relevance)
         return _NoteScores(by_words, by_meaning, cosines)
+
+    def _judge_long_texts(
+        self,
+        parsed: _ParsedQuestion,
+        matches: RankedMatches,
+        check: CoverageCheck,
+        relevances: Mapping[int, float],
+    ) -> dict[int, float]:
+        """Return the relevances of the notes that could answer, counting only words that stand together."""
+        total_weight = sum(parsed.statistics.weights())
+        upper_bounds = dict(relevances)
+        for match in matches.long_matches(LONG_TEXT_STEMS):
+            upper_bounds[match.doc] = max(match.weight / total_weight, relevances.get(match.doc, 0.0))
+        best_scores = _scores_by_words(self._index, parsed, upper_bounds)
+        long_docs = documents_longer_than(self._db, [*best_scores], LONG_TEXT_STEMS)
+        judged = {doc: upper_bounds[doc] for doc in best_scores.keys() - long_docs}
+        for doc in nlargest(_MAX_LONG_TEXTS, long_docs, key=best_scores.__getitem__):
+            judged[doc] = self._answer_relevance(check, doc, relevances.get(doc, 0.0))
+        return judged
+
+    def _answer_relevance(self, check: CoverageCheck, doc: int, relevance: float) -> float:
+        note = get_by_rowid(self._db, doc)
+        if note is None or not check.may_be_outsized(note):
+            return relevance
+        return check.of(self._db, note).answer_relevance(relevance)
 
 
 def _as_hit(note: StoredRecord, score: float) -> LocalHit:
@@ -248,8 +284,9 @@ def _scores_by_words(
     index: IndexReader, parsed: _ParsedQuestion, relevances: Mapping[int, float]
 ) -> dict[int, float]:
     """Score the matches by the words shared with the question. Keep those that reach `WORD_THRESHOLD`."""
+    if not relevances:
+        return {}
     terms = parsed.query.terms
-    weights = parsed.statistics.weights()
     docs = np.array([*relevances], np.uint32)
     # A repeated word counts once.
     docs_by_term = dict(zip((term.stems for term in terms), parsed.docs_by_term, strict=True))
@@ -257,12 +294,7 @@ def _scores_by_words(
     docs = docs[shared_words >= min(MIN_SHARED_WORDS, len(docs_by_term))]
     scores = {}
     for doc, names in index.name_roles(parsed.query.stems, docs.tolist()).items():
-        title_weight = sum(
-            weight
-            for term, weight in zip(terms, weights, strict=True)
-            if best_name(term.stems, names) not in (None, Name.TAG)
-        )
-        scores[doc] = score_by_words(relevances[doc], title_weight / sum(weights))
+        scores[doc] = score_by_words(relevances[doc], title_share(parsed.query, parsed.statistics, names))
     return {doc: score for doc, score in scores.items() if score >= WORD_THRESHOLD.score}
 
 

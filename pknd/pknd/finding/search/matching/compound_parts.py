@@ -34,7 +34,7 @@ _MAX_COMPOUNDS = 40
 _INDEX_CHANGES_PER_RELOAD = 32
 """Number of index changes after which the cached long words are reloaded, while texts await indexing."""
 _MAX_EXAMINED_WORDS = 2000
-_IN_COMPOUND_SCORE_FACTOR = 0.5
+IN_COMPOUND_SCORE_FACTOR = 0.5
 """Score of a match inside a compound, as a share of the score of a match of the whole word."""
 
 
@@ -141,7 +141,7 @@ def find_compound_hits(
     ).scores_of(compound_docs)
     scores = {hit.stored.rowid: hit.text_score for hit in hits}
     best_score = max(widened_scores.values(), default=1.0)
-    score_factor = _IN_COMPOUND_SCORE_FACTOR * min(
+    score_factor = IN_COMPOUND_SCORE_FACTOR * min(
         [1.0, *(scores[doc] / best_score for doc in whole_word_docs & scores.keys())]
     )
     min_score = min(hit.rank.score for hit in hits) if len(hits) >= limit else 0.0

@@ -12,7 +12,7 @@ from collections.abc import Collection, Sequence
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.recognised import recognition_kind_of
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import full_text_scores, text_vector
@@ -22,6 +22,7 @@ from pkn_protocol.text.term_vector import TermVector
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
+from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.term_vectors import vector_of
 from pknd.storage.store.records.lookup import StoredRecord
@@ -32,9 +33,11 @@ MAX_RESCORED_HITS = 20
 On two test collections, rescoring 40 or 100 matches gave the same top ten results.
 """
 MAX_TEXT_BYTES = 64 * 1024
-"""Size of the largest text that is rescored. Reading it takes a few milliseconds."""
-MAX_TOTAL_RESCORED_BYTES = 512 * 1024
-"""Maximum total size of the rescored texts. Reading them takes some tens of milliseconds."""
+"""Size of the largest text that is rescored before the index has read it, which takes a few milliseconds."""
+MAX_ANALYSED_TEXT_BYTES = 512 * 1024
+"""Maximum total size of the texts without a vector that a signal analyses, in some tens of milliseconds."""
+MAX_SCANNED_STEMS = 8_000_000
+"""Maximum total length of the vectors that a signal scans: a hundred books, in some tens of milliseconds."""
 
 
 def rescore_by_full_texts(
@@ -52,19 +55,21 @@ def rescore_by_full_texts(
     `hits` must be sorted, the best first. `doubted` are the authors who published a false sketch (list of a
     text's words). Their items are not rescored.
     """
-    bytes_left = MAX_TOTAL_RESCORED_BYTES
+    bytes_left = MAX_ANALYSED_TEXT_BYTES
+    stems_left = MAX_SCANNED_STEMS
     vectors = dict[int, TermVector]()
     for position, hit in enumerate(hits[:MAX_RESCORED_HITS]):
         record = hit.stored.record
-        item = body_of(hit.stored.record)
-        # Skip bookmarks, since they are also found by the words of their web page.
-        size = (
-            0 if item.payload is None or has_page(record) or record.author in doubted else item.payload.size
-        )
-        if 0 < size <= min(bytes_left, MAX_TEXT_BYTES) and (
-            vector := load_term_vector(db, hit.stored, item, text_of)
-        ):
-            bytes_left -= size
+        item = body_of(record)
+        size = item.payload.size if item.payload else 0
+        if not size or has_page(record) or record.author in doubted or stems_left <= 0:
+            continue
+        vector = indexed_vector(db, hit.stored)
+        if vector is None and size <= min(bytes_left, MAX_TEXT_BYTES):
+            vector = _analyse_text(db, hit.stored, text_of)
+            bytes_left -= size if vector else 0
+        if vector is not None:
+            stems_left -= vector.length
             vectors[position] = vector
     rescored_hits = list(hits)
     names = (index or IndexReader(db)).name_roles(
@@ -76,13 +81,26 @@ def rescore_by_full_texts(
     return rescored_hits
 
 
-def load_term_vector(
-    db: sqlite3.Connection, stored: StoredRecord, item: Item, text_of: TextLoader
-) -> TermVector | None:
+def indexed_vector(db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
+    """Return an item's term vector from the index, unless the item is also found by words outside it.
+
+    Those are the words of a bookmark's web page, and the typed pages of a scan whose file is not here.
+    """
+    record = stored.record
+    may_have_typed_pages = recognition_kind_of(record) and body_of(record).sketch
+    if has_page(record) or (may_have_typed_pages and not is_complete(db, stored.rowid)):
+        return None
+    return vector_of(db, stored)
+
+
+def load_term_vector(db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> TermVector | None:
     """Return a text's term vector from the index, or compute it if the text is stored but not yet indexed."""
+    return indexed_vector(db, stored) or _analyse_text(db, stored, text_of)
+
+
+def _analyse_text(db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> TermVector | None:
+    item = body_of(stored.record)
     if item.payload is None or not is_text(item.payload):
         return None
-    vector = vector_of(db, stored)
-    if vector is None and (text := text_of(db, stored)) is not None:
-        return text_vector(item, text, markup_stripper(item.payload.type))
-    return vector
+    text = text_of(db, stored)
+    return None if text is None else text_vector(item, text, markup_stripper(item.payload.type))

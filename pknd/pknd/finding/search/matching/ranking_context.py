@@ -12,6 +12,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Weights
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.comments import CommentsByItem
+from pknd.finding.search.matching.coverage import CoverageCheck
 from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.query_parsing import ParsedQuery
@@ -38,6 +39,18 @@ class Scoring:
     @property
     def query(self) -> Query:
         return self.parsed_query.query
+
+    @cached_property
+    def coverage(self) -> CoverageCheck:
+        parsed_query = self.parsed_query
+        return CoverageCheck(
+            self.query,
+            self.statistics,
+            self.text_of,
+            doubted=self.doubted,
+            widened_query=parsed_query.widened_query,
+            split_compounds=parsed_query.split_compounds,
+        )
 
     @cached_property
     def word_order(self) -> WordOrderBooster:

@@ -19,6 +19,12 @@ from pknd.finding.search.matching.compound_parts import find_compound_hits
 from pknd.finding.search.matching.compounds import add_split_compound_hits
 from pknd.finding.search.matching.full_texts import rescore_by_full_texts
 from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.long_texts import (
+    find_buried_hits,
+    place_long_summaries,
+    score_by_best_part,
+    score_without_scattered,
+)
 from pknd.finding.search.matching.originals import drop_original_files
 from pknd.finding.search.matching.ranking_context import IndexSearch, Scoring
 from pknd.finding.search.matching.texts import no_text
@@ -35,7 +41,7 @@ class Signal:
 
     name: ClassVar[str]
     is_in_claims: ClassVar[bool] = True
-    """Whether the score that a peer claims includes this signal already."""
+    """Whether a hit skips this signal if its score is the one that a peer claims."""
 
     def score(self, db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
         """Return a hit's new text score. A hit that is not stored here has the row number 0."""
@@ -106,6 +112,34 @@ class SplitWords(Signal):
         return add_split_compound_hits(
             search.db, hits, compounds, scoring.query, scoring.statistics, search.ranker
         )
+
+
+class Scattered(Signal):
+    """A long text has the words far apart."""
+
+    name = "scattered"
+
+    def score(self, db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
+        return score_without_scattered(db, scoring, hit)
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        return super().rank(search, hits) if search.rescore else hits
+
+
+class BestPart(Signal):
+    """One part of a long text matches better than the whole."""
+
+    name = "best_part"
+    is_in_claims = False
+
+    def score(self, db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
+        return score_by_best_part(db, scoring, hit)
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        if not search.rescore:
+            return hits
+        hits = super().rank(search, hits)
+        return hits + find_buried_hits(search, hits)
 
 
 class Compounds(Signal):
@@ -244,6 +278,15 @@ class Meaning(Signal):
         )
 
 
+class LongSummaries(Signal):
+    """A long text's summary cannot tell whether its words stand together. This signal sets a factor."""
+
+    name = "summary"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        return place_long_summaries(search.db, search.scoring, hits) if search.rescore else hits
+
+
 class Originals(Signal):
     """A file gives way to the page that was made from it."""
 
@@ -258,6 +301,8 @@ SIGNALS: Sequence[Signal] = (
     DisplacedSpellings(),
     Options(),
     SplitWords(),
+    Scattered(),
+    BestPart(),
     Compounds(),
     WordOrder(),
     Spelling(),
@@ -265,6 +310,7 @@ SIGNALS: Sequence[Signal] = (
     Codes(),
     OwnStatistics(),
     Meaning(),
+    LongSummaries(),
     Originals(),
 )
 

@@ -11,18 +11,22 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pkn_protocol.channel.messages import HitDetail
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.best_part import Part
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import text_score, without_sketch
 from pkn_protocol.search.few_texts import corrected_relevance
 from pkn_protocol.search.rank import WORDS_SIGNAL, Rank, Weights
 from pkn_protocol.search.scoring import Statistics, relevance_to_score
 from pkn_protocol.text.sketch import Sketch
+from pknd.finding.search.matching.coverage import HolderReport
 from pknd.finding.search.matching.exact_matches import check_phrases
 from pknd.finding.search.matching.full_texts import load_term_vector
 from pknd.finding.search.matching.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.local import LocalHit, is_withheld, rank_hit
+from pknd.finding.search.matching.long_texts import place_long_summaries
 from pknd.finding.search.matching.outsiders import OutsiderRanker
 from pknd.finding.search.matching.query_filters import find_obsolete_ids
 from pknd.finding.search.matching.ratings import Ratings
@@ -65,16 +69,22 @@ class PeerHitMerger:
         hits = [_strip_untrusted_claims(hit, state, is_known=peer in view.neighbours) for hit in hits]
         hits_to_rank = [hit for hit in hits if _needs_ranking(hit, state, view)]
 
-        def rank_hits(db: sqlite3.Connection) -> dict[Cid, LocalHit]:
+        def rank_hits(db: sqlite3.Connection) -> tuple[dict[Cid, LocalHit], list[LocalHit]]:
             weights = self._config.config.rank_weights
-            return _AnswerRanker(db, state, view, peer, now, weights, self._withheld).rank_hits(hits_to_rank)
+            matches = _AnswerRanker(db, state, view, peer, now, weights, self._withheld).rank_hits(
+                hits_to_rank
+            )
+            return matches, place_long_summaries(db, state.scoring, (state.hits_by_id() | matches).values())
 
-        matches = {}
+        matches: dict[Cid, LocalHit] = {}
+        placed_hits: list[LocalHit] = []
         if hits_to_rank:
             # In a thread: each sketch is decoded, and texts are read from the disk.
-            matches = await self._env.store.read(rank_hits)
+            matches, placed_hits = await self._env.store.read(rank_hits)
         for hit in hits:
             _add_to_state(state, hit, matches.get(hit.record.id))
+        for placed_hit in placed_hits:
+            state.add_hit(placed_hit.stored, placed_hit.rank, None, confirmed=False)
         ids = (hit.record.id for hit in hits)
         return {cid: state.ranks[cid].score for cid in ids if cid in state.ranks}
 
@@ -164,10 +174,21 @@ class _AnswerRanker:
                 continue
             if self._was_searched_locally(stored):
                 self._state.locally_searched.add(cid)
-            match = self._improve_rank(stored, self._claimed_score_if_usable(hit))
+            claim = self._claimed_score_if_usable(hit)
+            if claim:
+                self._add_holder_report(hit, claim)
+            match = self._improve_rank(stored, claim)
             if match is not None:
                 matches[cid] = match
         return matches
+
+    def _add_holder_report(self, hit: PeerHit, claim: HitDetail) -> None:
+        """Note what a peer says of a text. A peer with only the summary quotes the excerpt, or nothing."""
+        state = self._state
+        part = Part.from_wire(claim.part, state.query, state.sent_query)
+        passage = hit.passage.text if hit.passage else ""
+        if part or passage.strip("… ") not in body_of(hit.record).excerpt:
+            state.scoring.coverage.add_report(hit.record.id, HolderReport(part, passage))
 
     def _was_searched_locally(self, stored: StoredRecord) -> bool:
         """Tell whether the local search has seen an item's text, so that a peer's score adds nothing."""
@@ -210,7 +231,16 @@ class _AnswerRanker:
         rank = self._rank_match(match, supplier, is_claimed=bool(claim))
         # A lead's summary gives only an estimate. The first holder's score replaces it, also a lower one.
         is_estimate = stored.record.author in self._view.leads and cid not in self._state.peer_claims
-        if best_rank is None or rank.score > best_rank.score or (claim and is_estimate):
+        # A summary knows nothing of scattered words, so a report on the text replaces its score too.
+        is_first_report = (
+            claim and claim.part and cid not in self._state.peer_claims and self._peer == stored.record.author
+        )
+        if (
+            best_rank is None
+            or rank.score > best_rank.own_score
+            or (claim and is_estimate)
+            or is_first_report
+        ):
             return replace(match, rank=rank)
         return improved_hit
 
@@ -304,7 +334,7 @@ def _sketch_from_text(db: sqlite3.Connection, stored: StoredRecord, state: Query
         return None
     if item.payload is None or item.payload.size > FIRST_READ_BYTES:
         return None
-    vector = load_term_vector(db, stored, item, state.text_of)
+    vector = load_term_vector(db, stored, state.text_of)
     return None if vector is None else vector.sketch()
 
 

@@ -18,8 +18,11 @@ from pkn_protocol.search.few_texts import FEW_TEXTS
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import BadQuery, has_phrase, rebuild_query_text
 from pkn_protocol.search.scoring import Statistics, relevance_to_score, score_to_relevance
+from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.matcher import SPARE_MATCHES, Matcher, MatcherFactory, MatchResult
 from pknd.finding.search.matching.query_parsing import ParsedQuery
+from pknd.finding.search.matching.ranking_context import Scoring
+from pknd.finding.search.matching.signals import BestPart
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader, is_searchable
 from pknd.finding.search.passages.hit_passages import matching_passages
 from pknd.finding.search.peers.forwarding import Forwarder
@@ -133,7 +136,7 @@ def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[Autho
     )
     docs_by_correction = _find_corrected_docs(matcher, parsed_query)
     statistics = _statistics_if_few(ask, parsed_query, result.statistics)
-    hits = _build_hits(ask, result, passages, docs_by_correction, lead_summary_ids, statistics)
+    hits = _build_hits(matcher.db, ask, result, passages, docs_by_correction, lead_summary_ids, statistics)
     return LocalAnswer(trim_to_budget(hits, ask), ids_with_text, lead_summary_ids)
 
 
@@ -197,7 +200,22 @@ def _statistics_if_few(
     return m.HolderStatistics(statistics.documents, round(statistics.mean_length), frequencies)
 
 
+def _describe_best_part(
+    db: sqlite3.Connection, ask: m.Ask, scoring: Scoring, hit: LocalHit
+) -> tuple[int, ...]:
+    """Describe the best part of a long text, so that the asker can judge it by its own statistics."""
+    if len(ask.terms) > m.MAX_TERMS or not scoring.coverage.may_be_outsized(hit.stored):
+        return ()
+    part = scoring.coverage.examine(db, hit.stored).part
+    if part is None or not part.terms:
+        return ()
+    # The asker must not undo what a later signal has taken, as for another spelling.
+    scale = min(1.0, hit.rank.own_score / part.score(scoring.statistics))
+    return part.to_wire(scoring.query, [term.word for term in ask.terms], scale)
+
+
 def _build_hits(
+    db: sqlite3.Connection,
     ask: m.Ask,
     result: MatchResult,
     passages: Mapping[Cid, Passage | None],
@@ -214,12 +232,15 @@ def _build_hits(
     for hit in result.hits:
         cid = hit.stored.record.id
         passage = passages.get(cid)
+        # An asker corrects by the statistics as if the whole length had counted.
+        is_scored_whole = BestPart.name not in dict(hit.rank.shares)
         detail = m.HitDetail(
-            score_to_relevance(hit.rank.score, result.statistics),
+            score_to_relevance(hit.rank.own_score, result.statistics),
             passage.page if passage else None,
             passage.seconds if passage else None,
             tuple(pair for pair, docs in docs_by_correction.items() if hit.stored.rowid in docs),
-            statistics=statistics,
+            statistics=statistics if is_scored_whole else None,
+            part=_describe_best_part(db, ask, result.scoring, hit),
         )
         score = hit.text_score
         if cid in lead_summary_ids:

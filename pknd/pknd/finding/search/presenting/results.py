@@ -111,6 +111,7 @@ class Presenter:
             text_parts=embedding.explain_score(cid) if embedding and self.request.explain else None,
             remarks=remarks,
             missing_words=find_missing_words(db, state, stored, folder, remarks),
+            scattered=state.is_scattered(db, stored),
             variants=self._build_variants(db, group),
         )
 

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from pkn_protocol.number_sets import are_among
 from pkn_protocol.search.query import Query, stop_languages
-from pkn_protocol.search.scoring import K1, Statistics, norm_of
+from pkn_protocol.search.scoring import Statistics, norm_of, saturated
 from pkn_protocol.text.sketch import LENGTH_CODES, length_of_code
 from pkn_protocol.values import value_class
 from pknd.storage.store.index import recent
@@ -69,7 +69,7 @@ def matching_comments(index: IndexReader, query: Query, statistics: Statistics) 
     scores = np.bincount(doc_indices, np.repeat(statistics.weights(), match_counts), len(docs))
     non_stop_word_counts = np.bincount(doc_indices, np.repeat(non_stop_word_flags, match_counts), len(docs))
     lengths = [max(length_of_code(code), round(statistics.mean_length)) for code in range(LENGTH_CODES)]
-    gains = np.array([(K1 + 1) / (1 + norm_of(length, statistics.mean_length)) for length in lengths])
+    gains = np.array([saturated(1.0, norm_of(length, statistics.mean_length)) for length in lengths])
     eligible_doc_mask = _eligible_mask(index, query, docs)
     return {
         doc: CommentScore(score, has_all_words)

@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Collection, Iterable
-from itertools import chain
 
 import numpy as np
 
@@ -17,12 +16,13 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.folders import folder_stems
 from pkn_protocol.text.analysis import STEM_BITS
-from pkn_protocol.text.sketch import length_code
+from pkn_protocol.text.sketch import LENGTH_CODES, length_of_code
 from pknd.storage.store.index.postings import LengthCodes, Uint32Array, as_tag_entries, entries_of, name_key
 from pknd.storage.store.rows import insert_rows
 
 FOLDER_KEY_FLAG = 1 << STEM_BITS
 """The bit that turns a stem into the key of its postings in folder names. No stored posting has it."""
+_CODED_LENGTHS = np.array([*map(length_of_code, range(LENGTH_CODES))])
 
 
 def put_folder_words(db: sqlite3.Connection, items: Iterable[tuple[int, str | None, Item]]) -> None:
@@ -61,12 +61,15 @@ class FolderPostings:
 
     def _read(self, stem: int) -> tuple[Uint32Array, LengthCodes]:
         if stem not in self._postings_by_stem:
-            rows = self._db.execute(
-                "SELECT doc, public, length FROM folder_word CROSS JOIN document ON doc = record"
-                " WHERE stem = ? ORDER BY record",
+            # A top folder may hold all items, and one string is read several times as fast as their rows.
+            [numbers] = self._db.execute(
+                "SELECT group_concat(doc << 32 | min(length, 0x7FFFFFFF) << 1 | public)"
+                " FROM folder_word CROSS JOIN document ON doc = record WHERE stem = ?",
                 (stem,),
-            )
-            docs, public_flags, lengths = np.fromiter(chain.from_iterable(rows), np.uint32).reshape(-1, 3).T
-            codes = np.fromiter(map(length_code, lengths.tolist()), np.uint8)
+            ).fetchone()
+            rows = np.sort(np.fromstring(numbers or "", np.int64, sep=","))
+            docs = (rows >> 32).astype(np.uint32)
+            public_flags = (rows & 1).astype(np.uint32)
+            codes = (_CODED_LENGTHS.searchsorted(rows >> 1 & 0x7FFFFFFF, "right") - 1).astype(np.uint8)
             self._postings_by_stem[stem] = entries_of(docs, public_flags), codes
         return self._postings_by_stem[stem]

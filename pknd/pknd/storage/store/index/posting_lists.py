@@ -47,6 +47,8 @@ class PostingList:
     postings_read: int = field(default=0)
     """Number of entries that were read from runs so far."""
     _length: int = field(init=False)
+    _short_spans: dict[PostingSpan, tuple[Uint32Array, LengthCodes]] = field(default_factory=dict, init=False)
+    """The short spans that were read. A query uses a list several times, and opening it costs most."""
 
     def __post_init__(self) -> None:
         self._length = sum(len(entries) for entries, _ in self.recent_parts)
@@ -93,8 +95,7 @@ class PostingList:
         """Yield the entries and length codes of text, comment and name postings together."""
         yield from self.recent_parts
         for span in self.spans:
-            self.postings_read += span.end - span.start
-            yield span.read(self.db)
+            yield self._read_span(span)
 
     def probe(self, docs: Uint32Array) -> tuple[NDArray[np.bool_], Uint32Array]:
         """Look up which of the `docs` have the stem. `docs` must be sorted and without duplicates.
@@ -124,7 +125,18 @@ class PostingList:
             found_entries[in_part] = entries[positions[in_part]]
         return has_stem, found_entries
 
+    def _read_span(self, span: PostingSpan) -> tuple[Uint32Array, LengthCodes]:
+        if span in self._short_spans:
+            return self._short_spans[span]
+        self.postings_read += span.end - span.start
+        postings = span.read(self.db)
+        if span.end - span.start <= BLOCK_POSTINGS:
+            self._short_spans[span] = postings
+        return postings
+
     def _read_entries(self, span: PostingSpan) -> Uint32Array:
+        if span in self._short_spans:
+            return self._short_spans[span][0]
         self.postings_read += span.end - span.start
         with self.db.blobopen("posting", "entries", span.chunk, readonly=True) as blob:
             blob.seek(4 * span.start)

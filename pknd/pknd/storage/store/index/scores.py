@@ -14,17 +14,18 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.number_sets import are_among
+from pkn_protocol.search.best_part import MAX_TERMS
 from pkn_protocol.search.names import MAX_QUERY_WORDS, WEIGHTS, naming_terms
 from pkn_protocol.search.query import Query, stop_languages
-from pkn_protocol.search.scoring import K1, Statistics, norm_of
+from pkn_protocol.search.scoring import K1, Statistics, norm_of, saturated
 from pkn_protocol.text.headings import HEADING_WEIGHT
-from pkn_protocol.text.sketch import CLASS_FREQUENCY, LENGTH_CODES, length_of_code
+from pkn_protocol.text.sketch import CLASS_FREQUENCY, LENGTH_CODES, length_code, length_of_code
 from pkn_protocol.values import dataclass, value_class
 from pknd.storage.store.index.index import IndexReader, in_other_languages
 from pknd.storage.store.index.postings import LengthCodes, Uint32Array, classes_of, documents_of, name_key
@@ -42,6 +43,21 @@ _FIXED_COST = 8192
 """Overhead of one round of lookups or checks. Adding one posting to the scores costs 1."""
 _ROUNDING_MARGIN = 1e-9
 """Share by which the upper bounds on scores are raised, to allow for rounding errors."""
+_PART_GAINS = saturated(np.array([1.0, 2.0, 3.0, 4.0]), K1)
+"""For each frequency class, BM25's factor that one part of a long text rarely exceeds."""
+_FREQUENCY_PROMISE = 0.1
+"""The weight of frequencies in `LongMatch.promise`. It is low, since a single mention may be the answer."""
+
+
+class LongMatch(NamedTuple):
+    """A long document with at least half of the weight of the query's terms that the index has."""
+
+    doc: int
+    weight: float
+    """The weight of the terms that the document has."""
+    promise: float
+    """That weight, raised a little for frequent terms."""
+    has_all: bool
 
 
 @value_class
@@ -110,6 +126,7 @@ class RankedMatches:
         self._index = IndexReader(db) if index is None else index
         self._query = query
         self._index.prefetch(query.keys)
+        self._text_matches: dict[frozenset[int], _TermMatches] = {}
         self._plan = self._plan_terms(statistics)
         # Upper bounds of the terms from each position on.
         max_gains = [float(term.gains.max()) for term in self._plan]
@@ -155,6 +172,37 @@ class RankedMatches:
         self._accumulate_remaining_terms()
         scores = {doc: float(self._scores[doc]) for doc in docs if doc < len(self._scores)}
         return {doc: score for doc, score in scores.items() if score >= 0}
+
+    def long_matches(self, min_length: float, min_score: float = 0.0) -> list[LongMatch]:
+        """List the matches above a length of which one part may reach `min_score`."""
+        wanted_stems = {term.stems for term in self._query.content_terms or self._query.terms}
+        terms = [term for term in self._plan if term.stems in wanted_stems and term.posting_count]
+        total_weight = remaining_weight = sum(term.weight for term in terms)
+        if total_weight * _PART_GAINS[-1] <= min_score:
+            return []
+        max_short_code = length_code(int(min_length))
+        weights = np.zeros(len(self._scores))
+        bounds = np.zeros(len(self._scores))
+        for term in terms:
+            if term.stems in self._text_matches or 2 * remaining_weight >= total_weight:
+                matches = self._find_text_matches(term.stems)
+                is_long = matches.class_codes & _LENGTH_CODE_MASK > max_short_code
+                docs = matches.docs[is_long]
+                classes = matches.class_codes[is_long] >> _LENGTH_CODE_BITS
+            else:
+                # The frequent terms that remain can bring no further document to half of the weight.
+                docs = np.flatnonzero(weights).astype(np.uint32)
+                classes = self._look_up_classes(term, docs)
+                docs = docs[classes >= 0]
+                classes = classes[classes >= 0]
+            weights[docs] += term.weight
+            bounds[docs] += term.weight * _PART_GAINS[classes]
+            remaining_weight -= term.weight
+        found = np.flatnonzero((2 * weights >= total_weight) & (bounds > min_score) & (self._scores >= 0))
+        weights = weights[found]
+        promises = weights + _FREQUENCY_PROMISE * bounds[found]
+        has_all = weights * (1 + _ROUNDING_MARGIN) >= total_weight
+        return [*map(LongMatch, found.tolist(), weights.tolist(), promises.tolist(), has_all.tolist())]
 
     def _plan_terms(self, statistics: Statistics) -> list[_PlannedTerm]:
         """Order the query's terms by the most that each can add to a score, highest first.
@@ -232,14 +280,19 @@ class RankedMatches:
     def _add_term_by_lookup(self, candidates: _Candidates, position: int) -> _Candidates:
         """Add one term's score to the candidates, by looking them up in the term's posting lists."""
         term = self._plan[position]
-        classes = np.full(len(candidates.docs), -1, np.intp)
-        for stem in term.stems:
-            has_stem, entries = self._index.posting_list(stem).probe(candidates.docs)
-            classes = np.where(has_stem, np.maximum(classes, classes_of(entries).astype(np.intp)), classes)
+        classes = self._look_up_classes(term, candidates.docs)
         has_stem = classes >= 0
         scores = candidates.scores.copy()
         scores[has_stem] += term.gains[classes[has_stem] << _LENGTH_CODE_BITS | candidates.codes[has_stem]]
         return replace(candidates, scores=scores)
+
+    def _look_up_classes(self, term: _PlannedTerm, docs: Uint32Array) -> NDArray[np.intp]:
+        """Return the term's frequency class in each of the sorted `docs`, or -1 where it is missing."""
+        classes = np.full(len(docs), -1, np.intp)
+        for posting_list in filter(None, map(self._index.posting_list, term.stems)):
+            has_stem, entries = posting_list.probe(docs)
+            classes = np.where(has_stem, np.maximum(classes, classes_of(entries).astype(np.intp)), classes)
+        return classes
 
     def _score_name_matches(self) -> None:
         """Score the matches in titles and tags first (`pkn_protocol.search.names.name_score`)."""
@@ -320,11 +373,14 @@ class RankedMatches:
         )
 
     def _find_text_matches(self, stems: frozenset[int]) -> _TermMatches:
+        if stems in self._text_matches:
+            return self._text_matches[stems]
         lists = [posting_list for stem in stems if (posting_list := self._index.posting_list(stem))]
-        return _merge_matches(
-            [part for posting_list in lists for part in posting_list.text_postings()],
-            is_distinct=len(lists) == 1,
-        )
+        parts = [part for posting_list in lists for part in posting_list.text_postings()]
+        matches = _merge_matches(parts, is_distinct=len(lists) == 1)
+        if len(self._query.terms) <= MAX_TERMS:
+            self._text_matches[stems] = matches
+        return matches
 
 
 def _merge_matches(
@@ -344,11 +400,12 @@ def _merge_matches(
     if is_distinct or len(parts) == 1:
         return _TermMatches(docs, class_codes)
     # Score a word once, by its best stem. Sorting puts a document's highest class last.
-    order = np.argsort(docs.astype(np.uint64) << np.uint64(16) | class_codes.astype(np.uint64))
-    docs = docs[order]
-    class_codes = class_codes[order]
+    keys = docs.astype(np.int64) << 16 | class_codes
+    # The parts are sorted already, so a stable sort only merges them.
+    keys.sort(kind="stable")
+    docs = (keys >> 16).astype(np.uint32)
     is_last_entry_of_doc = np.append(docs[1:] != docs[:-1], True)
-    return _TermMatches(docs[is_last_entry_of_doc], class_codes[is_last_entry_of_doc])
+    return _TermMatches(docs[is_last_entry_of_doc], (keys[is_last_entry_of_doc] & 0xFFFF).astype(np.intp))
 
 
 def _require_whole_words(term_matches: Sequence[_TermMatches], words: Sequence[str]) -> list[_TermMatches]:
@@ -393,6 +450,6 @@ def _sort_best_candidates(candidates: _Candidates, limit: int) -> list[tuple[int
 def _build_bm25_factor_table(mean_length: float) -> Scores:
     """Return BM25's term frequency factor for each combination of frequency class and length code."""
     norms = np.array([norm_of(length_of_code(code), mean_length) for code in range(LENGTH_CODES)])
-    gains: Scores = np.concatenate([count * (K1 + 1) / (count + norms) for count in CLASS_FREQUENCY])
+    gains: Scores = np.concatenate([saturated(np.array(count), norms) for count in CLASS_FREQUENCY])
     gains.flags.writeable = False
     return gains

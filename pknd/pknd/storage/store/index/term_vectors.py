@@ -131,6 +131,12 @@ def documents_with_stem_sequence(
     return [doc for (doc,) in rows]
 
 
+def documents_with_vectors(db: sqlite3.Connection, docs: Sequence[int]) -> set[int]:
+    """Return those of `docs` whose texts the index has read."""
+    query = "SELECT doc FROM whole_document WHERE doc IN (SELECT value FROM json_each(?))"
+    return {doc for (doc,) in db.execute(query, (json.dumps(docs),))}
+
+
 def vector_of(db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
     """Read the vector of a record's text; None until the index has read that text."""
     row = db.execute(

@@ -63,8 +63,14 @@ class SearchedPerson(NamedTuple):
 class ResultState(StrEnum):
     SHOWN = "shown"  # the user saw it when the search began
     WEAK = "weak"  # it came late, and is listed but no news
+    UNDECIDED = "undecided"
+    """A long text's summary with all the words. It is judged again when its text arrives."""
     FETCHING = "fetching"  # it came late and is good; its news waits for its text
     REPORTED = "reported"
+
+    @property
+    def is_only_listed(self) -> bool:
+        return self in (ResultState.WEAK, ResultState.UNDECIDED)
 
 
 def ongoing_searches(db: sqlite3.Connection) -> list[StoredSearch]:
@@ -202,9 +208,10 @@ def report_result(db: sqlite3.Connection, number: int, item: Cid) -> None:
         db.execute("INSERT INTO ongoing_news (search, item) VALUES (?, ?)", (number, item))
 
 
-def is_reported_result(db: sqlite3.Connection, item: Cid) -> bool:
-    query = "SELECT 1 FROM ongoing_result WHERE item = ? AND state = ?"
-    return db.execute(query, (item, ResultState.REPORTED)).fetchone() is not None
+def is_text_wanted(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether a search has reported an item, or needs the item's text to judge it."""
+    query = "SELECT 1 FROM ongoing_result WHERE item = ? AND state IN (?, ?)"
+    return db.execute(query, (item, ResultState.REPORTED, ResultState.UNDECIDED)).fetchone() is not None
 
 
 def unread_of(db: sqlite3.Connection, number: int) -> dict[Cid | None, int]:

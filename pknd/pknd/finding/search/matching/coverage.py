@@ -1,0 +1,238 @@
+"""Judging which words of a query each hit has together (SPEC, Search, Long texts).
+
+The evidence is the text if it is here, or else a holder's report, or else what the summary shows.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Container, Mapping, Sequence
+from typing import NamedTuple
+
+from pkn_protocol.caches import word_cache
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.recognised import recognition_kind_of
+from pkn_protocol.search.believed import analysed_as
+from pkn_protocol.search.best_part import (
+    LONG_TEXT_STEMS,
+    MAX_TERMS,
+    Coverage,
+    Part,
+    average_part,
+    find_best_part,
+    judge_coverage,
+    outsized_length,
+    terms_among,
+)
+from pkn_protocol.search.bookmarks import has_page, page_words
+from pkn_protocol.search.documents import (
+    best_class,
+    item_stems,
+    length_of,
+    terms_of,
+    title_and_tag_bonus,
+    without_sketch,
+)
+from pkn_protocol.search.folders import folder_stems
+from pkn_protocol.search.names import Name, names_of
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.scoring import Statistics, class_frequencies
+from pkn_protocol.text.sketch import stated_length
+from pkn_protocol.text.term_vector import TermVector, term_vector
+from pkn_protocol.text.whole import whole_stems
+from pknd.finding.search.matching.compound_parts import IN_COMPOUND_SCORE_FACTOR
+from pknd.finding.search.matching.compounds import SplitCompound
+from pknd.finding.search.matching.full_texts import MAX_ANALYSED_TEXT_BYTES, MAX_SCANNED_STEMS, indexed_vector
+from pknd.finding.search.matching.texts import PartialText, TextLoader
+from pknd.storage.store.index.folder_words import folder_of
+from pknd.storage.store.records.lookup import StoredRecord
+
+_SHEET_TYPE_ENDINGS = ("/csv", "/tab-separated-values", ".sheet", ".spreadsheet")
+_MAX_HEADER_CHARS = 400
+
+
+class Finding(NamedTuple):
+    """An item's coverage of a query. An outsized text also has its best part, and the text score by that."""
+
+    coverage: Coverage
+    part: Part | None = None
+    part_score: float = 0.0
+
+
+class HolderReport(NamedTuple):
+    """A known peer's word on a text that it holds. Releases up to 0.10 give only the passage."""
+
+    part: Part | None
+    passage: str
+
+
+class CoverageCheck:
+    """Judge of the hits of one query. It reads each text once, and a bounded amount in all."""
+
+    def __init__(
+        self,
+        query: Query,
+        statistics: Statistics,
+        text_of: TextLoader,
+        *,
+        doubted: Container[AuthorId] = (),
+        widened_query: Query | None = None,
+        split_compounds: Sequence[SplitCompound] = (),
+    ) -> None:
+        self._query = query
+        self._statistics = statistics
+        self._text_of = text_of
+        self._doubted = doubted
+        self._widened_query = widened_query
+        self._split_compounds = split_compounds
+        self._outsized_length = outsized_length(statistics)
+        self._findings: dict[Cid, Finding] = {}
+        self._reports: dict[Cid, HolderReport] = {}
+        self._stems_left = MAX_SCANNED_STEMS
+        self._chars_left = MAX_ANALYSED_TEXT_BYTES
+        self.received_query = query
+        """The query for hits that are not stored here, which may be in further languages."""
+
+    def add_report(self, cid: Cid, report: HolderReport) -> None:
+        if report.part or cid not in self._reports:
+            self._reports[cid] = report
+            self._findings.pop(cid, None)
+
+    def has_report(self, cid: Cid) -> bool:
+        return cid in self._reports
+
+    def may_be_outsized(self, stored: StoredRecord) -> bool:
+        """Rule out a short text by its record, which spares most notes all further work."""
+        if len(self._query.terms) > MAX_TERMS:
+            return False
+        item = body_of(stored.record)
+        if has_page(stored.record):
+            return True
+        if item.sketch is None or recognition_kind_of(stored.record):
+            return item.payload is not None
+        return stated_length(item.sketch) > self._outsized_length
+
+    def is_scattered(self, db: sqlite3.Connection, stored: StoredRecord) -> bool | None:
+        return self.may_be_outsized(stored) and self.of(db, stored).is_scattered
+
+    def of(self, db: sqlite3.Connection, stored: StoredRecord) -> Coverage:
+        return self.examine(db, stored).coverage
+
+    def examine(self, db: sqlite3.Connection, stored: StoredRecord) -> Finding:
+        cid = stored.record.id
+        if cid not in self._findings:
+            item = body_of(stored.record)
+            names = _names_and_folders(item, folder_of(db, stored.rowid) if stored.rowid else item.path or "")
+            vector = self._load_vector(db, stored)
+            if vector is None:
+                self._findings[cid] = self._examine_summary(stored, names)
+            else:
+                self._findings[cid] = self._examine_text(db, stored, vector, names)
+        return self._findings[cid]
+
+    def _load_vector(self, db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
+        if not stored.rowid or self._stems_left <= 0:
+            return None
+        vector = indexed_vector(db, stored)
+        if vector is not None or self._chars_left <= 0:
+            return vector
+        # A saved web page has no vector, nor has a text that waits for the index.
+        text = self._text_of(db, stored)
+        if text is None or isinstance(text, PartialText):
+            return None
+        self._chars_left -= len(text)
+        return term_vector(item_stems(body_of(stored.record), text))
+
+    def _examine_text(
+        self, db: sqlite3.Connection, stored: StoredRecord, vector: TermVector, names: Mapping[int, int]
+    ) -> Finding:
+        # The column names belong to each row, as the title does to each part.
+        everywhere = terms_among(self._query, (*names, *self._column_names(db, stored)))
+        # Where a text writes a word as two, the first marks its place.
+        first_halves = {
+            word.word: frozenset(word.stems[:1])
+            for word in self._split_compounds
+            if stored.rowid in word.docs
+        }
+        query = self._query.also_matching(first_halves) if first_halves else self._query
+        finding = self._scan(vector, query, names, everywhere)
+        if self._widened_query is None or finding.coverage.has_all:
+            return finding
+        widened = self._scan(vector, self._widened_query, names, everywhere)
+        part_score = max(finding.part_score, IN_COMPOUND_SCORE_FACTOR * widened.part_score)
+        return (
+            widened._replace(part_score=part_score)
+            if widened.coverage.share > finding.coverage.share
+            else finding
+        )
+
+    def _scan(
+        self, vector: TermVector, query: Query, names: Mapping[int, int], everywhere: set[int]
+    ) -> Finding:
+        positions, stems = vector.find(query.stems)
+        self._stems_left -= vector.length
+        length = length_of(vector.length, ())
+        part = None
+        if length > self._outsized_length and len(query.terms) <= MAX_TERMS:
+            self._stems_left -= len(stems) * len(query.terms)
+            part = find_best_part(positions, stems, query, self._statistics, everywhere)
+        coverage = judge_coverage(
+            query,
+            self._statistics,
+            length=length,
+            anywhere=terms_among(query, stems),
+            in_part=part.terms if part else everywhere,
+            is_best_part=True,
+        )
+        return self._with_part(coverage, part, names)
+
+    def _examine_summary(self, stored: StoredRecord, names: Mapping[int, int]) -> Finding:
+        record = stored.record
+        item = body_of(record)
+        query = self._query if stored.rowid else self.received_query
+        is_doubted = record.author in self._doubted
+        terms = terms_of(without_sketch(record)) if is_doubted else terms_of(record, page=page_words(record))
+        part, passage = self._reports.get(record.id, HolderReport(None, ""))
+        visible_parts = (
+            terms_among(query, (*names, *whole_stems(text, analysed_as(item))))
+            for text in (passage, "" if is_doubted else item.excerpt)
+        )
+        coverage = judge_coverage(
+            query,
+            self._statistics,
+            length=terms.length,
+            anywhere=terms_among(query, terms.classes),
+            in_part=part.terms if part else max(visible_parts, key=len),
+            is_best_part=part is not None,
+        )
+        if part is None and self._outsized_length < terms.length <= LONG_TEXT_STEMS:
+            classes = (best_class(term, terms.classes) for term in query.terms)
+            part = average_part(class_frequencies(classes), terms.length)
+        return self._with_part(coverage, part, names)
+
+    def _with_part(self, coverage: Coverage, part: Part | None, names: Mapping[int, int]) -> Finding:
+        if part is None:
+            return Finding(coverage)
+        name_bonus = title_and_tag_bonus(names, self._query, self._statistics)
+        return Finding(coverage, part, part.score(self._statistics) + name_bonus)
+
+    def _column_names(self, db: sqlite3.Connection, stored: StoredRecord) -> Sequence[int]:
+        item = body_of(stored.record)
+        if not _is_sheet(item):
+            return ()
+        lines = (self._text_of(db, stored) or "")[:_MAX_HEADER_CHARS].splitlines()
+        # A sheet's name or caption may stand above its first row.
+        header = next((line for line in lines if any(separator in line for separator in ",;|\t")), "")
+        return whole_stems(header, analysed_as(item))
+
+
+def _is_sheet(item: Item) -> bool:
+    return item.payload is not None and item.payload.type.partition(";")[0].endswith(_SHEET_TYPE_ENDINGS)
+
+
+@word_cache(maxsize=256)
+def _names_and_folders(item: Item, path: str) -> Mapping[int, int]:
+    """Map the stems of an item's title, tags and folders to their roles."""
+    return dict.fromkeys(folder_stems(path, analysed_as(item)), int(Name.TAG)) | names_of(item)

@@ -1,0 +1,166 @@
+"""Ranking of long texts by their best parts, and of their summaries (SPEC, Search, Long texts).
+
+The index stops counting a word at eight but charges a text's full length. So long texts are sought a second
+time, by the words that they have.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from heapq import nlargest
+from itertools import islice
+from math import inf
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.search.best_part import MAX_TERMS, outsized_length
+from pknd.finding.search.matching.hash_collisions import CollisionCheck
+from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.ranking_context import IndexSearch, Scoring
+from pknd.storage.store.index.scores import LongMatch
+from pknd.storage.store.index.term_vectors import documents_with_vectors
+
+_MIN_CANDIDATES = 10
+"""Number of buried texts that each query examines, and as many summaries."""
+_MAX_CANDIDATES = 200
+"""Number of further texts with all the words that are examined while few hits have them together."""
+_ENOUGH_FULL_HITS = 3
+_LISTED_RELEVANCE = 0.9
+"""The relevance of a summary with all the words: just below that of a note which has each once."""
+_MAX_LISTED_PER_AUTHOR = 3
+"""Limit on the summaries of one author that are raised, since lists of frequent words look the same."""
+_SQUEEZE_START = 0.9
+"""The share of a ceiling from which scores are squeezed below it, so that they keep their order."""
+
+
+def score_by_best_part(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
+    """Return the better of a hit's score so far and that of its best part."""
+    if not scoring.coverage.may_be_outsized(hit.stored):
+        return hit.rank.text
+    return max(hit.rank.text, scoring.coverage.examine(db, hit.stored).part_score)
+
+
+def score_without_scattered(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
+    """Return a hit's score without the words that lie far apart, unless most stand together."""
+    if not scoring.coverage.is_scattered(db, hit.stored):
+        return hit.rank.text
+    coverage = scoring.coverage.of(db, hit.stored)
+    return hit.rank.text if coverage.has_most else coverage.without_scattered(hit.rank.text)
+
+
+def find_buried_hits(search: IndexSearch, hits: Sequence[LocalHit]) -> list[LocalHit]:
+    """Find the long texts that their length has kept out of `hits`, scored by their best parts."""
+    scoring = search.scoring
+    if len(hits) < search.limit or len(scoring.query.terms) > MAX_TERMS:
+        return []
+    best_hits = nlargest(search.limit, hits, key=lambda hit: hit.rank.score)
+    min_score = best_hits[-1].rank.score
+    known_docs = {hit.stored.rowid for hit in hits}
+    long_matches = search.matches.long_matches(outsized_length(scoring.statistics), min_score)
+    matches = [match for match in long_matches if match.doc not in known_docs]
+    if not matches:
+        return []
+    docs_with_text = documents_with_vectors(search.db, [match.doc for match in matches])
+    texts = [match for match in matches if match.doc in docs_with_text]
+    summaries = [match for match in matches if match.doc not in docs_with_text]
+    count = max(_MIN_CANDIDATES, search.limit // 2)
+    candidates = _load_candidates(search, texts, count)
+    known_docs.update(hit.stored.rowid for hit in candidates)
+    further_texts = [match for match in texts if match.has_all and match.doc not in known_docs]
+    if further_texts and not _has_enough_full_hits(search, (*best_hits, *candidates)):
+        candidates += _load_candidates(search, further_texts, _MAX_CANDIDATES)
+    candidates += _load_candidates(search, summaries, count)
+    return _score_candidates(search, candidates, min_score)
+
+
+def _load_candidates(search: IndexSearch, matches: Sequence[LongMatch], count: int) -> list[LocalHit]:
+    """Load the `count` most promising matches that pass the filters."""
+    if not matches:
+        return []
+    scored = [(match.doc, match.promise) for match in matches]
+    return search.ranker_for(count)(search.scoring.query, scored=scored)
+
+
+def _has_enough_full_hits(search: IndexSearch, hits: Iterable[LocalHit]) -> bool:
+    full_hits = (hit for hit in hits if search.scoring.coverage.of(search.db, hit.stored).has_all)
+    return len([*islice(full_hits, _ENOUGH_FULL_HITS)]) == _ENOUGH_FULL_HITS
+
+
+def _score_candidates(
+    search: IndexSearch, candidates: Sequence[LocalHit], min_score: float
+) -> list[LocalHit]:
+    """Keep the candidates whose best part reaches `min_score`, and the summaries with all the words."""
+    scoring = search.scoring
+    collision_check = CollisionCheck(scoring.query)
+    hits = []
+    for candidate in candidates:
+        doc = candidate.stored.rowid
+        coverage, _, part_score = scoring.coverage.examine(search.db, candidate.stored)
+        if not coverage.is_known and coverage.share_anywhere == 1.0:
+            hits.append(candidate.with_score(search.matches.scores_of([doc])[doc]))
+        elif part_score > min_score and collision_check.is_real_match(
+            search.db, candidate.stored, scoring.text_of
+        ):
+            hits.append(candidate.with_score(part_score))
+    return hits
+
+
+def place_long_summaries(
+    db: sqlite3.Connection, scoring: Scoring, hits: Iterable[LocalHit]
+) -> list[LocalHit]:
+    """Set the factor `summary` of each hit anew, which is 1 unless the hit is a long text's summary.
+
+    Such a summary is raised if it has all the words. It stays below the hits that have most of them together.
+    """
+    check = scoring.coverage
+    hits = sorted((_with_factor(hit, 1.0) for hit in hits), key=lambda hit: -hit.rank.score)
+    summaries = [
+        (position, hit)
+        for position, hit in enumerate(hits)
+        if hit.rank.score and check.may_be_outsized(hit.stored) and not check.of(db, hit.stored).is_known
+    ]
+    if not summaries:
+        return hits
+    total_weight = sum(scoring.statistics.weights())
+    unproven = []
+    for position, hit in summaries:
+        coverage = check.of(db, hit.stored)
+        if coverage.has_most:
+            hits[position] = _with_factor(hit, max(1.0, coverage.share * total_weight / hit.rank.text))
+        else:
+            unproven.append((position, hit))
+    ceiling = _lowest_score_with_most_words(db, scoring, hits)
+    raised_counts = Counter[AuthorId]()
+    for position, hit in unproven:
+        record = hit.stored.record
+        factor = 1.0
+        if check.of(db, hit.stored).is_undecided and raised_counts[record.author] < _MAX_LISTED_PER_AUTHOR:
+            raised_counts[record.author] += 1
+            factor = max(1.0, 1 + _LISTED_RELEVANCE * (total_weight / hit.rank.text - 1))
+        factor = _squeezed(factor, ceiling / hit.rank.score)
+        # A word in the title or excerpt shows the subject. A holder or a model may have seen more, too.
+        is_on_subject = check.of(db, hit.stored).share > 0
+        has_other_evidence = is_on_subject or check.has_report(record.id) or scoring.embedding is not None
+        hits[position] = _with_factor(hit, max(factor, 1.0) if has_other_evidence else factor)
+    return hits
+
+
+def _lowest_score_with_most_words(
+    db: sqlite3.Connection, scoring: Scoring, hits: Sequence[LocalHit]
+) -> float:
+    for hit in sorted(hits, key=lambda hit: hit.rank.score):
+        # A passer-by must not drag a friend's summary down with it.
+        if hit.rank.score and hit.rank.claim == 1.0 and scoring.coverage.of(db, hit.stored).has_most:
+            return hit.rank.score
+    return inf
+
+
+def _squeezed(value: float, ceiling: float) -> float:
+    start = _SQUEEZE_START * ceiling
+    return value if value <= start else ceiling - (ceiling - start) * start / value
+
+
+def _with_factor(hit: LocalHit, factor: float) -> LocalHit:
+    return hit if hit.rank.summary == factor else replace(hit, rank=replace(hit.rank, summary=factor))

@@ -1,0 +1,142 @@
+"""A long text counts by the words that it has together, and its summary cannot tell which those are."""
+
+import pytest
+
+from pkn_protocol.control.discovering import WhoRequest
+from tests.support.chain import link, publish, run, without_leads
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.keep_looking import keep_looking, news, wake
+from tests.support.long_texts import book, filler, import_files, jottings
+from tests.support.released import ReleasedNode
+
+pytestmark = pytest.mark.slow
+
+PUMP, REFUND = "clean pump filter", "train ticket refund"
+HANDBOOK = book("Handbook", "The pump has a filter. Clean it each month.")
+GARDEN = book("Garden", "Train the shoots.", "Tie a ticket to it.", "Bad bulbs earn a refund.")
+JOURNEYS = "# Journeys\n\nIf the train is late, hand in the ticket to get your money back."
+MENTIONS = ("The coffee filter is empty.", "The stairs are clean.", "The bicycle pump is lent out.")
+
+
+@pytest.fixture
+def anna(tmp_path):
+    with running(node := InsideNode("Anna", tmp_path)):
+        yield node
+
+
+@pytest.fixture
+def three(anna, tmp_path, patient_copies):
+    carla = InsideNode("Carla", tmp_path)
+    bea = InsideNode("Bea", tmp_path)
+    with running(carla, bea):
+        anna.pkn("config", "set", "lead_texts", "false")
+        link(anna, carla, bea)
+        settle()
+        yield anna, carla, bea
+
+
+def experts(person, words):
+    return [expert["author_name"] for expert in person.pkn("who", words)["people"]]
+
+
+def may_know(person, question):
+    search = person.inside.daemon.finding.expert_search
+    return [
+        expert.author_name for expert in run(search.find_experts(WhoRequest(question, question=True))).people
+    ]
+
+
+def test_a_single_mention_is_found_among_many_books_that_have_the_words_apart(anna):
+    books = {f"{number}.md": book(f"Book {number}", *MENTIONS * 2, gap=2) for number in range(40)}
+    import_files(anna, {**books, **jottings(*MENTIONS), "handbook.md": HANDBOOK})
+    settle()
+    assert anna.titles(PUMP)[0] == "Handbook"
+    assert "Handbook" not in anna.titles(f"{PUMP} -month")
+
+
+def test_bookmarks_do_not_bury_an_article(anna, tmp_path):
+    words = [*PUMP.split(), *"abcdefg"] * 30
+    links = (f'<DT><A HREF="https://example.org/{n}">Offer {n}: {word}</A>' for n, word in enumerate(words))
+    export = "<!DOCTYPE NETSCAPE-Bookmark-file-1>\n<DL>\n{}\n</DL>".format("\n".join(links))
+    (tmp_path / "bookmarks.html").write_text(export)
+    anna.pkn("import", str(tmp_path / "bookmarks.html"), "--to", "private", "--yes")
+    anna.publish(book("Article", "The pump has a filter. Clean it each month.", gap=2))
+    settle()
+    titles = anna.titles(PUMP)
+    assert titles[0] == "Article" and len(titles) == 10
+
+
+def test_scattered_words_are_folded_and_make_no_expert(three):
+    anna, carla, _ = three
+    publish(carla, GARDEN)
+    publish(carla, HANDBOOK)
+    assert experts(anna, REFUND) == may_know(anna, "Is there a refund for a train ticket?") == []
+    assert experts(anna, PUMP) == may_know(anna, "How do I clean the filter of a pump?") == ["Carla"]
+    publish(anna, JOURNEYS + " Ask for the refund.")
+    marks = [(hit["title"], hit["scattered"], hit["weak"]) for hit in anna.query(REFUND)]
+    assert marks == [("Journeys", False, False), ("Garden", True, True)]
+
+
+def test_who_puts_one_full_match_above_many_partial_ones(three):
+    anna, carla, bea = three
+    notes = {f"{number}.md": f"# Laptop {number}\n\nThe laptop. {filler(3, number)}" for number in range(8)}
+    import_files(anna, notes | jottings("It is a backup.", "Nothing.", each=30), "trusted")
+    publish(bea, f"# Box\n\nFor a backup of the laptop, share a folder. {filler(20)}")
+    for words in ("laptop backup", "how do I schedule a backup of my laptop"):
+        assert experts(carla, words) == ["Bea", "Anna"]
+    assert experts(carla, "laptop") == ["Anna", "Bea"]
+
+
+def test_a_long_summary_is_listed_below_texts_with_most_words_together(three):
+    anna, carla, bea = three
+    import_files(anna, {**jottings(*MENTIONS), "journeys.md": JOURNEYS})
+    publish(bea, HANDBOOK)
+    publish(bea, book("Offers", *[f"{word} " * 8 for word in REFUND.split()], gap=2))
+    settle(10)
+    bea.stop()
+    carla.stop()
+    settle()
+    assert [(hit["title"], hit["scattered"]) for hit in anna.query(REFUND)] == [
+        ("Journeys", False),
+        ("Offers", None),
+    ]
+    assert "Handbook" in anna.titles(PUMP)
+
+
+@pytest.mark.parametrize("way", ["friend", "lead", "late answer"])
+def test_keep_looking_announces_a_book_only_if_it_has_the_words_together(three, way):
+    anna, carla, bea = three
+    if way == "late answer":
+        without_leads(carla)
+        carla.stop()
+        settle()
+    keep_looking(anna, REFUND)
+    keep_looking(anna, PUMP)
+    for text in (GARDEN, HANDBOOK):
+        publish(carla if way == "friend" else bea, text)
+    if way == "late answer":
+        wake(carla, bea, anna)
+    settle(30)
+    assert news(anna) == ["Handbook"]
+
+
+def test_a_holder_of_two_books_is_not_buried_by_the_askers_short_notes(three):
+    anna, carla, bea = three
+    without_leads(carla)
+    import_files(anna, jottings(*MENTIONS))
+    publish(bea, HANDBOOK)
+    publish(bea, GARDEN)
+    assert anna.titles(PUMP, "--timeout", "30")[0] == "Handbook"
+    assert [hit["scattered"] for hit in anna.query(REFUND, "--timeout", "30")] == [True]
+
+
+def test_a_released_asker_gets_the_book_of_a_holder_with_few_texts(three, tmp_path):
+    _, carla, bea = three
+    without_leads(carla)
+    import_files(bea, {**jottings(*MENTIONS, each=8), "handbook.md": HANDBOOK}, "public")
+    settle(10)
+    with running(otto := ReleasedNode("Otto", tmp_path, "0.10.0")):
+        import_files(otto, jottings(*MENTIONS))
+        link(otto, carla)
+        assert otto.titles(PUMP, "--timeout", "30")[0] == "Handbook"
