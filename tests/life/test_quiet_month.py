@@ -30,7 +30,7 @@ from tests.support.inside import Inside
 from tests.support.machines import befriend, meet
 from tests.support.office import invite
 from tests.support.page import browser_of
-from tests.support.settling import settle
+from tests.support.settling import leap, settle
 from tests.support.site import Site, serving, told
 from tests.support.sizes import sizes
 from tests.support.wiki import CIRCLE
@@ -60,8 +60,7 @@ ALLOWED_GROWTH = {
 MAX_WAL_BYTES = 17 * 1024 * 1024
 
 
-@sizes("days, hours_per_day", (4, 1), (30, 24))
-@pytest.mark.timeout(3600)
+@sizes("days, hours_per_day", (4, 1), (30, 4))
 @pytest.mark.usefixtures("no_forks")
 async def test_a_quiet_daemon_stays_level(tmp_path, caplog, days, hours_per_day):
     # pytest keeps every line that is logged.
@@ -75,11 +74,13 @@ async def test_a_quiet_daemon_stays_level(tmp_path, caplog, days, hours_per_day)
         loops = running_loops(anna)
         first_stock = Counter[str]()
         for day in range(days):
+            # The rest of the day passes at once, in which each timer fires once.
+            await leap((24 - hours_per_day) * HOUR_SECONDS)
             await visit(ben, anna)
             for _ in range(hours_per_day):
                 await beat()
                 await settle(HOUR_SECONDS)
-            assert site.requests or hours_per_day < 24, "the feed is fetched"
+            assert site.requests, "the feed is fetched"
             site.forget_requests()
             stock = take_stock() + weigh_home(anna.folder)
             first_stock = first_stock or stock

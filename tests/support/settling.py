@@ -63,6 +63,15 @@ async def settle(seconds: float = HORIZON_SECONDS) -> None:
     await loop.settle(seconds)
 
 
+async def leap(seconds: float) -> None:
+    """Move the loop's clock on in one step, between two settled states."""
+    loop = asyncio.get_running_loop()
+    assert isinstance(loop, SettlingLoop)
+    await settle()
+    loop.skipped += seconds
+    await settle()
+
+
 @contextmanager
 def as_work() -> Iterator[None]:
     """Count a block as work, so that the clock skips nothing while another process is awaited."""
