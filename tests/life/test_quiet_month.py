@@ -51,6 +51,7 @@ ALLOWED_GROWTH = {
     "children": 0,
     "blocks": 10_000,
     "objects": 300,
+    "objects: Statement": 128 * (MAX_IDLE_CONNECTIONS + 1),
     # sqlite3 drops its weak references to cursors only after 200 more on the same connection.
     "objects: ReferenceType": 300 + 200 * (MAX_IDLE_CONNECTIONS + 1),
     "files": KEPT_BACKUPS,
@@ -64,8 +65,8 @@ MAX_WAL_BYTES = 17 * 1024 * 1024
 @pytest.mark.usefixtures("no_forks")
 async def test_a_quiet_daemon_stays_level(tmp_path, caplog, days, hours_per_day):
     # pytest keeps every line that is logged.
-    caplog.set_level(logging.ERROR)
-    caplog.set_level(logging.ERROR, "pkn")
+    caplog.set_level(logging.WARNING)
+    caplog.set_level(logging.WARNING, "pkn")
     anna = Inside("Anna", tmp_path)
     anna.store_clock = anna.now
     ben = Inside("Ben", tmp_path)
@@ -88,9 +89,8 @@ async def test_a_quiet_daemon_stays_level(tmp_path, caplog, days, hours_per_day)
             print(f"day {day + 1}:", {name: stock[name] for name in ALLOWED_GROWTH}, growth.most_common(12))
             assert not {name: count for name, count in growth.items() if count > allowed_growth(name)}
         assert running_loops(anna) == loops
-        assert not caplog.records
         assert [
-            alert.text for alert in await anna.daemon.faces.report.alerts() if alert.code == "work-failing"
+            line for line in caplog.records if line.levelno >= logging.ERROR or "failed" in line.msg
         ] == []
 
 

@@ -34,6 +34,7 @@ ON_DEMAND = {
         "rich",
         "segno",
         "zeroconf",
+        "markupsafe",
     ),
 }
 

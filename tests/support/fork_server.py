@@ -53,7 +53,8 @@ def _load(module: str, templates: Path) -> None:
     else:
         if module == "pknd.base.libraries.probe_process":
             for library in import_module("pknd.base.libraries.catalogue").LIBRARIES.values():
-                import_module(module).try_import(library.module.encode())
+                for name in library.modules:
+                    import_module(module).try_import(name.encode())
         is_package = getattr(find_spec(module), "submodule_search_locations", None) is not None
         # Each fork runs it again, as its main module.
         del sys.modules[import_module(f"{module}.__main__" if is_package else module).__name__]

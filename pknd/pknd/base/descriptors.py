@@ -49,6 +49,8 @@ def count_open() -> int | None:
     """Count the daemon's descriptors. Return None if the system does not tell."""
     try:
         return system.count_descriptors()
+    except ImportError:  # Windows needs a library for it.
+        return None
     except OSError as error:
         # Counting takes a descriptor too.
         return system.descriptor_limit() if error.errno == errno.EMFILE else None

@@ -54,6 +54,10 @@ class ProcessKilled(WorkerFailed):
         super().__init__("the process was killed, perhaps for lack of memory")
 
 
+class ProcessTimedOut(WorkerFailed):
+    """Error for a child that did not reply in time."""
+
+
 class ProcessCrashed(WorkerFailed):
     """Error for a child that ended by itself before it had replied."""
 
@@ -147,7 +151,7 @@ class Worker:
         environment: Mapping[str, str] | None = None,
     ) -> None:
         self.module = module
-        self._command = (sys.executable, "-P", "-m", module, *arguments)
+        self.arguments = arguments
         self._request_timeout_seconds = seconds
         self._start_timeout_seconds = start_seconds
         self._idle_timeout_seconds = idle_seconds
@@ -199,7 +203,7 @@ class Worker:
                     status = None if self._child is None else self._child.exit_status()
                     self._end_child()
                     if time.perf_counter() >= deadline:
-                        raise WorkerFailed("the process took too long") from error
+                        raise ProcessTimedOut("the process took too long") from error
                     if may_retry:
                         continue
                     reason = error.strerror or str(error)
@@ -246,7 +250,8 @@ class Worker:
         if self.pid is None:
             self._end_child()
         if self._child is None and not self.closed:
-            self._child = _ChildProcess(self._command, self._environment)
+            command = (sys.executable, "-P", "-m", self.module, *self.arguments)
+            self._child = _ChildProcess(command, self._environment)
         # `close` may have missed a child that was only starting.
         if self._child is None or self.closed:
             raise BrokenPipeError("the worker is closed")

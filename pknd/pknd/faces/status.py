@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from contextlib import suppress
 
 from pkn_protocol.control.status import Alert, LeadsState, OpenDefault, SettingSource, Status
 from pkn_protocol.reach.addresses import is_loopback
@@ -183,7 +184,7 @@ class StatusReport(AlertList):
 
 
 def _memory_bytes() -> int | None:
-    try:
+    # Asking takes a descriptor or a library, and the status must work without either.
+    with suppress(OSError, ImportError):
         return system.memory_bytes()
-    except OSError:  # Asking takes a descriptor, and the status must work without one.
-        return None
+    return None

@@ -319,7 +319,9 @@ class LogFilter:
 
 
 STATUS = Route("GET /v1/status", NOTHING, Status, "Describe the daemon")
-ALERTS = Route("GET /v1/alerts", NOTHING, Alerts, "List all alerts, also those whose checks take long")
+ALERTS = Route(
+    "GET /v1/alerts", NOTHING, Alerts, "List all alerts, also those whose checks take long", slow=True
+)
 IDENTITY = Route("GET /v1/identity", NOTHING, Identity, "Show the user's identity")
 RECOVERY_WORDS = Route(
     "POST /v1/identity/recovery-words", RecoveryWordsRequest, RecoveryWords, "Show or confirm the words"

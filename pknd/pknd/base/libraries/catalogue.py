@@ -6,6 +6,8 @@ import traceback
 from pathlib import PurePath
 from typing import NamedTuple
 
+LIBRARY_BROKEN = b"L"
+"""Kind of the message in which a child process names the package of a library that it has missed."""
 _MAX_REASON_CHARS = 200
 
 
@@ -20,12 +22,20 @@ class Library(NamedTuple):
     """The end of the sentence "it does not load, so …"."""
     is_optional: bool = False
     """Whether a sound installation may lack it."""
+    user: str | None = None
+    """The module of pkn that uses it. Importing that shows whether the installed version fits."""
+
+    @property
+    def modules(self) -> tuple[str, ...]:
+        return (self.module,) if self.user is None else (self.module, self.user)
 
     @property
     def package(self) -> str:
         return self.module.partition(".")[0]
 
 
+_MEDIA = "pknd.formats.media"
+_RENDERING = "pknd.formats.html.rendering"
 _NO_FORMATTING = "pages are shown as their source"
 _NO_DIAGRAMS = "diagrams are shown as their source"
 _NO_DOWNLOADS = "models cannot be downloaded"
@@ -34,38 +44,53 @@ _NO_IGNORE_RULES = "folders with rules for ignoring files cannot be imported"
 LIBRARIES = {
     library.package: library
     for library in (
-        Library("zeroconf.asyncio", "zeroconf", "pkn finds nobody in the local network"),
+        Library(
+            "zeroconf.asyncio",
+            "zeroconf",
+            "pkn finds nobody in the local network",
+            user="pknd.network.peers.mdns_transport",
+        ),
         Library("ifaddr", "ifaddr", "pkn knows neither its own addresses nor the local network"),
         Library("async_upnp_client.aiohttp", "async-upnp-client", "pkn opens no port by UPnP"),
-        Library("pypdfium2", "pypdfium2", "PDF files are not read"),
+        Library("pypdfium2", "pypdfium2", "PDF files are not read", user=f"{_MEDIA}.documents.pdf"),
         Library("lxml.etree", "lxml", "office documents, feeds and diagrams are not read"),
         Library("mammoth", "mammoth", "Word files are shown as plain text"),
-        Library("striprtf.striprtf", "striprtf", "RTF files are not read"),
-        Library("PIL.Image", "pillow", "pictures get no previews, and scans are not read"),
-        Library("tinytag", "tinytag", "recordings get no title or duration"),
+        Library("striprtf.striprtf", "striprtf", "RTF files are not read", user=f"{_MEDIA}.documents.rtf"),
+        Library(
+            "PIL.Image", "pillow", "pictures get no previews, and scans are not read", user=f"{_MEDIA}.images"
+        ),
+        Library("tinytag", "tinytag", "recordings get no title or duration", user=f"{_MEDIA}.recordings"),
         Library("puremagic", "puremagic", "pictures and other binary files cannot be checked or published"),
         Library("chardet", "chardet", "texts in old encodings are not read"),
         Library("pylatexenc.latex2text", "pylatexenc", "titles and accents in LaTeX are not read"),
-        Library("trafilatura", "trafilatura", "bookmarks save their pages as plain text"),
-        Library("feedparser", "feedparser", "feeds are not read"),
+        Library(
+            "trafilatura",
+            "trafilatura",
+            "bookmarks save their pages as plain text",
+            user=f"{_MEDIA}.articles",
+        ),
+        Library("feedparser", "feedparser", "feeds are not read", user=f"{_MEDIA}.feeds"),
         Library("pathspec", "pathspec", _NO_IGNORE_RULES),
         Library("wcmatch.glob", "wcmatch", _NO_IGNORE_RULES),
         Library("watchfiles", "watchfiles", "changes in followed folders are noticed late"),
         Library("jinja2", "jinja2", "there is no web interface"),
+        Library("markupsafe", "markupsafe", "there is no web interface"),
         Library("segno", "segno", "the browser cannot show invitations"),
         Library("nh3", "nh3", "pages are shown as plain text, and feeds and sites do not work"),
-        Library("markdown_it", "markdown-it-py", _NO_FORMATTING),
-        Library("mdit_py_plugins.footnote", "mdit-py-plugins", _NO_FORMATTING),
+        Library("markdown_it", "markdown-it-py", _NO_FORMATTING, user=_RENDERING),
+        Library("mdit_py_plugins.footnote", "mdit-py-plugins", _NO_FORMATTING, user=_RENDERING),
         Library("linkify_it", "linkify-it-py", _NO_FORMATTING),
         Library("rich.text", "rich", "a terminal shows texts as their source"),
-        Library("pygments.lexers", "pygments", "code has no colours"),
+        Library("pygments.lexers", "pygments", "code has no colours", user="pknd.formats.html.highlighting"),
         Library("latex2mathml.converter", "latex2mathml", "formulas are shown as their source"),
         Library("emoji", "emoji", "the short names of emoji stay text"),
         Library("mmdr", "mmdr", _NO_DIAGRAMS, is_optional=True),
         Library("novasvg", "novasvg", _NO_DIAGRAMS, is_optional=True),
         Library("spellchecker", "pyspellchecker", "searches correct no spelling"),
-        Library("tokenizers", "tokenizers", "there is no search by meaning"),
-        Library("huggingface_hub", "huggingface-hub", _NO_DOWNLOADS),
+        Library(
+            "tokenizers", "tokenizers", "there is no search by meaning", user="pknd.formats.embedding.process"
+        ),
+        Library("huggingface_hub", "huggingface-hub", _NO_DOWNLOADS, user="pknd.formats.hub.process"),
         Library("httpx2", "httpx2", _NO_DOWNLOADS),
         Library("tqdm", "tqdm", _NO_DOWNLOADS),
         Library("ctranslate2", "ctranslate2", "speech is not recognised", is_optional=True),
@@ -87,14 +112,17 @@ def find_culprit(error: BaseException) -> Library | None:
     return next((LIBRARIES[package] for package in packages if package in LIBRARIES), None)
 
 
-class suppress_broken_library:  # noqa: N801 - as `suppress`
-    """Context manager that ends its block if a library does not load. `pkn doctor` names that library."""
+class MissedLibraries(set[Library]):
+    """Context manager that ends its block if a library does not load, and collects that library."""
 
     def __enter__(self) -> None:
         pass
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> bool:
-        return isinstance(error, Exception) and find_culprit(error) is not None
+        library = find_culprit(error) if isinstance(error, Exception) else None
+        if library is not None:
+            self.add(library)
+        return library is not None
 
 
 def describe_error(error: BaseException) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Iterable
+from collections.abc import Collection
 from contextlib import closing, suppress
 
 from cachetools import TTLCache, cached
@@ -13,7 +13,14 @@ from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.base.libraries.catalogue import LIBRARIES, Library
 from pknd.base.libraries.registry import LibraryError, known_failures, record_failure, record_success
-from pknd.base.worker import ONE_THREAD_ENVIRONMENT, OnMessage, ProcessCrashed, Worker, WorkerFailed
+from pknd.base.worker import (
+    ONE_THREAD_ENVIRONMENT,
+    OnMessage,
+    ProcessCrashed,
+    ProcessTimedOut,
+    Worker,
+    WorkerFailed,
+)
 
 _IMPORT_TIMEOUT_SECONDS = 60.0
 """Time limit for one import. It is long, since a virus scanner reads each library at first use."""
@@ -22,7 +29,7 @@ _VERDICT_SECONDS = 10.0
 _MAX_VERDICTS = 64
 
 
-def probe(modules: Iterable[str]) -> list[Library]:
+def probe(modules: Collection[str]) -> list[Library]:
     """Import modules, record the results, and return the libraries that do not load. Blocking.
 
     Raises:
@@ -36,21 +43,23 @@ def probe(modules: Iterable[str]) -> list[Library]:
     with closing(worker):
         # A process that cannot even start must not put the blame on a library.
         worker.ask(b"sys")
-        return [library for module in modules if (library := _probe_module(worker, module))]
+        results = [_probe_module(worker, module) for module in modules]
+    broken = [library for library in results if library is not None]
+    for library in LIBRARIES.values():
+        if library not in broken and all(module in modules for module in library.modules):
+            record_success(library)
+    return broken
 
 
 def _probe_module(worker: Worker, module: str) -> Library | None:
-    own_package = module.partition(".")[0]
     try:
-        reply = worker.ask(module.encode()).decode()
-    except ProcessCrashed:
-        reply = f"{own_package} it crashes"
-    package, _, reason = reply.partition(" ")
-    if own_package in LIBRARIES and package != own_package:
-        record_success(LIBRARIES[own_package])
+        package, _, reason = worker.ask(module.encode()).decode().partition(" ")
+    except (ProcessCrashed, ProcessTimedOut):
+        package = module.partition(".")[0]
+        reason = "it crashes or hangs"
     if library := LIBRARIES.get(package):
         record_failure(library, reason)
-    elif reply:
+    elif reason:
         log.event("child.import_failed", LogLevel.WARNING, module=module, error=reason)
     return library
 

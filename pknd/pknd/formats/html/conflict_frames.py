@@ -5,9 +5,7 @@ from __future__ import annotations
 import html
 import re
 from collections.abc import Callable, Sequence
-from typing import NamedTuple
-
-from markupsafe import Markup
+from typing import TYPE_CHECKING, NamedTuple
 
 from pkn_protocol.text.conflicts import (
     BEGIN_MARKER,
@@ -17,12 +15,12 @@ from pkn_protocol.text.conflicts import (
     split_lines,
 )
 
+if TYPE_CHECKING:
+    from markupsafe import Markup
+
 EMPTY_WORDING_HTML = "<p><em>(nothing)</em></p>"
 FRAME_START = '<div class="callout-wordings">'
 SIDE_START = '<div class="callout-wording">'
-_KEEP_WORDING_BUTTON_HTML = Markup(
-    '<button form="tasks" formaction="/items/{}/merge" name="keep" value="{}">{}</button>'
-)
 
 
 class MergedVersion(NamedTuple):
@@ -100,6 +98,8 @@ def add_choice_buttons(
     The buttons submit the HTML form whose id is "tasks". `versions` are the versions that were merged into
     the text.
     """
+    from markupsafe import Markup  # A daemon starts without it.
+
     if f"{task_mark}-keep-" not in sanitized:
         return sanitized
     lines = split_lines(text)
@@ -115,7 +115,10 @@ def add_choice_buttons(
             label = "both" if len(wordings) == 2 else "all"
         else:
             label = owners.get(int(placeholder[2])) or "this one"
-        return _KEEP_WORDING_BUTTON_HTML.format(item_id, f"{name}.{placeholder[2]}", f"Keep {label}")
+        button = Markup(
+            '<button form="tasks" formaction="/items/{}/merge" name="keep" value="{}">{}</button>'
+        )
+        return button.format(item_id, f"{name}.{placeholder[2]}", f"Keep {label}")
 
     return Markup(re.sub(rf'<input value="{task_mark}-keep-(\d+)-(\d+|all)"[^<>]*>', make_button, sanitized))  # noqa: S704
 

@@ -11,14 +11,15 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from itertools import pairwise
-from typing import NamedTuple
-
-from markupsafe import Markup
+from typing import TYPE_CHECKING, NamedTuple
 
 from pkn_protocol.records.model import Quote
 from pkn_protocol.text.passages import QuotableText, Span, remove_whitespace
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.entities import unescape
+
+if TYPE_CHECKING:
+    from markupsafe import Markup
 
 _TAG = re.compile(r'(<(?>"[^"]*"|[^">])*+>)')
 _TAG_NAME = re.compile(r"</?([a-zA-Z0-9]*)")
@@ -170,6 +171,8 @@ def _highlight_spans(text: str, start: int, spans: list[tuple[Span, str]]) -> st
 def _insert_thread_slots(
     parts: list[str], threads: Mapping[_OpenElement, list[str]], end_indexes: Mapping[int, int]
 ) -> Iterator[Markup | tuple[str, ...]]:
+    from markupsafe import Markup  # A daemon starts without it.
+
     insertions: dict[int, tuple[str, tuple[str, ...]]] = {}
     for container, names in threads.items():
         last = end_indexes.get(container.part_index, container.part_index)

@@ -12,10 +12,11 @@ from pathlib import Path
 
 from pkn_protocol.text.merge import count_conflicts
 from pknd.base import log
-from pknd.base.libraries.probe import DiagnosingWorker, WorkerLacksLibrary
+from pknd.base.libraries.catalogue import LIBRARIES
+from pknd.base.libraries.probe import DiagnosingWorker, WorkerLacksLibrary, find_failure
 from pknd.base.memo import Slot
 from pknd.base.version import VERSION
-from pknd.base.worker import WorkerFailed
+from pknd.base.worker import Pipes, WorkerFailed
 from pknd.formats.capture.syntax.html import without_hidden
 from pknd.formats.capture.syntax.org import ORG
 from pknd.formats.html.conflict_frames import prepend_notice, render_verbatim, render_with_frames
@@ -160,7 +161,7 @@ class Renderer:
             if isinstance(error, WorkerLacksLibrary):
                 source = prepend_notice(source, error.cause.notice)
             return FallbackHtml(source)
-        if _UNDRAWN_DIAGRAM_TAG in markup:
+        if _UNDRAWN_DIAGRAM_TAG in markup or isinstance(markup, FallbackHtml):
             return FallbackHtml(markup)
         return markup if slot is None else slot.store(markup, len(text) + len(markup))
 
@@ -168,8 +169,18 @@ class Renderer:
         if self._worker.pid is None:
             self._worker.ask(b'["", "", ""]')
         timeout_factor = min(max(len(text) / _CHARS_PER_TIMEOUT, 1), _MAX_TIMEOUT_FACTOR)
-        reply = self._worker.ask(json.dumps([text, title, task_mark]).encode(), timeout_factor=timeout_factor)
-        return self._diagrams.draw_diagrams(reply.decode())
+        missed_modules = list[str]()
+
+        def on_library_broken(_pipes: Pipes, _kind: bytes, package: bytes) -> None:
+            missed_modules.extend(LIBRARIES[package.decode()].modules)
+
+        request = json.dumps([text, title, task_mark]).encode()
+        reply = self._worker.ask(request, on_library_broken, timeout_factor=timeout_factor)
+        markup = self._diagrams.draw_diagrams(reply.decode())
+        if missed_modules:
+            find_failure(*sorted(missed_modules))  # for the log and the alert
+            return FallbackHtml(markup)
+        return markup
 
     async def close(self) -> None:
         await asyncio.to_thread(self._worker.close)

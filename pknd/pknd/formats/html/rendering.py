@@ -15,6 +15,8 @@ import json
 import re
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
 from itertools import pairwise
 from typing import Any
 from urllib.parse import unquote
@@ -31,7 +33,7 @@ from mdit_py_plugins.dollarmath import dollarmath_plugin
 from mdit_py_plugins.footnote import footnote_plugin
 from mdit_py_plugins.front_matter import front_matter_plugin
 
-from pknd.base.libraries.catalogue import suppress_broken_library
+from pknd.base.libraries.catalogue import LIBRARY_BROKEN, MissedLibraries
 from pknd.base.worker import Pipes
 from pknd.formats.capture.syntax.extensions import (
     CONTENT_TAB,
@@ -85,6 +87,8 @@ _TRAILING_ATTRIBUTES = re.compile(
     r"\{:? ?(?:\.[\w-]|(?<= )#\w|(?:style|class|title|data-[\w-]+)=\")[^{}\n]{0,200}\}$"
 )
 _SCROLL_BOX_START = f'<div class="{WIDE_CLASS}" tabindex="0">'
+_missed_libraries = MissedLibraries()
+"""The libraries without which the present text was rendered."""
 
 
 def markdown_html(text: str, title: str = "", task_mark: str = "") -> str:
@@ -128,7 +132,7 @@ def _answer_request(request: bytes) -> bytes:
 
 def _highlight_code(code: str, language: str | None) -> str:
     if language and len(code) <= _MAX_CODE_CHARS:
-        with suppress_broken_library():
+        with _missed_libraries:
             from pknd.formats.html.highlighting import highlighted_html
 
             return highlighted_html(code, language)
@@ -231,7 +235,7 @@ def _replace_emoji(state: StateCore) -> None:
             continue
         if "://" not in token.content and _EMOJI_NAMES.search(token.content):
             content = _MKDOCS_ICON.sub("", token.content)
-            with suppress_broken_library():
+            with _missed_libraries:
                 # Its tables take longer to load than most texts to render.
                 from emoji import emojize
 
@@ -354,7 +358,8 @@ def _render_block_formula(
 def _render_formula(content: str, options: dict[str, Any]) -> str:
     """Convert a LaTeX formula to MathML, which browsers draw. If that fails, return its source as code."""
     if len(content) <= _MAX_FORMULA_CHARS:
-        try:
+        # The parser raises whatever it stumbles over.
+        with suppress(Exception), _missed_libraries:
             # Few texts have a formula, and the first page of a morning waits for this process.
             from latex2mathml.converter import convert
 
@@ -366,8 +371,6 @@ def _render_formula(content: str, options: dict[str, Any]) -> str:
                 # Browsers ignore a line break outside a table.
                 if 'linebreak="newline"' not in (mathml := str(convert(formula, display=display_mode))):
                     return mathml
-        except Exception:  # noqa: S110 - the parser raises whatever it stumbles over
-            pass
     return f"<code>{html.escape(content)}</code>"
 
 
@@ -434,6 +437,13 @@ def _build_parser() -> MarkdownIt:
     return markdown
 
 
+def _answer_and_report(pipes: Pipes, request: bytes) -> bytes:
+    reply = _answer_request(request)
+    while _missed_libraries:
+        pipes.send(LIBRARY_BROKEN, _missed_libraries.pop().package.encode())
+    return reply
+
+
 _MARKDOWN_PARSER = _build_parser()
 
 
@@ -441,4 +451,5 @@ if __name__ == "__main__":
     # A long table has many tokens, and each collection would go through them and all modules again.
     gc.freeze()
     gc.set_threshold(100_000)
-    Pipes.to_daemon().serve(_answer_request)
+    daemon_pipes = Pipes.to_daemon()
+    daemon_pipes.serve(partial(_answer_and_report, daemon_pipes))

@@ -25,7 +25,7 @@ from typing import Any, BinaryIO
 
 from pkn_protocol.file_formats import DOCUMENTS
 from pkn_system import system
-from pknd.base.libraries.catalogue import find_culprit
+from pknd.base.libraries.catalogue import LIBRARY_BROKEN, find_culprit
 from pknd.base.worker import DONE, Pipes
 from pknd.formats.media.preloading import import_eagerly, preload_and_confine
 
@@ -35,8 +35,6 @@ BYTES = b"B"
 """Type of the message in which the daemon sends the requested bytes."""
 FAILED = b"F"
 """Type of the message that reports a failure for the daemon's log."""
-LIBRARY_BROKEN = b"L"
-"""Type of the message that names the package of a library which the request needs, and which did not load."""
 BYTE_RANGE = struct.Struct(">QI")
 """The body of a `READ` message: an offset in 8 bytes, and a length in 4 bytes."""
 MAX_MEMORY_BYTES = 512 * 1024 * 1024
@@ -77,8 +75,12 @@ class _PipedFile(io.RawIOBase):
         return len(data)
 
 
-def serve(pipes: Pipes, formats: str = "media") -> None:
-    """Load the parsers for `formats`, sandbox the process, and answer requests until the pipe closes."""
+def serve(pipes: Pipes, formats: str = "media", *broken_packages: str) -> None:
+    """Load the parsers for `formats`, sandbox the process, and answer requests until the pipe closes.
+
+    The `broken_packages` are not even tried, since their import may crash the process.
+    """
+    sys.modules.update(dict.fromkeys(broken_packages))  # type: ignore[arg-type]
     import_eagerly()
     try:
         handlers = {"media": _media_handlers, "feeds": _feed_handlers, "articles": _article_handlers}[

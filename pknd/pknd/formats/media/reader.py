@@ -11,16 +11,17 @@ from typing import NamedTuple
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.file_formats import PDF, FileFormat
 from pknd.base import log
-from pknd.base.libraries.catalogue import LIBRARIES
+from pknd.base.descriptors import OutOfDescriptors
+from pknd.base.failures import known_cause
+from pknd.base.libraries.catalogue import LIBRARIES, LIBRARY_BROKEN, Library
 from pknd.base.libraries.probe import find_failure
-from pknd.base.libraries.registry import LibraryError
-from pknd.base.worker import Pipes, ProcessKilled, Worker, WorkerFailed
+from pknd.base.libraries.registry import LibraryError, known_failures
+from pknd.base.worker import Pipes, ProcessCrashed, ProcessKilled, Worker, WorkerFailed
 from pknd.formats.media.facts import SIZE_HEADER, Facts, decode_facts
 from pknd.formats.media.process import (
     BYTE_RANGE,
     BYTES,
     FAILED,
-    LIBRARY_BROKEN,
     MAX_READ_BYTES,
     READ,
     TIMEOUT_SECONDS,
@@ -44,6 +45,8 @@ The process may still be starting, or may have switched off its own timer.
 _MAX_LOGGED_FAILURES = 5
 """Limit on the log lines for one file."""
 _MAX_TRIES = 2
+_COMPILED_MODULES = [LIBRARIES[package].module for package in ("pypdfium2", "lxml", "PIL", "nh3", "chardet")]
+"""The libraries whose import can crash the process."""
 _MAX_PAGES = 100_000
 _MEDIA_TYPE_PREFIXES = ("image/", "audio/", "video/")
 _EXTRA_READABLE_MEDIA_TYPES = frozenset({PDF, "application/ogg"})
@@ -78,6 +81,7 @@ class MediaReader:
     """
 
     def __init__(self, formats: str = "media", *, raises_kills: bool = False) -> None:
+        self._formats = formats
         self._raises_if_worker_killed = raises_kills
         self._worker = Worker(
             "pknd.formats.media.process",
@@ -127,9 +131,7 @@ class MediaReader:
     def make_thumbnail(self, media_type: str, read: RangeReader, size: int, *, max_side: int) -> bytes | None:
         """Make a JPEG thumbnail of a picture or of cover art. Return None if there is none. Blocking."""
         request = {"do": "small", "type": media_type, "size": size, "most": max_side}
-        with suppress(LibraryError):  # An alert names it.
-            return self.send_request(request, read, size) or None
-        return None
+        return self.send_request(request, read, size) or None
 
     def find_scanned_pages(self, media_type: str, read: RangeReader, size: int) -> list[int] | None:
         """List the numbers (from 1) of the scanned pages. Return None on failure. Blocking."""
@@ -158,47 +160,71 @@ class MediaReader:
 
         Raises:
             LibraryError: the request needs a library that does not load.
+            OutOfDescriptors: the process cannot start now.
         """
         media_type = str(request.get("type"))
-        failures = itertools.count()
-        blamed_modules = set[str]()
-
-        def on_message(pipes: Pipes, message_kind: bytes, data: bytes) -> None:
-            if message_kind == FAILED:
-                if next(failures) < _MAX_LOGGED_FAILURES:
-                    failure_reason = data[:100].decode("ascii", "replace")
-                    log.event("media.failed", LogLevel.INFO, type=media_type, why=failure_reason)
-                return
-            # The process may be compromised, so its claim is only a reason to look.
-            if message_kind == LIBRARY_BROKEN and (library := LIBRARIES.get(data.decode("latin-1"))):
-                blamed_modules.add(library.module)
-                return
-            if message_kind != READ or len(data) != BYTE_RANGE.size:
-                raise WorkerFailed("the message is of an unknown kind")
-            offset, count = BYTE_RANGE.unpack(data)
-            if count > MAX_READ_BYTES or offset + count > size:
-                raise WorkerFailed("the process asked for too much")
-            pipes.send(BYTES, read(offset, count))
-
         for _ in range(_MAX_TRIES):
-            blamed_modules.clear()
+            exchange = _Exchange(media_type, read, size)
             try:
-                reply = self._worker.ask(json.dumps(request).encode(), on_message)
+                reply = self._worker.ask(json.dumps(request).encode(), exchange.on_message)
             except WorkerFailed as error:
                 log.event("media.not_read", LogLevel.INFO, type=media_type, size=size, why=str(error))
-                if not isinstance(error, ProcessKilled):
-                    break
-                if self._raises_if_worker_killed:
-                    raise
-                continue
-            if not blamed_modules:
+                if self._prepare_retry(error, exchange):
+                    continue
+                return None
+            if exchange.blamed_library is None:
                 return reply
-            if failure := find_failure(*sorted(blamed_modules)):
+            if failure := find_failure(*exchange.blamed_library.modules):
                 raise failure
-            log.event("media.import_failed", LogLevel.WARNING, modules=sorted(blamed_modules))
-            # The library may have been mended since the process started.
-            self._worker.restart()
+            # The library has been mended since the process started.
+            self._restart_without_broken_libraries()
         return None
+
+    def _prepare_retry(self, error: WorkerFailed, exchange: _Exchange) -> bool:
+        """Tell whether a failed request is worth another try. Raise an error that the caller must see."""
+        if isinstance(cause := known_cause(error), OutOfDescriptors):
+            raise cause from error
+        if isinstance(error, ProcessKilled):
+            if self._raises_if_worker_killed:
+                raise error
+            return True
+        if isinstance(error, ProcessCrashed) and not exchange.has_read and find_failure(*_COMPILED_MODULES):
+            self._restart_without_broken_libraries()
+            return True
+        return False
+
+    def _restart_without_broken_libraries(self) -> None:
+        self._worker.arguments = (self._formats, *(error.library.package for error in known_failures()))
+        self._worker.restart()
+
+
+class _Exchange:
+    """The daemon's side of the messages that the process sends while it works on one request."""
+
+    def __init__(self, media_type: str, read: RangeReader, size: int) -> None:
+        self.has_read = False
+        self.blamed_library: Library | None = None
+        """The process may be compromised, so its claim is only a reason to look."""
+        self._media_type = media_type
+        self._read = read
+        self._size = size
+        self._failures = itertools.count()
+
+    def on_message(self, pipes: Pipes, kind: bytes, data: bytes) -> None:
+        if kind == FAILED:
+            if next(self._failures) < _MAX_LOGGED_FAILURES:
+                reason = data[:100].decode("ascii", "replace")
+                log.event("media.failed", LogLevel.INFO, type=self._media_type, why=reason)
+        elif kind == LIBRARY_BROKEN:
+            self.blamed_library = LIBRARIES.get(data.decode("latin-1"))
+        elif kind == READ and len(data) == BYTE_RANGE.size:
+            offset, count = BYTE_RANGE.unpack(data)
+            if count > MAX_READ_BYTES or offset + count > self._size:
+                raise WorkerFailed("the process asked for too much")
+            self.has_read = True
+            pipes.send(BYTES, self._read(offset, count))
+        else:
+            raise WorkerFailed("the message is of an unknown kind")
 
 
 def _decode_reply(answer: bytes | None) -> Facts | None:

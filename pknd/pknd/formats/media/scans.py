@@ -9,7 +9,6 @@ from typing import BinaryIO
 from PIL import Image, ImageChops, ImageFilter
 
 from pkn_protocol.file_formats import PDF
-from pknd.formats.media.documents.pdf import MAX_SCAN_CHARS, is_mostly_pictures, open_pdf
 from pknd.formats.media.facts import SIZE_HEADER
 from pknd.formats.media.images import orient_and_flatten
 
@@ -29,6 +28,9 @@ def flag_scanned_pages(file: BinaryIO, media_type: str) -> bytes:
     if media_type != PDF:
         with Image.open(file) as picture:
             return b"\1" * (getattr(picture, "n_frames", 1) if picture.format == "TIFF" else 1)
+    # Pictures are read without its library.
+    from pknd.formats.media.documents.pdf import MAX_SCAN_CHARS, is_mostly_pictures, open_pdf
+
     flags = bytearray()
     with closing(open_pdf(file)) as document:
         for number in range(len(document)):
@@ -78,6 +80,8 @@ def _remove_background(picture: Image.Image, step: int) -> Image.Image:
 def _load_page(file: BinaryIO, media_type: str, number: int) -> tuple[Image.Image, str]:
     """Return a page as a grey picture within the size limit, and its embedded text."""
     if media_type == PDF:
+        from pknd.formats.media.documents.pdf import open_pdf
+
         with closing(open_pdf(file)) as document, closing(document[number - 1]) as page:
             scale = min(_PDF_RENDER_SCALE, math.sqrt(_MAX_PIXELS / math.prod(page.get_size())))
             with closing(page.render(scale, grayscale=True, may_draw_forms=False)) as bitmap:

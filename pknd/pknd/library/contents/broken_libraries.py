@@ -28,11 +28,16 @@ class BrokenLibraries:
     def __init__(self, store: Store) -> None:
         self._store = store
         self._handled_recoveries: int | None = None
+        self._has_just_queued = False
 
     async def run(self) -> None:
         while True:
             await self._try([error.library for error in known_failures()])
             await asyncio.sleep(RETRY_SECONDS)
+            if self._has_just_queued:
+                # A document that failed just before the recovery may have been stored after it.
+                self._has_just_queued = False
+                await self._queue_unread_documents()
 
     async def try_all(self) -> list[Alert]:
         """Try every library, which takes seconds. This check leaves its findings to `alerts`."""
@@ -44,12 +49,13 @@ class BrokenLibraries:
         return [AlertKind.LIBRARY.fault(error.message, error.hint) for error in known_failures()]
 
     async def _try(self, libraries: Iterable[Library]) -> None:
-        if modules := [library.module for library in libraries]:
+        if modules := [module for library in libraries for module in library.modules]:
             await asyncio.to_thread(_probe_or_explain, modules)
         # Also at the start, since a library may have been mended while the daemon was off.
         if (recoveries := count_recoveries()) != self._handled_recoveries:
             await self._queue_unread_documents()
             self._handled_recoveries = recoveries
+            self._has_just_queued = recoveries > 0
 
     async def _queue_unread_documents(self) -> None:
         if unread := await self._store.read(lambda db: documents_failed_with(db, ExtractionProblem.LIBRARY)):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from itertools import starmap
 from typing import TypeVar
@@ -19,6 +20,7 @@ from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.recognised import SPEECH, RecognisedText, recognition_kind_of
 from pkn_protocol.search.believed import document_of
+from pknd.base.libraries.registry import LibraryError
 from pknd.base.memo import Memo, Slot
 from pknd.base.threads import background_threads
 from pknd.formats.media.facts import PICTURE_TYPES, Facts
@@ -158,7 +160,9 @@ class Media:
                 payload.type, read_range, payload.size, max_side=THUMBNAIL_PIXELS
             )
 
-        return await self._read_cached(version, self._thumbnail_cache, read)
+        with suppress(LibraryError):  # An alert names it.
+            return await self._read_cached(version, self._thumbnail_cache, read)
+        return None
 
     async def _read_cached(
         self,

@@ -19,6 +19,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.recognised import SCAN, SPEECH, RecognisedText, recognition_kind_of
 from pknd.base import log
+from pknd.base.descriptors import OutOfDescriptors
 from pknd.base.errors import DomainError
 from pknd.base.libraries.registry import LibraryError
 from pknd.base.worker import ProcessKilled
@@ -218,7 +219,7 @@ class RecognitionSession:
             self.obstacles[kind] = Obstacle(str(error), error.command)
             self._back_off(kind, _OBSTACLE_RECHECK_SECONDS)
             return
-        except LibraryError as error:
+        except (LibraryError, OutOfDescriptors) as error:
             self.obstacles[kind] = Obstacle(error.line())
             self._back_off(kind, _MAX_MODEL_BACKOFF_SECONDS)
             return

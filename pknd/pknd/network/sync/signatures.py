@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Callable, Sequence
 
@@ -43,7 +42,7 @@ class SignatureVerifier:
         clock: Callable[[], float] = time.perf_counter,
     ) -> None:
         self._worker = DiagnosingWorker(
-            signature_process.__name__, seconds=timeout_s, idle_seconds=IDLE_SECONDS, environment=os.environ
+            signature_process.__name__, seconds=timeout_s, idle_seconds=IDLE_SECONDS
         )
         self._is_single_core = (processors or system.usable_cores()) < 2
         self._clock = clock

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import pickle
 import threading
 from collections import deque
@@ -13,7 +12,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_system import system
 from pknd.base import log
 from pknd.base.libraries.probe import DiagnosingWorker
-from pknd.base.worker import WorkerFailed
+from pknd.base.worker import ONE_THREAD_ENVIRONMENT, WorkerFailed
 from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis, analyse_items
 
 MIN_CHARS_FOR_PROCESS = (600_000, 5_000_000, 20_000_000)
@@ -75,7 +74,7 @@ class _QueuedWorker:
             "pknd.transfer.importing.analysis_process",
             seconds=timeout_s,
             # Loading numpy would start threads that spin on each core.
-            environment={**os.environ, "OPENBLAS_NUM_THREADS": "1"},
+            environment=ONE_THREAD_ENVIRONMENT,
         )
         self._worker.start()
         self._thread = ThreadPoolExecutor(1, "pkn-analysis")

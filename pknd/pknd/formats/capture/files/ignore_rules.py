@@ -23,7 +23,7 @@ from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.formats.capture.files.git_settings import outer_ignore_files
 from pknd.formats.capture.files.program_rules import SETTINGS_ENTRIES, read_program_rules
 from pknd.formats.capture.files.rule_files import read_rule_file, simplify_wildcards
-from pknd.formats.capture.files.unreadable import file_exists, read_error
+from pknd.formats.capture.files.unreadable import file_exists, libraries_for, read_error
 
 _PKNIGNORE = ".pknignore"
 _GITIGNORE = ".gitignore"
@@ -228,7 +228,10 @@ def _parse_globs(folder: str, name: str, patterns: Sequence[str]) -> _IgnoreFile
     simple_patterns = (simplify_wildcards(pattern, Path(folder, name)) for pattern in patterns)
     variants = _spelling_variants("\n".join(simple_patterns))
     try:
-        matchers = dict(enumerate(map(cache(_compile_globs), variants)))
+        with libraries_for(Path(folder, name)):
+            matchers = dict(enumerate(map(cache(_compile_globs), variants)))
+    except OSError:
+        raise
     except Exception as error:
         # The library has no public class for its limit on patterns.
         raise read_error(Path(folder, name), f"its patterns are not valid: {error}") from error
@@ -267,7 +270,8 @@ def _spelling_variants(text: str) -> tuple[str, ...]:
 
 
 def _compile_matcher(text: str) -> _PathMatcher:
-    from pathspec import GitIgnoreSpec
+    with libraries_for("the rules for ignoring files"):
+        from pathspec import GitIgnoreSpec
 
     lines = []
     for line in re.split(r"\r?\n", text.removesuffix("\r")):

@@ -12,7 +12,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.audience import has_privacy_marker
 from pknd.formats.capture.fields.parsing import Value
 from pknd.formats.capture.files.rule_files import read_rule_file, simplify_wildcards
-from pknd.formats.capture.files.unreadable import read_error
+from pknd.formats.capture.files.unreadable import libraries_for, read_error
 
 _PROJECT_FILES = ("_quarto.yml", "_quarto.yaml")
 _FOLDER_FILES = ("_metadata.yml", "_metadata.yaml")
@@ -26,7 +26,8 @@ class QuartoProject:
 
     def draft_reason(self, path: Path) -> str | None:
         """Say why the project does not publish a file, or return None if it does."""
-        from wcmatch import glob
+        with libraries_for(self.settings_path):
+            from wcmatch import glob
 
         relative = path.relative_to(self.settings_path.parent)
         settings = _read_settings(self.settings_path)

@@ -14,7 +14,6 @@ from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, NOTEBOOK, suffix_of, tex
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
 from pkn_protocol.text.encodings import decode_non_utf8
-from pknd.base.libraries.registry import LibraryError, loading_libraries
 from pknd.formats.capture.fields.audience import PRIVATE, StatedAudience, determine_audience
 from pknd.formats.capture.fields.dates import date_in_name
 from pknd.formats.capture.fields.front_matter import read_front_matter
@@ -32,7 +31,7 @@ from pknd.formats.capture.files.media_types import (
 from pknd.formats.capture.files.quarto import QuartoProject, find_quarto_project
 from pknd.formats.capture.files.regular_files import NotRegularFile, open_regular, refuse_database
 from pknd.formats.capture.files.rendered_copies import find_sources
-from pknd.formats.capture.files.unreadable import check_downloaded, unreadable_error
+from pknd.formats.capture.files.unreadable import check_downloaded, libraries_for, unreadable_error
 from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME, apply_manifest
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.notebooks import with_notebook_fields
@@ -80,12 +79,10 @@ def capture_file(path: Path, *, honour_private_folders: bool = True) -> ParsedCo
         CaptureError: not a regular file, unreadable, or changed while it was read.
     """
     try:
-        with loading_libraries():
+        with libraries_for(path):
             parsed = _read_file(path)
-    except LibraryError as error:
-        raise CaptureError(
-            error.code, f"{format_path(path)} cannot be read: {error.message}", error.hint
-        ) from error
+    except OSError as error:
+        raise unreadable_error(path, error) from error
     if not honour_private_folders or (parsed.audience == PRIVATE and parsed.circle is None):
         return parsed
     parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())

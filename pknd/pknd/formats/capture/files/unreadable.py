@@ -9,9 +9,14 @@ from __future__ import annotations
 
 import errno
 import os
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from pkn_system import system
+from pknd.base.descriptors import OutOfDescriptors
+from pknd.base.failures import known_cause
+from pknd.base.libraries.registry import LibraryError, loading_libraries
 from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.formats.capture.files.regular_files import NotRegularFile
 from pknd.formats.capture.parsed_content import CaptureError
@@ -72,6 +77,16 @@ def read_error(path: Path | str, reason: str) -> OSError:
     return OSError(errno.EIO, reason, path)
 
 
+@contextmanager
+def libraries_for(path: Path | str) -> Iterator[None]:
+    """Raise OSError if a library for a file does not load, so that all guards for unreadable files apply."""
+    try:
+        with loading_libraries():
+            yield
+    except (LibraryError, OutOfDescriptors) as error:
+        raise read_error(path, error.message) from error
+
+
 def find_read_error(error: Exception, path: Path) -> OSError | None:
     """Return `error` if it is an OSError, or else the OSError that caused it, or else None.
 
@@ -93,6 +108,8 @@ def unreadable_error(path: Path, error: OSError) -> CaptureError:
         os.fsencode(file).decode(errors="replace") for file in (path, error.filename or path)
     )
     problem = f"{failed_name} cannot be read: {error.strerror}"
+    if isinstance(cause := known_cause(error.__cause__ or error), LibraryError | OutOfDescriptors):
+        return CaptureError(UNREADABLE, problem, cause.hint)
     if Path(failed_name) == Path(name):
         return CaptureError(UNREADABLE, problem, "check its permissions")
     return CaptureError(UNREADABLE, f"{name} waits, because {problem}", "that may restrict its readers")
