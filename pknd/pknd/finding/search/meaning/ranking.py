@@ -158,7 +158,7 @@ class QueryEmbedding:
             # Meaning orders two hits only if both have vectors. While many lack them, it only adds noise.
             (QUESTION_WEIGHT if self.is_long else KEYWORD_WEIGHT) * coverage**2,
             # Not the greatest text score, which a stranger's list of words could set.
-            max(hits, key=lambda hit: hit.rank.score).rank.text or 1.0,
+            max(hits, key=lambda hit: hit.rank.own_score).rank.text or 1.0,
             # In a home about one subject, an item below the mean may still answer.
             min(mean_cosine, self._min_cosine),
             max(cosines),
