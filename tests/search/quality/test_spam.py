@@ -153,7 +153,7 @@ def test_who_trusts_nobody_finds_long_texts_of_strangers_like_any(held: Held) ->
 
     def claim(near: Mapping[AuthorId, int]) -> float:
         [hit] = search(held.db, "zymurgy", view_of(near)).hits
-        return hit.rank.explained()["claim"]
+        return float(hit.rank.explained()["claim"])
 
     assert claim({ME.author: 0}) == PASSER_BY_FACTOR, "as any passer-by's text"
     assert claim(NEAR) < 0.01 * PASSER_BY_FACTOR

@@ -67,6 +67,10 @@ class HolderReport(NamedTuple):
     part: Part | None
     passage: str
 
+    @property
+    def term_count(self) -> int:
+        return len(self.part.terms) if self.part else 0
+
 
 class CoverageCheck:
     """Judge of the hits of one query. It reads each text once, and a bounded amount in all."""
@@ -96,7 +100,9 @@ class CoverageCheck:
         """The query for hits that are not stored here, which may be in further languages."""
 
     def add_report(self, cid: Cid, report: HolderReport) -> None:
-        if report.part or cid not in self._reports:
+        """Note a report, unless an earlier one has seen more. No peer may hide what another has found."""
+        earlier = self._reports.get(cid)
+        if earlier is None or report.term_count > earlier.term_count:
             self._reports[cid] = report
             self._findings.pop(cid, None)
 
