@@ -63,7 +63,7 @@ class FolderPostings:
         if stem not in self._postings_by_stem:
             # A top folder may hold all items, and one string is read several times as fast as their rows.
             [numbers] = self._db.execute(
-                "SELECT group_concat(doc << 32 | min(length, 0x7FFFFFFF) << 1 | public)"
+                "SELECT group_concat((doc << 32) | (min(length, 0x7FFFFFFF) << 1) | public)"
                 " FROM folder_word CROSS JOIN document ON doc = record WHERE stem = ?",
                 (stem,),
             ).fetchone()
