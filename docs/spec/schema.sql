@@ -189,6 +189,8 @@ CREATE TRIGGER embedding_went AFTER DELETE ON document BEGIN
     DELETE FROM embedding WHERE doc = old.doc;
     DELETE FROM unembedded_document WHERE doc = old.doc;
 END;
+CREATE TRIGGER outdated_postings_went AFTER DELETE ON document
+BEGIN DELETE FROM outdated_postings WHERE record = old.doc; END;
 CREATE TRIGGER passage_index_went AFTER DELETE ON document
 BEGIN DELETE FROM passage_index WHERE doc = old.doc; END;
 CREATE TRIGGER recognised_document_came AFTER INSERT ON document WHEN EXISTS
@@ -762,6 +764,10 @@ CREATE TABLE ongoing_search (
     nodes_left INTEGER NOT NULL,
     has_ended INTEGER NOT NULL DEFAULT 0,
     end_seen INTEGER
+);
+
+CREATE TABLE outdated_postings (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE
 );
 
 CREATE TABLE own_deletion (

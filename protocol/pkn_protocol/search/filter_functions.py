@@ -11,7 +11,8 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.search.believed import analysed_as
-from pkn_protocol.search.phrases import has_phrases
+from pkn_protocol.search.other_forms import with_other_forms
+from pkn_protocol.search.phrases import fold_words, has_phrases
 from pkn_protocol.search.query import EmptyQuery, Term, parse_query
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.normal import normal_form
@@ -31,7 +32,9 @@ def is_in_folder(path: str | None, folder: str) -> bool:
 def title_has(title: str | None, block: bytes, text: str) -> bool:
     """Tell whether a title has a word in any form, a beginning such as `kil*`, or several words in a row."""
     words = plain_words(text)
-    if not title or not words or words[0][:_SHARED_LETTERS] not in normal_form(title):
+    if not title or not words:
+        return False
+    if fold_words(words)[:_SHARED_LETTERS] not in fold_words([normal_form(title)]):
         return False
     if text.endswith("*"):
         return f" {' '.join(words)}" in f" {' '.join(plain_words(title))}"
@@ -42,7 +45,7 @@ def title_has(title: str | None, block: bytes, text: str) -> bool:
     lang = analysed_as(item)
     stems = set(whole_stems(title, lang))
     terms = _terms_of(text, lang)
-    return bool(terms) and all(not stems.isdisjoint(term.stems) for term in terms)
+    return bool(terms) and all(not stems.isdisjoint(term.stems - term.weak) for term in terms)
 
 
 def has_extension(file_name: str | None, block: bytes, extension: str) -> bool:
@@ -66,7 +69,7 @@ def _folder_key(path: str) -> str:
 @word_cache(maxsize=64)
 def _terms_of(word: str, lang: str) -> tuple[Term, ...]:
     try:
-        return parse_query(word, [lang]).terms
+        return with_other_forms(parse_query(word, [lang]), [lang]).terms
     except EmptyQuery:
         return ()
 

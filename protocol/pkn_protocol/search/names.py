@@ -10,7 +10,6 @@ from enum import IntEnum
 from zlib import crc32
 
 from pkn_protocol.aliases import add_aliases
-from pkn_protocol.file_formats import document_format
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.query import Term, stop_languages
@@ -47,15 +46,17 @@ _ROLE_BY_TITLE_LENGTH = {1: Name.WHOLE_TITLE, 2: Name.HALF_OF_TITLE}
 
 
 def names_of(item: Item, title: BothStems | None = None) -> dict[int, int]:
-    """Map each stem of an item's title and tags to its role, a `Name` value.
+    """Map each stem of an item's title, tags and file name to its role, a `Name` value.
 
     `title` holds the title's stems if they are already computed, as in `IndexedText`.
     """
     lang = analysed_as(item)
     names = dict.fromkeys(whole_stems("\n".join(item.tags), lang), int(Name.TAG)) if item.tags else {}
-    if item.name and item.payload is not None and document_format(item.payload.type, item.name):
-        # People know a document by its file name, whatever title it states.
-        names.update(dict.fromkeys(whole_stems(item.name.rsplit(".", 1)[0], lang), int(Name.TAG)))
+    if item.name:
+        # People know an item by its file's name, whatever title it states.
+        names.update(
+            dict.fromkeys(whole_stems(item.name.rsplit(".", 1)[0] or item.name, lang), int(Name.TAG))
+        )
     base_stems, all_stems = title or both_stems(item.title, lang)
     role = _ROLE_BY_TITLE_LENGTH.get(len(set(base_stems)), Name.TITLE)
     names.update(dict.fromkeys(all_stems, int(role)))

@@ -9,7 +9,7 @@ from unicodedata import normalize
 
 from pkn_protocol.text.analysis import WORD_CHARS, analyse, normal_words
 from pkn_protocol.text.asked import plain_words
-from pkn_protocol.text.forms import AMBIGUOUS_WORDS, without_points
+from pkn_protocol.text.forms import AMBIGUOUS_WORDS, LOCALLY_UNSPACED, without_points
 from pkn_protocol.text.normal import without_accents
 
 Phrases = Sequence[Sequence[str]]
@@ -135,4 +135,4 @@ def _is_word_boundary(before: str, after: str) -> bool:
 @lru_cache(maxsize=4096)
 def _is_unspaced_script_char(char: str) -> bool:
     # Only such scripts are analysed as bigrams, and three characters give two bigrams.
-    return len(analyse(char * 3, "")) == 2
+    return len(analyse(char * 3, "")) == 2 or LOCALLY_UNSPACED.match(char) is not None

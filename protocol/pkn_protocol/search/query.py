@@ -14,6 +14,7 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.typed_query import MAX_QUERY_CHARS
 from pkn_protocol.text.analysis import analyse, normal_words, stem_hash
 from pkn_protocol.text.asked import AskedWord, asked_words, plain_words
+from pkn_protocol.text.forms import LOCALLY_UNSPACED
 from pkn_protocol.text.headings import heading_keys
 from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer
 from pkn_protocol.text.languages import STEMMERS, STOP_WORDS, guess_language, primary
@@ -72,6 +73,21 @@ class Term:
     stems: frozenset[int]
     local: frozenset[int] = frozenset()
     """Those of `stems` that only the local index uses. They are never sent to peers."""
+    variants: frozenset[int] = frozenset()
+    """Those of `stems` that belong to another form of the word, such as its British spelling."""
+    weak: frozenset[int] = frozenset()
+    """Those of `stems` that count little: parts of names, and the stems of a foreign language."""
+
+    def with_variants(self, stems: Collection[int]) -> Term:
+        if not (added := frozenset(stems) - (self.stems - self.weak)):
+            return self
+        local = self.local | (added - self.stems)
+        return Term(self.word, self.stems | added, local, self.variants | added, self.weak - added)
+
+    def without(self, stems: frozenset[int]) -> Term:
+        return Term(
+            self.word, self.stems - stems, self.local - stems, self.variants - stems, self.weak - stems
+        )
 
     @property
     def is_stop_word(self) -> bool:
@@ -158,7 +174,7 @@ class Query:
         `stems` maps a term's word to its extra stems. `words` are the words that these stems come from.
         """
         terms = tuple(
-            Term(term.word, term.stems | extra_stems, term.local | (extra_stems - term.stems))
+            replace(term, stems=term.stems | extra_stems, local=term.local | (extra_stems - term.stems))
             if (extra_stems := stems.get(term.word))
             else term
             for term in self.terms
@@ -211,6 +227,9 @@ def parse_query(
         phrase = tuple(plain_words(part)) if is_quoted else ()
         if is_excluded and len(phrase) > 1:
             excluded_phrases.append(phrase)
+        elif is_excluded and LOCALLY_UNSPACED.search(part):
+            # Any one of its bigrams is in most texts.
+            excluded_phrases.append(tuple(plain_words(part)))
         elif is_excluded:
             excluded += words
         else:
@@ -417,6 +436,14 @@ def _build_terms(
         extra_stems.update(stem for stemmer in stemmers for stem in stemmer.asked_by(word.word))
         if word.is_beginning and stems_for_prefix is not None:
             extra_stems.update(stems_for_prefix(word.word))
+        if LOCALLY_UNSPACED.search(word.word) and len(word.word) > 1:
+            # Sketches have only the whole run, and the local index has its bigrams too.
+            for position in range(len(word.word) - 1):
+                bigram = frozenset([stem_hash(word.word[position : position + 2])])
+                terms.append(
+                    Term(word.word, bigram.union(stems_by_lang[-1]), bigram.difference(stems_by_lang[-1]))
+                )
+            continue
         # In a script without spaces each bigram is a term. Other words are one term.
         positions = range(max(map(len, stems_by_lang)))
         useful_positions = [

@@ -10,7 +10,7 @@ from unicodedata import decimal, normalize
 
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.patterns import lazy_pattern
-from pkn_protocol.text.analysis import pieces
+from pkn_protocol.text.analysis import UNSPACED, pieces
 from pkn_protocol.text.languages import STOP_WORDS
 
 AMBIGUOUS_WORDS = frozenset({"c", "f", "g", "j", "net"})
@@ -46,8 +46,15 @@ _THOUSANDS_GROUPS_PATTERN = lazy_pattern(r"\d{1,3}([.,'’])\d{3}(?:\1\d{3})*")
 _PUNCTUATED_NUMBER_PATTERN = lazy_pattern(r"(?<!\d)\d++(?:[-.,'’]\d+)+")
 _LETTERS = re.compile(r"[^\W_]+")
 _NEGATION_CONTRACTION_PATTERN = lazy_pattern("(?i)(?:don)?['’]t")
-_CAMEL_CASE = lazy_pattern(r"(?<![^\W_])[a-z]{2,}(?:[A-Z][a-z]{2,})+(?![^\W_])")
-_CAMEL_CASE_PART = lazy_pattern("[A-Z]?[a-z]+")
+_AMOUNT_PATTERN = lazy_pattern(r"(\d{1,3}([.,'’])\d{3}(?:\2\d{3})*)(?!\2)([.,]\d{1,2})")
+_CHANGE_OF_CASE = lazy_pattern("[a-z0-9][A-Z]|[A-Z]{2}[a-z]{2}")
+_NAME = lazy_pattern(r"(?<![^\W_])[A-Za-z][A-Za-z0-9]{3,63}+(?![^\W_])")
+_NAME_PART = lazy_pattern("[A-Z]{2,}s?(?![a-z])|[A-Z]?[a-z]+|[A-Z]|[0-9]+")
+_MIN_MEAN_PART_CHARS = 2.5
+"""The parts of a key or a token are shorter on average than those of a name."""
+_PART_KEY_XOR_MASK = 0x3C96A5
+LOCALLY_UNSPACED = lazy_pattern("[\u0e81-\u0ecf\u0edc-\u0eff\u1000-\u103f\u1050-\u108f\u1780-\u17d3]")
+"""Matches a letter of Lao, Burmese or Khmer. They have no spaces, which analysis 1 does not know."""
 _IDEOGRAPH = lazy_pattern("[\u3400-\u4dbf\u4e00-\u9fff\uac00-\ud7a3\uf900-\ufaff\U00020000-\U0003ffff]")
 _EMOJI = lazy_pattern(
     "[\U0001f1e6-\U0001f1ff]{2}"
@@ -116,7 +123,8 @@ def _piece_at(normal: str, start: int, end: int) -> Piece:
     """Return the word at a position, or the name such as C# or .NET that it is part of."""
     word = normal[start:end]
     if word not in AMBIGUOUS_WORDS:
-        return Piece(start, end, word, PieceKind.WORD)
+        is_run = not word.isascii() and LOCALLY_UNSPACED.search(word)
+        return Piece(start, end, word, PieceKind.RUN if is_run else PieceKind.WORD)
     if word == "net":
         before = normal[: max(start - 1, 0)]
         if normal[start - 1 : start] == "." and (
@@ -185,16 +193,34 @@ def numbers(normal: str) -> Iterator[str]:
     """Yield the numbers with separators in a text, such as versions, dates and amounts.
 
     Thousands separators are removed, so 1,000 gives `1000`. Other numbers stay as they are, such as `3.11`.
+    1,249.50 also gives `1249` and `1249.50`.
     """
     for match in _PUNCTUATED_NUMBER_PATTERN.finditer(normal):
         number = match.group()
         yield re.sub(r"\D", "", number) if _THOUSANDS_GROUPS_PATTERN.fullmatch(number) else number
+        if amount := _AMOUNT_PATTERN.fullmatch(number):
+            whole_part = amount[1].replace(amount[2], "")
+            yield from (whole_part, whole_part + amount[3])
 
 
 def in_camel_case(token: str) -> Iterator[str]:
-    """Yield the words of camel-case names such as readConfigFile, in lower case."""
-    for match in _CAMEL_CASE.finditer(token):
-        yield from (part.lower() for part in _CAMEL_CASE_PART.findall(match.group()))
+    """Yield the words of names such as NullPointerException or parseWSDLEnvelope, in lower case."""
+    if _CHANGE_OF_CASE.search(token) is None:
+        return
+    for name in filter(_CHANGE_OF_CASE.search, _NAME.findall(token)):
+        parts = _NAME_PART.findall(name)
+        if len(name) >= _MIN_MEAN_PART_CHARS * len(parts) and not name.isupper():
+            yield from (part.lower() for part in parts if len(part) > 1 and part.isalpha())
+
+
+def part_key(stem: int) -> int:
+    """Return the index key for a stem inside a name, which counts less than the word by itself."""
+    return stem ^ _PART_KEY_XOR_MASK
+
+
+def is_unspaced(word: str) -> bool:
+    """Tell whether the local index knows a word by its pairs of characters."""
+    return not word.isascii() and bool(UNSPACED.match(word) or LOCALLY_UNSPACED.search(word))
 
 
 def cased_names(token: str) -> Iterator[str]:

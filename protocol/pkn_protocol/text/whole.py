@@ -13,11 +13,13 @@ from itertools import filterfalse
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.caches import WordDict
-from pkn_protocol.text.analysis import Analyser, Word, normal_words, stem_hash
+from pkn_protocol.text.analysis import Analyser, Word, analyse, normal_words, stem_hash
+from pkn_protocol.text.dates import date_keys
 from pkn_protocol.text.forms import (
     ALIASES,
     AMBIGUOUS_WORDS,
     CASED_NAMES,
+    LOCALLY_UNSPACED,
     STOP_WORD_NAMES,
     Piece,
     PieceKind,
@@ -27,6 +29,7 @@ from pkn_protocol.text.forms import (
     in_camel_case,
     in_run,
     numbers,
+    part_key,
     read_pieces,
     stop_word_names,
     without_points,
@@ -132,7 +135,9 @@ def written_forms(token: str) -> set[str]:
     normal = normal_form(token)
     words = {piece.word for piece in _searchable_pieces(normal)}
     words.update([ALIASES[word].lower() for word in words if word in ALIASES])
-    return words.union(compounds(normal), numbers(normal), in_camel_case(token), normal_words(token))
+    return words.union(
+        compounds(normal), numbers(normal), date_keys(normal), in_camel_case(token), normal_words(token)
+    )
 
 
 def heard(stems: Iterable[int]) -> frozenset[int]:
@@ -208,8 +213,10 @@ class _IndexAnalyser:
         if not normal.isalnum():
             yield from self._stem_words(compounds(normal, self._stop_words))
             yield from map(stem_hash, numbers(normal))
+            yield from map(stem_hash, date_keys(normal))
         if not token.islower():
-            yield from self._stem_words(in_camel_case(token))
+            if parts := " ".join(in_camel_case(token)):
+                yield from map(part_key, analyse(parts, "en"))
             yield from map(stem_hash, cased_names(token))
             yield from (
                 stem_hash(word.upper()) for word in stop_word_names(token) if word in self._stop_words
@@ -235,6 +242,8 @@ def _match_plain_word(token: str) -> re.Match[str] | None:
 def _searchable_pieces(normal: str) -> Iterator[Piece]:
     for piece in read_pieces(normal):
         if piece.kind is PieceKind.RUN:
+            if LOCALLY_UNSPACED.search(piece.word):
+                yield piece._replace(kind=PieceKind.WORD)
             yield from in_run(piece)
         else:
             yield piece

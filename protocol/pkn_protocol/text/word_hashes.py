@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from itertools import repeat
 from unicodedata import category, normalize
 
-from pkn_protocol.text.analysis import UNSPACED, WORD_CHARS
-from pkn_protocol.text.forms import without_points
+from pkn_protocol.text.analysis import WORD_CHARS
+from pkn_protocol.text.forms import is_unspaced, without_points
 from pkn_protocol.text.normal import normal_form, without_accents
 
 HASH_BYTES = 2
@@ -65,7 +65,7 @@ def _fold_char(char: str) -> str:
         return ""
     if unicode_category[0] not in "LN":
         return " "
-    return f" {char} " if UNSPACED.match(char) else char
+    return f" {char} " if is_unspaced(char) else char
 
 
 _FOLDING_TABLE = _FoldedChars()

@@ -7,6 +7,7 @@ import pytest
 
 from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
 from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.media_files import pdf
 from tests.support.released import ReleasedNode
 
 pytestmark = pytest.mark.slow
@@ -65,3 +66,21 @@ def test_the_asker_applies_what_an_old_peer_ignores(tmp_path):
             ben.publish(f"# {title}\n", "--to", "public", "--tag", tag)
         result = anna.pkn("query", "title:kiln", "-tag:sold", "after:2020", "--timeout", "30")
         assert ([hit["title"] for hit in result["hits"]], result["complete"]) == (["New kiln"], True)
+
+
+def test_an_old_home_gets_the_new_forms_in_the_background(tmp_path):
+    old = ReleasedNode("Anna", tmp_path, "0.10.0")
+    (tmp_path / "Plumber.txt").write_text("Mornings only\nAsk for a receipt\n")
+    (tmp_path / "report.pdf").write_bytes(pdf("The HttpClientFactory failed."))
+    with running(old):
+        item = old.publish("# Restarts\n\n## Causes\n\nA NullPointerException, or readConfigFile.\n")
+        old.pkn("comment", item, "See getTenantById.")
+        for name in "Plumber.txt", "report.pdf":
+            old.pkn("publish", str(tmp_path / name))
+        assert not old.query("plumber pointer tenant factory")
+    with running(new := Node("Anna", tmp_path)):
+        assert new.titles("causes") == ["Restarts"]
+        words = ("plumber", "pointer", "tenant", "factory", "config", "receipt")
+        wait_for("the new forms", lambda: all(len(new.query(word)) == 1 for word in words))
+        assert not new.asked_of_disk("SELECT 1 FROM outdated_postings")
+        assert new.run("verify").returncode == 0

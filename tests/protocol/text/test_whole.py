@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.text.analysis import analyse, query_stems, stem_hash
-from pkn_protocol.text.forms import AMBIGUOUS_WORDS, exact_name
+from pkn_protocol.text.forms import AMBIGUOUS_WORDS, exact_name, part_key
 from pkn_protocol.text.whole import both_stems, whole_stems, whole_words
 
 
@@ -31,7 +31,7 @@ from pkn_protocol.text.whole import both_stems, whole_stems, whole_words
 def test_a_text_is_found_by_the_form_that_people_type(text: str, word: str) -> None:
     stems = whole_stems(text, "en")
     wanted = query_stems(word, ["en"]) or {stem_hash(word)}
-    assert wanted & set(stems)
+    assert {*wanted, *map(part_key, wanted)} & set(stems)
 
 
 def test_names_with_signs_have_stems_of_their_own() -> None:

@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pkn_protocol.search.other_forms import with_other_forms
 from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import (
     MAX_QUERY_TERMS,
@@ -173,7 +174,8 @@ TEXTS = {
 
 def found(asked: str) -> list[str]:
     """The names of texts that are here and match, best first by how many terms they have."""
-    query = parse_query(asked, {"en", "de", "fr", "ru"})
+    langs = {"en", "de", "fr", "ru"}
+    query = with_other_forms(parse_query(asked, langs), langs)
     scores = {}
     for name, text in TEXTS.items():
         stems = set(whole_stems(text, guess_language(text, "en")))

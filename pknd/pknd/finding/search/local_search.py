@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.search.other_forms import with_other_forms
 from pkn_protocol.search.query import EmptyQuery, Term, parse_query, sent_part
 from pkn_protocol.search.typed_query import (
     TypedQuery,
@@ -226,7 +227,7 @@ def _prepare_for_peers(state: QueryState, matcher: Matcher, typed: TypedQuery, *
         statistics = statistics_for_peers(matcher.db, shared, matcher.index, matcher.excluded)
         state.sent_to_peers = sent_part(shared, statistics)
     plain = with_affixed_forms(plain, STEMMERS, None)
-    plain = with_accent_variants(plain, STEMMERS, None)
+    plain = with_other_forms(with_accent_variants(plain, STEMMERS, None), STEMMERS)
     terms = tuple(
         Term(
             local_term.word,

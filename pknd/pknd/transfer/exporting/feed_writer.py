@@ -180,7 +180,9 @@ class FeedWriter:
             return secret
 
         stored = await self._env.store.read(FEED_ID_SECRET.get)
-        return stored or await self._env.store.write(create)
+        if stored is not None:
+            return stored
+        return await self._env.store.write(create)
 
     async def _list_items(self, choice: FeedChoice) -> list[ItemSummary]:
         # One list for each audience: a thousand private notes must not hide the public ones.

@@ -19,6 +19,7 @@ from pkn_protocol.search.believed import document_of
 from pkn_protocol.search.comments import comment_terms
 from pkn_protocol.values import value_class
 from pknd.base import log
+from pknd.finding.search.matching.outdated_postings import analyse_outdated, load_outdated, renew_outdated
 from pknd.finding.search.matching.unread_documents import (
     IndexChange,
     PendingDocument,
@@ -131,7 +132,8 @@ class TextIndexer:
                 comments = await loop.run_in_executor(threads, store.read_blocking, analyse_pending_comments)
                 texts = await loop.run_in_executor(threads, self._load_pending)
                 if not (comments or texts):
-                    await wakeup.wait()
+                    if not await self._renew_outdated(threads):
+                        await wakeup.wait()
                     continue
                 changes = await loop.run_in_executor(threads, self._compute_changes, texts)
                 for record in await store.write(partial(self._write_batch, comments, changes)):
@@ -145,6 +147,17 @@ class TextIndexer:
                     await asyncio.sleep(self._env.monotonic() - started_at)
         finally:
             threads.shutdown(wait=False, cancel_futures=True)
+
+    async def _renew_outdated(self, threads: ThreadPoolExecutor) -> bool:
+        """Renew a batch of an earlier release's postings. Return False if none are left."""
+        store = self._env.store
+        loop = asyncio.get_running_loop()
+        load = partial(load_outdated, files=store.files)
+        entries = await loop.run_in_executor(threads, store.read_blocking, load)
+        if entries:
+            documents = await loop.run_in_executor(threads, analyse_outdated, entries)
+            await store.write(partial(renew_outdated, entries=entries, documents=documents))
+        return bool(entries)
 
     def _load_pending(self) -> list[PendingDocument]:
         store = self._env.store

@@ -8,14 +8,12 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise, product
 
-import numpy as np
-
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.documents import full_text_score
 from pkn_protocol.search.names import MAX_QUERY_WORDS, names_of
 from pkn_protocol.search.query import Query, Term, stop_languages
 from pkn_protocol.search.scoring import Statistics
-from pkn_protocol.text.analysis import UNSPACED
+from pkn_protocol.text.analysis import UNSPACED, stem_hash
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.term_vector import packed_stems
@@ -77,6 +75,8 @@ class SplitCompound:
     """The documents that write the word as two."""
     pattern: re.Pattern[str] | None = None
     """Regex that finds a phrasal verb in a text, since its one stem is not enough. None for other words."""
+    is_variant: bool = False
+    """Whether these documents rank below those that have the word as typed."""
 
 
 def find_split_compounds(
@@ -114,20 +114,17 @@ def find_split_compounds(
     ]
     for word, first, second in splits:
         for first_stem, second_stem in product(first & indexed_stems, second & indexed_stems):
-            docs_with_both = np.intersect1d(
-                index.documents_with_any([first_stem]),
-                index.documents_with_any([second_stem]),
-                assume_unique=True,
-            )
-            docs = documents_with_stem_sequence(
-                db,
-                docs_with_both[-_MAX_EXAMINED_TEXTS:].tolist(),
-                (first_stem, second_stem),
-                limit=_MAX_TEXTS_PER_SPLIT,
-            )
-            if docs:
-                compounds.append(SplitCompound(word, (first_stem, second_stem), tuple(docs)))
+            if docs := documents_with_sequence(db, index, (first_stem, second_stem)):
+                compounds.append(SplitCompound(word, (first_stem, second_stem), docs))
     return compounds
+
+
+def documents_with_sequence(
+    db: sqlite3.Connection, index: IndexReader, stems: Sequence[int]
+) -> tuple[int, ...]:
+    """List some documents that have the stems in a row. The index must have each stem."""
+    docs = index.documents_with_all(frozenset([stem]) for stem in stems)[-_MAX_EXAMINED_TEXTS:]
+    return tuple(documents_with_stem_sequence(db, docs, stems, limit=_MAX_TEXTS_PER_SPLIT))
 
 
 def _find_phrasal_verb(
@@ -195,11 +192,16 @@ def _score_split_compounds(
                 in_title = compound.pattern.search(item.title) is not None
             # The parts stay, since they may be words of the query too.
             vector = vector._replace(
-                stems=vector.stems + packed_stems([min(word_stems(compound.word, ()))] * occurrences)
+                stems=vector.stems + packed_stems([_stem_as_typed(compound.word)] * occurrences)
             )
             if in_title:
                 item = replace(item, title=f"{item.title} {compound.word}")
         yield doc, full_text_score(item, vector, query, statistics)
+
+
+def _stem_as_typed(word: str) -> int:
+    # A date is one term with its dashes.
+    return min(word_stems(word, ())) if word.isalnum() else stem_hash(word)
 
 
 def add_part_terms(

@@ -17,6 +17,6 @@ def with_folder_names(db: sqlite3.Connection, query: Query) -> Query:
 
     def extend(term: Term) -> Term:
         keys = {stem | FOLDER_KEY_FLAG for stem in term.stems & folder_stems}
-        return Term(term.word, term.stems | keys, term.local | keys)
+        return replace(term, stems=term.stems | keys, local=term.local | keys)
 
     return replace(query, terms=tuple(map(extend, query.terms)), excluded=tuple(map(extend, query.excluded)))

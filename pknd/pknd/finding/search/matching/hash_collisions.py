@@ -9,8 +9,7 @@ from pkn_protocol.search.believed import analysed_as, counted_sketch
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.folders import folder_text
 from pkn_protocol.search.query import Query
-from pkn_protocol.text.analysis import UNSPACED
-from pkn_protocol.text.forms import umlauts
+from pkn_protocol.text.forms import is_unspaced, umlauts
 from pkn_protocol.text.inflection import unhashed_stems
 from pkn_protocol.text.languages import STEMMERS
 from pkn_protocol.text.whole import tokens_with, written_forms
@@ -133,7 +132,7 @@ class CollisionCheck:
                 for stem in unhashed_stems(word, stem_lang)
             )
             char_pairs = (
-                word[at : at + 2] for word in filter(UNSPACED.match, words) for at in range(len(word) - 1)
+                word[at : at + 2] for word in filter(is_unspaced, words) for at in range(len(word) - 1)
             )
             self._roots[lang] = words.union(
                 char_pairs, (stem for stem in stems if len(stem) >= _MIN_ROOT_CHARS)

@@ -135,11 +135,16 @@ def _compute_statistics(
 ) -> Statistics:
     index = index or IndexReader(db)
     totals = None if excluded is None else excluded.totals(public_only=public_only)
+    # "JavaScript" must not make `script` a common word.
+    counted_stems = [
+        term.stems - term.weak if term.weak and index.indexed_stems(term.stems - term.weak) else term.stems
+        for term in query.terms
+    ]
     if excluded is None or totals is None:
         totals = index.totals(public_only=public_only)
-        frequencies = [index.document_frequency(term.stems, public_only=public_only) for term in query.terms]
+        frequencies = [index.document_frequency(stems, public_only=public_only) for stems in counted_stems]
     else:
-        frequencies = [excluded.frequency(term.stems, index, public_only=public_only) for term in query.terms]
+        frequencies = [excluded.frequency(stems, index, public_only=public_only) for stems in counted_stems]
     if len(query.terms) > MAX_QUERY_WORDS:
         # A single letter in a long question is usually an initial, not a name such as C. So its exact
         # spelling gets no weight.

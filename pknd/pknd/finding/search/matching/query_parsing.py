@@ -23,7 +23,9 @@ from pknd.finding.search.matching.accents import accented_stems, with_accent_var
 from pknd.finding.search.matching.affixes import with_affixed_forms
 from pknd.finding.search.matching.compounds import SplitCompound, add_joined_spellings, find_split_compounds
 from pknd.finding.search.matching.folder_names import with_folder_names
+from pknd.finding.search.matching.form_expansion import with_foreign_stems_judged, with_indexed_forms
 from pknd.finding.search.matching.local import filter_documents
+from pknd.finding.search.matching.spaced_forms import find_spaced_forms
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.storage.store.index.comments import any_comment_has
 from pknd.storage.store.index.index import IndexReader
@@ -40,6 +42,8 @@ _MAX_SPELLING_LOOKUP_DOCS = 6
 
 The newest documents with the stem are read first.
 """
+MAX_PREFIXES = 6
+"""Maximum number of prefixes in the user's own query. Each stands for up to 200 words."""
 MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS = 3, 3
 """Maximum number and minimum length of the word prefixes (`postg*`) in a peer's query.
 
@@ -210,17 +214,21 @@ def parse_and_expand(
     def complete(prefix: str) -> set[int]:
         if is_remote and (len(prefix) < MIN_PEER_PREFIX_CHARS or len(completions) >= MAX_PEER_PREFIXES):
             return set()
+        if len(completions) >= MAX_PREFIXES:
+            return set()
         completions[prefix] = found = index.completions(prefix)
         return stems_of_words(found, langs) | accented_stems(found, langs, index)
 
     query = parse_query(query_text, langs, complete)
     query = replace(query, expansion_words=tuple(chain(*completions.values())))
+    query = with_foreign_stems_judged(db, index, query, langs)
     query = with_affixed_forms(query, langs, index)
     query = add_joined_spellings(index, with_accent_variants(query, langs, index), langs)
-    query = with_folder_names(db, query)
+    query = with_folder_names(db, with_indexed_forms(db, index, query, langs))
     index.prefetch((*query.keys, name_key(hash_title(query_text))))
     unknown = unknown_words(query, index)
     split_compounds = find_split_compounds(db, index, query, langs, unknown[:MAX_CORRECTED_WORDS], text_of)
+    split_compounds += find_spaced_forms(db, index, query, langs)
     unknown = [word for word in unknown if all(word != compound.word for compound in split_compounds)]
     if widened_query := widen(query) if widen else None:
         unknown = [word for word in unknown_words(widened_query, index) if word in unknown]

@@ -28,6 +28,11 @@ from pknd.finding.search.matching.long_texts import (
 from pknd.finding.search.matching.originals import drop_original_files
 from pknd.finding.search.matching.ranking_context import IndexSearch, Scoring
 from pknd.finding.search.matching.texts import no_text
+from pknd.finding.search.matching.typed_forms import (
+    add_displaced_forms,
+    demote_other_forms,
+    factor_of_received,
+)
 from pknd.finding.search.matching.typed_spelling import MAX_EXAMINED_MATCHES
 from pknd.finding.search.matching.whole_codes import boost_exact_codes
 
@@ -50,6 +55,15 @@ class Signal:
     def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
         """Return the local hits with their new scores, and any further hits."""
         return [hit.with_score(self.score(search.db, search.scoring, hit)) for hit in hits]
+
+
+class DisplacedForms(Signal):
+    """Matches with the typed form of a word join the hits, if other forms have crowded them out."""
+
+    name = "form"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        return add_displaced_forms(search, hits)
 
 
 class FullText(Signal):
@@ -192,6 +206,18 @@ class Spelling(Signal):
         return search.scoring.spelling.demote_other_spellings(search.db, hits)
 
 
+class Form(Signal):
+    """A text has a word only in another form, inside a name, or by another language's stem."""
+
+    name = "form"
+
+    def score(self, db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
+        return hit.rank.text * factor_of_received(db, scoring, hit)
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        return demote_other_forms(search, hits)
+
+
 class Comments(Signal):
     """A comment matches better than its item."""
 
@@ -297,6 +323,7 @@ class Originals(Signal):
 
 
 SIGNALS: Sequence[Signal] = (
+    DisplacedForms(),
     FullText(),
     DisplacedSpellings(),
     Options(),
@@ -306,6 +333,7 @@ SIGNALS: Sequence[Signal] = (
     Compounds(),
     WordOrder(),
     Spelling(),
+    Form(),
     Comments(),
     Codes(),
     OwnStatistics(),

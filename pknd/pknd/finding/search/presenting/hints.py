@@ -11,7 +11,7 @@ from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.whole import whole_stems
 from pknd.finding.search.matching.exact_matches import code_patterns
-from pknd.finding.search.matching.query_parsing import MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS
+from pknd.finding.search.matching.query_parsing import MAX_PEER_PREFIXES, MAX_PREFIXES, MIN_PEER_PREFIX_CHARS
 
 _LETTER_PATTERN = r"[^\W\d_]"
 # Within a word of letters: no `A*` or `C*-algebra`, no `*args`, no `**bold**`.
@@ -26,9 +26,12 @@ def hint_for(query: Query, *, has_results: bool, is_sent_to_peers: bool = False)
     """
     if _STAR_INSIDE_WORD.search(query.text) or (not has_results and _STAR_BEFORE_WORD.search(query.text)):
         return "* works only at the end of a word, as in postg*"
-    parts = (wanted_text(query.text), *excluded_parts(query.text)) if is_sent_to_peers else ()
+    parts = (wanted_text(query.text), *excluded_parts(query.text)) if "*" in query.text else ()
     prefixes = {word.word for part in parts for word in asked_words(part) if word.is_beginning}
-    if len(prefixes) > MAX_PEER_PREFIXES or any(len(word) < MIN_PEER_PREFIX_CHARS for word in prefixes):
+    if len(prefixes) > MAX_PREFIXES:
+        return f"* works for up to {MAX_PREFIXES} words; the others were searched as whole words"
+    has_short_prefix = any(len(word) < MIN_PEER_PREFIX_CHARS for word in prefixes)
+    if is_sent_to_peers and (len(prefixes) > MAX_PEER_PREFIXES or has_short_prefix):
         return "on other computers * needs three letters before it, and works for up to three words"
     if excluded := excluded_parts(query.text):
         words = [f'"{part}"' for part in excluded]

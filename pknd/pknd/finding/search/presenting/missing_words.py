@@ -10,7 +10,7 @@ from contextlib import suppress
 from pkn_protocol.control.query import MAX_FOUND_COMMENTS, FoundComment
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.believed import analysed_as, counted_sketch, document_of
+from pkn_protocol.search.believed import analysed_as, counted_sketch
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.comments import comment_terms
 from pkn_protocol.search.folders import folder_stems
@@ -20,6 +20,7 @@ from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.normal import normal_form
 from pkn_protocol.text.sketch import MAX_STEMS, BadSketch, decode_sketch
+from pkn_protocol.text.whole import whole_stems
 from pknd.finding.search.matching.texts import PartialText
 from pknd.finding.search.query_state import QueryState
 from pknd.storage.store.index.term_vectors import vector_of
@@ -61,8 +62,10 @@ def find_missing_words(
         path = folder if stored.rowid else item.path or ""
         other_stems = set(folder_stems(path, analysed_as(item)))
         # The title counts as part of the text.
-        if item.tags or document_of(stored.record):
+        if item.tags or item.name or is_summary:
             other_stems.update(names_of(item))
+        if is_summary and (passage := state.peer_passages.get(stored.record.id)):
+            other_stems.update(whole_stems(passage.text, analysed_as(item)))
         other_stems.update(*(comment_terms(comment.text, item).stems for comment in comments))
         words = _words_without(query, {*stems, *other_stems})
     doubtful = {word.word for word in state.parsed_query.split_compounds if stored.rowid in word.docs}
@@ -113,6 +116,8 @@ def _words_that_a_summary_may_hide(
     cid = stored.record.id
     passage = state.peer_passages.get(cid)
     visible_text = normal_form(f"{item.title} {item.excerpt} {passage.text if passage else ''}")
+    # The text may write `ISO27001` or `NullPointer` as two words.
+    visible_text += " " + "".join(_WORD.findall(visible_text))
     prefixes = {word.word for word in asked_words(state.query.text) if word.is_beginning}
     corrected_words = {word for word, _ in state.peer_claims.get(cid, ())}
     # A sketch leaves out names such as IT, and has a Chinese character only together with its neighbour.
