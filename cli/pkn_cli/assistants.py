@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from importlib.metadata import version
 from pathlib import Path
 from typing import Any
@@ -34,7 +34,7 @@ from pkn_protocol.control.items import (
 )
 from pkn_protocol.control.news import NEWS, NewsFilter, NewsLine
 from pkn_protocol.control.people import Trust
-from pkn_protocol.control.query import QUERY, Hit, QueryRequest, Scope
+from pkn_protocol.control.query import QUERY, FurtherPassage, Hit, QueryRequest, QueryResult, Scope
 from pkn_protocol.control.references import item_link
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.summaries import ItemSummary
@@ -49,6 +49,7 @@ from pkn_protocol.naming import (
     name_writer,
 )
 from pkn_protocol.search.passage_lines import shown_lines
+from pkn_protocol.search.strong_hits import are_strong
 from pkn_protocol.search.weak_hits import with_weak_marks, words_missing_in_all
 
 MAX_RESULTS = 50
@@ -138,15 +139,18 @@ class _Tools:
     def search(self, question: str, limit: int = 10) -> JsonObject:
         """Search by words or a whole question. "A phrase", -without, tag:T and author:NAME narrow it."""
         scope = Scope.HORIZON if self._permissions.people else Scope.LOCAL
-        result = self._client.call(
-            QUERY, QueryRequest(question, limit=self._raise_limit_for_filtering(limit), scope=scope)
+        result = self._query(
+            QueryRequest(question, limit=self._raise_limit_for_filtering(limit), scope=scope)
         )
         # The hint depends on whether anything was found, a private note too.
         hints = [result.hint] if self._permissions.private and result.hint else []
         hints += result.advice
-        # Weak hits and missing words are judged anew, since the hidden hits must not show in them.
+        # Weak hits, strong ones and missing words are judged anew, so that hidden hits do not show in them.
         hits = with_weak_marks([hit for hit in result.hits if self._may_see_item(hit)][:limit])
-        notes = [_item_summary_json(hit) for hit in hits]
+        notes = [
+            _item_summary_json(hit if is_strong else replace(hit, further_passages=()))
+            for hit, is_strong in zip(hits, are_strong([hit.score for hit in hits]), strict=True)
+        ]
         for suggestion in dict.fromkeys((*result.corrected, *result.did_you_mean)):
             if self._may_suggest_word(suggestion.instead):
                 verb = "searched for" if suggestion in result.corrected else "try"
@@ -319,6 +323,16 @@ class _Tools:
             return {}
         return {"may_answer": [{"id": note.id, "title": note.title} for note in passing.notes]}
 
+    def _query(self, request: QueryRequest) -> QueryResult:
+        """Run a query. Once private hits are removed, any other may be strong and need further passages."""
+        try:
+            return self._client.call(QUERY, replace(request, all_passages=not self._permissions.private))
+        except Error as error:
+            # An older daemon does not know the field.
+            if error.code != "bad-request":
+                raise
+        return self._client.call(QUERY, request)
+
     def _raise_limit_for_filtering(self, limit: int) -> int:
         """Return how many results to request, so that enough remain after private ones are removed."""
         if not 1 <= limit <= MAX_RESULTS:
@@ -442,14 +456,26 @@ def _item_summary_json(item: ItemSummary | ItemDetail) -> JsonObject:
 
 def _hit_json(hit: Hit) -> JsonObject:
     """Return the JSON fields that only a search result has, without those that say nothing."""
-    lines = shown_lines(hit) if hit.passage_lines else []
     hit_fields: JsonObject = {
-        "passage_lines": [{"code" if line.is_code else "text": line.text} for line in lines],
-        "at": None if hit.seconds is None else format_duration(hit.seconds),
+        **_passage_json(hit),
+        "further_passages": [
+            {"passage": more.passage, **_passage_json(more)} for more in hit.further_passages
+        ],
         "by_meaning": hit.by_meaning,
         "weak": hit.weak,
     }
     return {key: value for key, value in hit_fields.items() if value}
+
+
+def _passage_json(passage: Hit | FurtherPassage) -> JsonObject:
+    """Return a passage's lines, and its section, page or time, as far as it has them."""
+    lines = shown_lines(passage) if passage.passage_lines else []
+    passage_fields: JsonObject = {
+        "passage_lines": [{"code" if line.is_code else "text": line.text} for line in lines],
+        "section": passage.section if passage.seconds is None else "",
+        "at": None if passage.seconds is None else format_duration(passage.seconds),
+    }
+    return {key: value for key, value in passage_fields.items() if value}
 
 
 def _transcript_line(paragraph: TimedParagraph) -> str:

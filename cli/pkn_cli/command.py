@@ -16,7 +16,7 @@ from pkn_cli.catalogue import EXTRA_WORD_HINTS
 from pkn_cli.completing import COMPLETED_TYPES
 from pkn_cli.context import EDITOR_FILES_KEY, WRITTEN_TEXT_KEY, App, JsonPrinted
 from pkn_cli.failures import Exit, Failure, NotRunning
-from pkn_cli.line_numbers import is_line_number, item_at_line, person_at_line
+from pkn_cli.line_numbers import TYPED_LINE_NUMBER, is_line_number, item_at_line, person_at_line
 from pkn_cli.output.command_hints import typed as typed_command
 from pkn_protocol.control.references import without_address
 from pkn_system import system
@@ -34,6 +34,7 @@ def _resolve_item(context: click.Context, _: click.Parameter, typed: str | None)
     app = context.find_object(App)
     if app is None or typed is None or not is_line_number(typed):
         return typed and without_address(typed)
+    context.meta[TYPED_LINE_NUMBER] = True
     return item_at_line(app.home, typed)
 
 

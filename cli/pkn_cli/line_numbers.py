@@ -4,18 +4,20 @@ A line number has at most three digits, and an item's reference has at least fou
 cannot be confused.
 
 The full ids of the last list are saved in the home folder, in one file for each terminal. A list that goes to
-a pipe or a file has no line numbers.
+a pipe or a file has no line numbers. After a search, a second file has the positions of the passages. Neither
+has any words.
 """
 
 from __future__ import annotations
 
+import json
 import re
 import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TextIO
+from typing import TYPE_CHECKING, NamedTuple, TextIO
 
 from pkn_cli.failures import Failure
 from pkn_cli.output.command_hints import typed
@@ -24,15 +26,29 @@ from pkn_cli.saving import replace_file
 from pkn_protocol.amounts import count
 from pkn_system import system
 
+if TYPE_CHECKING:
+    from pkn_protocol.control.query import FurtherPassage, Hit
+
+TYPED_LINE_NUMBER = "pkn.line_number"
+"""The key in `click.Context.meta` that is set if a line number named the command's item."""
 MAX_LINES = 999
 _LINE_NUMBER_PATTERN = re.compile(r"[1-9][0-9]{0,2}", re.ASCII)
 _SAVED_LISTS_FOLDER = "lists"
+_POSITIONS_SUFFIX = ".positions"
 _MAX_LIST_AGE_SECONDS = 7 * 86_400
 _ITEM_LIST_KIND = "item"
 _PERSON_LIST_KIND = "person"
 _KIND_NAMES = {_ITEM_LIST_KIND: "an item", _PERSON_LIST_KIND: "a person"}
 _LIST_COMMANDS = {_ITEM_LIST_KIND: "list", _PERSON_LIST_KIND: "who WORDS"}
 _SHOW_COMMANDS = {_ITEM_LIST_KIND: "show {}", _PERSON_LIST_KIND: "people {}"}
+
+
+class Position(NamedTuple):
+    """The place of a passage in an item: offsets in its text, or a time in a recording."""
+
+    start: int
+    end: int
+    seconds: int | None
 
 
 def is_line_number(number: str) -> bool:
@@ -49,6 +65,33 @@ def remember_items(home: Path, ids: Sequence[str]) -> bool:
     An empty list is not saved, because the previous list is then still the last list on the screen.
     """
     return _save_list(home, _ITEM_LIST_KIND, ids)
+
+
+def remember_hits(home: Path, hits: Sequence[Hit]) -> None:
+    """Save the ids of a search's results as `remember_items` does, and the positions of their passages."""
+    from pkn_cli.output.items import listed_id
+
+    positions = {
+        hit.id: [*filter(None, (_position_of(hit), *map(_position_of, hit.further_passages)))] for hit in hits
+    }
+    _save_list(home, _ITEM_LIST_KIND, [*map(listed_id, hits)], positions)
+
+
+def positions_in(home: Path, version: str) -> list[Position]:
+    """Return the positions of the passages that the last list has shown of a version, the best first."""
+    terminal = _terminal_name(sys.stdout)
+    try:
+        positions = json.loads((home / _SAVED_LISTS_FOLDER / f"{terminal}{_POSITIONS_SUFFIX}").read_bytes())
+    except (OSError, ValueError):
+        # The last list was no search.
+        return []
+    return [Position(*position) for position in positions.get(version, ())]
+
+
+def _position_of(passage: Hit | FurtherPassage) -> Position | None:
+    if passage.seconds is not None:
+        return Position(0, 0, passage.seconds)
+    return Position(passage.span.start, passage.span.end, None) if passage.span else None
 
 
 def remember_people(home: Path, ids: Sequence[str]) -> bool:
@@ -70,15 +113,22 @@ def person_at_line(home: Path, number: str) -> str:
     return _id_at_line(home, number, _PERSON_LIST_KIND)
 
 
-def _save_list(home: Path, kind: str, ids: Sequence[str]) -> bool:
+def _save_list(
+    home: Path, kind: str, ids: Sequence[str], positions: dict[str, list[Position]] | None = None
+) -> bool:
     terminal = _terminal_name(sys.stdout)
     if terminal is None or not ids:
         return False
     list_file = home / _SAVED_LISTS_FOLDER / terminal
+    positions_file = list_file.with_name(terminal + _POSITIONS_SUFFIX)
     try:
         list_file.parent.mkdir(mode=0o700, exist_ok=True)
         _remove_old_lists(list_file.parent)
         replace_file(list_file, ["\n".join([kind, *ids[:MAX_LINES]]).encode("ascii")], 0o600, sync=False)
+        if positions:
+            replace_file(positions_file, [json.dumps(positions).encode()], 0o600, sync=False)
+        else:
+            positions_file.unlink(missing_ok=True)
     except (OSError, UnicodeError):
         # An earlier list would give the numbers another meaning than the screen shows.
         with suppress(OSError):

@@ -91,22 +91,30 @@ def test_show_keeps_its_warnings(daemon: FakeDaemon, screen: Screen) -> None:
 
 
 @pytest.mark.parametrize(
-    ("silent", "ending"),
+    ("missing", "silent", "ending"),
     [
+        ((), (), ["results may be missing: Emil was not reached"]),
+        ((), ("Carla",), ["not complete: Carla did not answer; Emil was not reached"]),
         (
+            ("drag",),
             (),
             [
                 "results may be missing: Emil was not reached",
                 "to send your friends a question: pkn ask drag --to trusted (or --to aero)",
             ],
         ),
-        (("Carla",), ["not complete: Carla did not answer; Emil was not reached; --timeout 20 waits longer"]),
+        (
+            ("drag",),
+            ("Carla",),
+            ["not complete: Carla did not answer; Emil was not reached; --timeout 20 waits longer"],
+        ),
     ],
 )
-def test_query_gives_every_warning_and_one_advice(
-    silent: tuple[str, ...], ending: list[str], daemon: FakeDaemon, screen: Screen
+def test_query_gives_every_warning_and_one_advice_unless_a_result_is_good(
+    missing: tuple[str, ...], silent: tuple[str, ...], ending: list[str], daemon: FakeDaemon, screen: Screen
 ) -> None:
     hit = replace(HIT, trust=Trust.TRUSTED, distance=1, time=time.time_ns() // 1_000_000)
+    hit = replace(hit, missing_words=missing)
     result = QueryResult("drag", not silent, 2, 1, 1, 2.5, (hit,), asked=("Carla",), silent=silent)
     result = replace(result, offline=("Emil",), askable=("trusted", "aero"))
     daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})

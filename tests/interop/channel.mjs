@@ -62,10 +62,31 @@ function holderStatistics (value) {
   return { type: 'holderstatistics', documents: integer(value[0], 0, 255), mean_length: integer(value[1], 0, COUNT), frequencies }
 }
 
+function readPlace ({ page = null, seconds = null, lines, section = '', span = null }) {
+  return { page, seconds, lines: list(lines, 8), section, span }
+}
+
+function readFurther ({ text, marks, share, ...place }) {
+  return { type: 'sentpassage', text, marks, share: integer(share, 0, 1000), ...readPlace(place) }
+}
+
 function readHits ({ hits, details }) {
   const found = list(hits, 200).map(([id, score, passage, marks, confirmed]) => ({ type: 'answerhit', id: hex(id.bytes), score, passage, marks, confirmed, detail: null }))
-  for (const { hit, relevance, page = null, seconds = null, corrected, lines, part, statistics } of list(details, 200)) {
-    found[integer(hit, 0, found.length - 1)].detail = { type: 'hitdetail', relevance: integer(relevance, 0, COUNT), page, seconds, corrected: list(corrected, 3), lines: list(lines, 8), part: list(part, 64).map((gain) => integer(gain, 0, 220)), statistics: statistics === undefined ? null : holderStatistics(statistics) }
+  for (const { hit, relevance, corrected, further, part, statistics, ...place } of list(details, 200)) {
+    const { page, seconds, lines, section, span } = readPlace(place)
+    found[integer(hit, 0, found.length - 1)].detail = {
+      type: 'hitdetail',
+      relevance: integer(relevance, 0, COUNT),
+      page,
+      seconds,
+      corrected: list(corrected, 3),
+      lines,
+      statistics: statistics === undefined ? null : holderStatistics(statistics),
+      part: list(part, 64).map((gain) => integer(gain, 0, 220)),
+      section,
+      span,
+      further: list(further, 2).map(readFurther)
+    }
   }
   return found
 }
@@ -150,9 +171,10 @@ function writeParts (lists) {
 const present = fields => Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null && value !== false && value.length !== 0))
 
 const writeStatistics = x => x && [x.documents, x.mean_length, x.frequencies]
+const writePlace = x => present({ ...x, type: null, section: x.section || null })
 
 function writeHits (hits) {
-  const details = hits.flatMap(({ detail }, hit) => detail ? [present({ ...detail, type: null, hit, statistics: writeStatistics(detail.statistics) })] : [])
+  const details = hits.flatMap(({ detail }, hit) => detail ? [writePlace({ ...detail, hit, further: detail.further.map(writePlace), statistics: writeStatistics(detail.statistics) })] : [])
   return { hits: hits.map(hit => [link(hit.id), hit.score, hit.passage, hit.marks, hit.confirmed]), ...present({ details }) }
 }
 

@@ -1,17 +1,29 @@
 """The matcher as it serves the user's own query, on a bare database."""
 
+import sqlite3
 from pathlib import Path
 
 from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.matcher import SPARE_MATCHES, MatcherFactory
 from pknd.finding.search.matching.query_filters import build_filter, parse_words, read_request
-from pknd.finding.search.matching.texts import no_text
+from pknd.finding.search.matching.texts import TextLoader, no_text
+from pknd.finding.search.passages.item_passages import PassageSelector
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
+from pknd.storage.store.records.lookup import StoredRecord
 from tests.support.people import NOW, Person
 
 ME = Person("me")
 _DEFAULTS = ConfigFile(Path(__file__).with_name("absent.toml"), {}).config
+
+
+def select_passage(
+    db: sqlite3.Connection, stored: StoredRecord, query: Query, statistics: Statistics, text_of: TextLoader
+) -> Passage | None:
+    return PassageSelector(query, statistics, text_of).select(db, stored)
 
 
 def view_of(distances):

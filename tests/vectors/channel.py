@@ -186,6 +186,27 @@ def _messages() -> list[tuple[str, m.Message]]:
                 1,
             ),
         ),
+        (
+            "answers with further passages",
+            m.Answers(
+                (
+                    m.AnswerHit(
+                        CID,
+                        1500,
+                        "A wing",
+                        (2, 6),
+                        False,
+                        m.HitDetail(
+                            9,
+                            section="Birds",
+                            span=(40, 46),
+                            further=(m.SentPassage("Its wing", (4, 8), 800, page=3),),
+                        ),
+                    ),
+                ),
+                1,
+            ),
+        ),
         ("a want of a sender who knows others", m.Want(2, 1, (), knows_others=True)),
         ("a push", m.Push(ANN, (b"one block", b"another"), hops=3)),
         ("a push from an unknown distance", m.Push(ANN, (b"one block",))),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 from contextlib import suppress
 from inspect import cleandoc
@@ -15,18 +14,16 @@ from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.line_numbers import remember_items
+from pkn_cli.line_numbers import remember_hits
 from pkn_cli.output.amounts import count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.first_screen import all_hits, first_screen
 from pkn_cli.output.hits import preview_hits
-from pkn_cli.output.items import listed_id
 from pkn_cli.output.looking import describe_beginning, offer_looking
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.query_report import report_lines
 from pkn_cli.output.safe_text import sanitized
-from pkn_cli.output.terminal import can_ask, is_piped, terminal_height
-from pkn_cli.output.wrapping import wrap_for_stream
+from pkn_cli.output.terminal import can_ask, is_piped
 from pkn_cli.query_words import advice_lines, check_query_words, join_query_words, repeat_new_conditions
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.looking import KEEP_LOOKING, OngoingSearch
@@ -43,9 +40,6 @@ from pkn_protocol.control.query import (
 from pkn_protocol.search.filter_types import FILTER_TYPES
 from pkn_protocol.search.typed_query import read_query
 from pkn_protocol.search.weak_hits import describe_missing_words
-
-_RESERVED_ROWS = 3
-"""The rows of the typed command, of the gap below the results, and of the next prompt."""
 
 
 def _document_filters(function: Callable[..., None]) -> Callable[..., None]:
@@ -109,6 +103,7 @@ def query(
     """Search what you and the people around you know.
 
     A terminal shows the best results that fit, and folds weak ones away. With --limit it shows all.
+    A strong result has up to three passages, and pkn show 1 opens the first result at its passage.
 
     -WORD excludes a word, unless a text has it as an option, such as -p. Double quotes make a phrase; put
     single quotes around them for the shell. A minus before a filter leaves its items out, and OR joins
@@ -233,15 +228,12 @@ def _describe_progress(result: JsonObject) -> str:
 
 def _print_result(app: App, result: QueryResult, report: list[str], *, fits_screen: bool) -> None:
     """Print the missing words, the hits and the `report`. With `fits_screen`, all fit a terminal at once."""
-    notice = describe_missing_words(result.missing_words, result.did_you_mean)
-    height = terminal_height()
-    if fits_screen and height is not None:
-        notes = [wrap_for_stream(sys.stdout, line) for line in (*result.advice, notice, *report) if line]
-        note_rows = sum(note.count("\n") + 1 for note in notes)
-        screen = first_screen(result.hits, height - note_rows - _RESERVED_ROWS)
+    notice = describe_missing_words(result.missing_words, result.corrected)
+    if fits_screen:
+        screen = first_screen(result.hits, [*result.advice, notice, *report], f"--limit {len(result.hits)}")
     else:
         screen = all_hits(result.hits)
-    remember_items(app.home, [listed_id(hit) for hit in screen.hits])
+    remember_hits(app.home, screen.hits)
     if notice:
         app.note(notice)
     for row in screen.rows:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from dataclasses import replace
 
 import click
@@ -12,10 +13,11 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.line_numbers import TYPED_LINE_NUMBER, positions_in
 from pkn_cli.output.amounts import ago, size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.detail import detail_lines, shown_version_ref
-from pkn_cli.output.paging import print_paged
+from pkn_cli.output.paging import print_paged, print_paged_at
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
@@ -68,6 +70,7 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
 
     If the text is not on this computer, your daemon fetches it from another. A terminal shows rendered
     Markdown or Org, and pages long texts. A pipe or a file gets the ids, and the text as it was written.
+    After a search, the number of a result opens its text at the passage, which is marked.
 
     Comments by strangers are folded. Of people for whom your friends vouch you see three comments, or one
     through each friend. A terminal shows the newest 50 comments; a pipe gets all.
@@ -121,16 +124,15 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
         # A pipe gets a transcript as it was written.
         detail = replace(detail, text=None) if terminal_width() else replace(detail, spoken=())
     printable_detail = replace(detail, text=None) if is_html_source else detail
-    print_paged(
-        detail_lines(
-            printable_detail,
-            show_all=every,
-            show_ids=ids or every,
-            all_links=bool(page),
-            notes=_read_answer_notes(app, detail),
-        )
+    lines = detail_lines(
+        printable_detail,
+        show_all=every,
+        show_ids=ids or every,
+        all_links=bool(page),
+        notes=_read_answer_notes(app, detail),
     )
-    if detail.audience not in _BUILT_IN_AUDIENCES and not _is_text_missing(detail):
+    is_whole = _print_at_passage(app, printable_detail, lines)
+    if is_whole and detail.audience not in _BUILT_IN_AUDIENCES and not _is_text_missing(detail):
         record_shown_text(app, detail.item, detail.shown or (detail.id,))
     if detail.formatting_problem:
         app.note(sanitized(detail.formatting_problem))
@@ -172,6 +174,36 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
         app.note(f"{explanation}; to open it: {typed('open {}', shown_version_ref(detail))}")
     elif detail.text_state is TextState.NONE and detail.size:
         app.note(f"the content is not a text; to open it: {typed('open {}', shown_version_ref(detail))}")
+
+
+def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str]) -> bool:
+    """Print an item's lines, at its passage if a search found it. Return whether all are within reach."""
+    is_listed = TYPED_LINE_NUMBER in click.get_current_context().meta
+    positions = positions_in(app.home, detail.id) if is_listed else []
+    if not positions:
+        print_paged(lines)
+        return True
+    from pkn_cli.output.landing import find_rows, marked_rows
+
+    rows = [row for line in lines for row in line.split("\n")]
+    searched = detail
+    if detail.hidden_comments:
+        # Positions count in the text that other readers get.
+        searched = app.client.call(ITEM.of(detail.id), ShowOptions(fetch=False, hidden=False, page=1))
+    runs = [run for position in positions if (run := find_rows(searched, position, rows))]
+    if not runs:
+        print_paged(rows)
+        if detail.document_cut or detail.text_state is TextState.CUT:
+            app.note("the passage lies beyond the part that is shown")
+        return True
+    blocks = [
+        marked_rows(row) if any(number in run for run in runs) else [row] for number, row in enumerate(rows)
+    ]
+    target = range(sum(map(len, blocks[: runs[0].start])), sum(map(len, blocks[: runs[0].stop])))
+    is_whole = print_paged_at([row for block in blocks for row in block], target)
+    if not is_whole:
+        app.note(f"for the whole text: {typed('show {}', shown_version_ref(detail))}")
+    return is_whole
 
 
 def _with_org_as_markdown(app: App, item: str, detail: ItemDetail, show_options: ShowOptions) -> ItemDetail:

@@ -14,17 +14,18 @@ from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.line_numbers import remember_items
+from pkn_cli.line_numbers import remember_hits
 from pkn_cli.output.amounts import ago, count, format_time
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.first_screen import all_hits
-from pkn_cli.output.items import listed_id, title_of
+from pkn_cli.output.first_screen import all_hits, first_screen
+from pkn_cli.output.items import title_of
 from pkn_cli.output.looking import describe_state, print_searches
 from pkn_cli.output.news import print_match
 from pkn_cli.output.piped import wording
 from pkn_cli.output.references import item_ref, person_ref, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
+from pkn_cli.output.terminal import terminal_height
 from pkn_cli.query_words import advice_lines, check_query_words, join_query_words, repeat_new_conditions
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.looking import OPEN_SEARCH, STOP_LOOKING
@@ -198,14 +199,15 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
     examples=["pkn watch list", "pkn watch list boundary layer"],
 )
 @click.argument("name", nargs=-1)
-def list_watches(app: App, name: tuple[str, ...]) -> None:
+@click.option("--all", "every", is_flag=True, help="With NAME, also the results that do not fit the screen.")
+def list_watches(app: App, name: tuple[str, ...], every: bool) -> None:
     """List the saved searches, and the watched pages and folders.
 
     With the NAME of a search that keeps looking, list its old and late results instead. That asks no other
-    computer, and marks the search's news as seen.
+    computer, and marks the search's news as seen. A terminal shows those that fit, the late ones first.
     """
     if name:
-        _list_results(app, " ".join(name))
+        _list_results(app, " ".join(name), every=every)
         return
     listing = app.call_for_result(WATCHES)
     saved_watches = listing.watches
@@ -279,18 +281,26 @@ def _format_day(time_ms: int) -> str:
         return format_time(time_ms)
 
 
-def _list_results(app: App, name: str) -> None:
+def _list_results(app: App, name: str, *, every: bool) -> None:
     results = app.call_for_result(OPEN_SEARCH.of(name))
-    hits = results.result.hits
-    remember_items(app.home, [listed_id(hit) for hit in hits])
-    for row in all_hits(hits).rows:
-        app.say(row)
+    hits = list(results.result.hits)
+    if terminal_height() is not None:
+        # The news have sent the user here for the late results, so these must be in sight.
+        late_hits = [replace(hit, weak=False) for hit in hits if hit.item in results.late]
+        hits = late_hits + [hit for hit in hits if hit.item not in results.late]
     late_ranks = [str(rank) for rank, hit in enumerate(hits, 1) if hit.item in results.late]
     late_note = f"; found later: {', '.join(late_ranks)}" if late_ranks else ""
-    app.note(f"{count(len(hits), 'result')}{late_note}" if hits else "nothing found")
-    if results.result.hint:
-        app.note(sanitized(results.result.hint))
-    app.note(describe_state(results.search))
+    notes = [
+        f"{count(len(hits), 'result')}{late_note}" if hits else "nothing found",
+        sanitized(results.result.hint),
+        describe_state(results.search),
+    ]
+    screen = all_hits(hits) if every else first_screen(hits, notes, "--all")
+    remember_hits(app.home, screen.hits)
+    for row in screen.rows:
+        app.say(row)
+    for note in filter(None, notes):
+        app.note(note)
 
 
 @watch.command(

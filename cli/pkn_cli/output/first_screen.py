@@ -2,19 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import sys
+from collections.abc import Iterator, Sequence
+from functools import cache
+from itertools import accumulate
 from typing import NamedTuple
 
 from pkn_cli.output.amounts import count
-from pkn_cli.output.hits import hit_rows
-from pkn_cli.output.terminal import dim
+from pkn_cli.output.hits import further_rows, hit_rows
+from pkn_cli.output.terminal import dim, is_piped, terminal_height
+from pkn_cli.output.wrapping import wrap_for_stream
 from pkn_protocol.control.query import Hit
 
 _MIN_HITS = 3
-_PASSAGE_ROWS_TRIED = (None, 6, 5, 4, 3, 2, 1)
-"""The limits on a passage's rows. The first one is taken with which `_MIN_HITS` results fit."""
-_LAST_PASSAGE_ROWS = 2
-"""The rows of the passage of a further result that would not fit whole."""
+_RESERVED_ROWS = 3
+"""The rows of the typed command, of the gap below the results, and of the next prompt."""
+_MIN_PASSAGE_ROWS, _MAX_PASSAGE_ROWS = 2, 16
+_ROW_DISCOUNT = 0.93
+"""The worth of each further row of a passage, as a share of the row before."""
+_PASSAGE_DISCOUNT = 0.9
+"""The worth of each further passage of a result, as a share of an equally good one before it."""
+_RESULT_DISCOUNT = 0.7
+"""The worth of a result after the third. It is lower because title, origin and gap take three more rows."""
 
 
 class Screen(NamedTuple):
@@ -24,43 +33,97 @@ class Screen(NamedTuple):
     rows: list[str]
 
 
+class _Slot(NamedTuple):
+    """A passage on the screen, by the number of its hit and its number within the hit, both from 0."""
+
+    hit: int
+    passage: int
+
+
+class _Bid(NamedTuple):
+    """A passage's claim to a number of rows."""
+
+    worth: float
+    slot: _Slot
+    rows: int
+
+
 def all_hits(hits: Sequence[Hit]) -> Screen:
-    return Screen(hits, _join([hit_rows(rank, hit) for rank, hit in enumerate(hits, 1)]))
+    """Show every hit. A pipe gets one passage of each."""
+    rows = []
+    for rank, hit in enumerate(hits, 1):
+        further = () if is_piped() else hit.further_passages
+        rows += ["", *hit_rows(rank, hit, further=[row for more in further for row in further_rows(more)])]
+    return Screen(hits, rows[1:])
 
 
-def first_screen(hits: Sequence[Hit], free_rows: int) -> Screen:
-    """Show as many of the hits that are not weak as fit in `free_rows`, and a line about the rest."""
-    strong_hits = [hit for hit in hits if not hit.weak]
-    blocks: list[list[str]] = []
-    for max_rows in _PASSAGE_ROWS_TRIED:
-        blocks = [hit_rows(rank, hit, max_rows) for rank, hit in enumerate(strong_hits[:_MIN_HITS], 1)]
-        screen = _screen(hits, strong_hits, blocks)
-        if len(screen.rows) <= free_rows:
-            break
-    for rank, hit in enumerate(strong_hits[_MIN_HITS:], _MIN_HITS + 1):
-        block = hit_rows(rank, hit, max_rows)
-        if len(_screen(hits, strong_hits, [*blocks, block]).rows) > free_rows:
-            block = hit_rows(rank, hit, _LAST_PASSAGE_ROWS)
-        longer_screen = _screen(hits, strong_hits, [*blocks, block])
-        if len(longer_screen.rows) > free_rows:
-            break
-        blocks.append(block)
-        screen = longer_screen
-    return screen
+def first_screen(hits: Sequence[Hit], notes: Sequence[str], option_for_all: str) -> Screen:
+    """Show as much of the hits as fits the terminal beside the lines of `notes`, and a line about the rest.
+
+    Weak hits are left out, and the first three others always stay. Passages compete for the remaining rows.
+    """
+    height = terminal_height()
+    if height is None:
+        return all_hits(hits)
+    note_rows = sum(wrap_for_stream(sys.stdout, note).count("\n") + 1 for note in notes if note)
+    free_rows = height - note_rows - _RESERVED_ROWS
+    painter = _Painter(hits, option_for_all)
+    limits = {_Slot(number, 0): 1 for number, _ in enumerate(painter.hits[:_MIN_HITS])}
+    refused = set[_Slot]()
+    for _, slot, rows in sorted(_list_bids(painter.hits), key=lambda bid: -bid.worth):
+        predecessor = _Slot(slot.hit, slot.passage - 1) if slot.passage else _Slot(max(0, slot.hit - 1), 0)
+        if slot in refused or predecessor not in limits:
+            continue
+        if len(painter.paint(limits | {slot: rows}).rows) <= free_rows:
+            limits[slot] = rows
+        else:
+            refused.add(slot)
+    return painter.paint(limits)
 
 
-def _screen(hits: Sequence[Hit], strong_hits: Sequence[Hit], blocks: Sequence[list[str]]) -> Screen:
-    further_count = len(strong_hits) - len(blocks)
-    weak_count = len(hits) - len(strong_hits)
-    rest = []
-    if further_count:
-        rest.append(count(further_count, "more result"))
-    if weak_count:
-        rest.append(f"{weak_count} weaker {'match' if weak_count == 1 else 'matches'}")
-    if rest:
-        blocks = [*blocks, [dim(f"{' and '.join(rest)}; --limit {len(hits)} shows all")]]
-    return Screen(strong_hits[: len(strong_hits) - further_count], _join(blocks))
+def _list_bids(hits: Sequence[Hit]) -> Iterator[_Bid]:
+    # A repeated line may score higher than the results that were moved before it.
+    scores = accumulate((hit.score for hit in hits), min)
+    for number, (hit, score) in enumerate(zip(hits, scores, strict=True)):
+        hit_worth = score if number < _MIN_HITS else score * _RESULT_DISCOUNT
+        shares = accumulate((1.0, *(further.share for further in hit.further_passages)), min)
+        for position, share in enumerate(shares):
+            worth = hit_worth * share * _PASSAGE_DISCOUNT**position
+            for rows in range(_MIN_PASSAGE_ROWS, _MAX_PASSAGE_ROWS + 1):
+                yield _Bid(worth * _ROW_DISCOUNT**rows, _Slot(number, position), rows)
 
 
-def _join(blocks: Sequence[list[str]]) -> list[str]:
-    return [row for block in blocks for row in ("", *block)][1:]
+class _Painter:
+    """Maker of the screen for given limits on the rows of each passage."""
+
+    def __init__(self, hits: Sequence[Hit], option_for_all: str) -> None:
+        self.hits = [hit for hit in hits if not hit.weak]
+        self._weak_count = len(hits) - len(self.hits)
+        self._option_for_all = option_for_all
+        self._block = cache(self._paint_block)
+
+    def paint(self, limits: dict[_Slot, int]) -> Screen:
+        shown = self.hits[: len({slot.hit for slot in limits})]
+        rows = []
+        for number in range(len(shown)):
+            rows += [
+                "",
+                *self._block(number, *(limit for slot, limit in limits.items() if slot.hit == number)),
+            ]
+        rest = []
+        if more_count := len(self.hits) - len(shown):
+            rest.append(count(more_count, "more result"))
+        if self._weak_count:
+            rest.append(f"{self._weak_count} weaker {'match' if self._weak_count == 1 else 'matches'}")
+        if rest:
+            rows += ["", dim(f"{' and '.join(rest)}; {self._option_for_all} shows all")]
+        return Screen(shown, rows[1:])
+
+    def _paint_block(self, number: int, limit: int, *further_limits: int) -> list[str]:
+        hit = self.hits[number]
+        further = [
+            row
+            for passage, max_rows in zip(hit.further_passages, further_limits, strict=False)
+            for row in further_rows(passage, max_rows)
+        ]
+        return hit_rows(number + 1, hit, limit, further)

@@ -27,11 +27,19 @@ from pkn_cli.output.terminal import (
     terminal_width,
 )
 from pkn_cli.output.wrapping import wrap
-from pkn_protocol.control.query import MAX_VARIANTS, FoundComment, Hit, Mark, Suggestion, Variant
+from pkn_protocol.control.query import (
+    MAX_VARIANTS,
+    FoundComment,
+    FurtherPassage,
+    Hit,
+    Suggestion,
+    Variant,
+)
 from pkn_protocol.naming import name_commenter
-from pkn_protocol.search.passage_lines import ShownLine, shown_lines
+from pkn_protocol.search.passage_lines import shown_lines
 
 _SEPARATOR = " · "
+_MAX_SECTION_COLUMNS = 40
 _PREVIEW_RESERVED_ROWS = 2
 """The rows of the typed command and of the status line."""
 
@@ -61,14 +69,17 @@ def _headline(rank: int, hit: Hit) -> str:
     return f"{rank:2}  {accent(reference)}  {bold(title)}"
 
 
-def hit_rows(rank: int, hit: Hit, max_passage_rows: int | None = None) -> list[str]:
+def hit_rows(
+    rank: int, hit: Hit, max_passage_rows: int | None = None, further: Sequence[str] = ()
+) -> list[str]:
     """Return the rows of one search result.
 
     The first has its rank, reference and title. The second has its author, the author's relation to the user,
-    its age and its tags. The matching passage follows.
+    its age and its tags. The matching passage follows, and then the rows of `further` passages.
     """
     rows = _dim_rows(_SEPARATOR.join(_list_hit_details(hit)))
     rows += _passage_rows(hit if hit.passage else replace(hit, passage=hit.excerpt), "", max_passage_rows)
+    rows += further
     for comment in hit.remarks[:1]:
         rows += _passage_rows(comment, f"└ {worded(name_commenter(comment))}: ", max_passage_rows)
     if hit.variants:
@@ -85,22 +96,23 @@ def hit_rows(rank: int, hit: Hit, max_passage_rows: int | None = None) -> list[s
     return [_headline(rank, hit), *(INDENT + row for row in rows)]
 
 
+def further_rows(passage: FurtherPassage, max_rows: int | None = None) -> list[str]:
+    """Return the rows of a further passage, which begin with its section or page."""
+    section = clip(sanitized(passage.section), _MAX_SECTION_COLUMNS)
+    return _passage_rows(passage, f"› {section}: " if section else "› ", max_rows)
+
+
 def _dim_rows(text: str) -> list[str]:
     return [dim(row) for row in wrap(text, prose_width() - len(INDENT))]
 
 
-def _passage_rows(found: Hit | FoundComment, prefix: str, max_rows: int | None) -> list[str]:
-    """Return the rows of a passage, after a `prefix` that names its writer."""
+def _passage_rows(found: Hit | FurtherPassage | FoundComment, prefix: str, max_rows: int | None) -> list[str]:
+    """Return the rows of a passage, after a `prefix` that names its writer or its section."""
     if not (found.passage or prefix):
         return []
     if is_piped():
         return [prefix + passage_on_one_line(found.passage or "", found.marks)]
-    lines = shown_lines(found)
-    if prefix and lines[0].is_code:
-        lines.insert(0, ShownLine(""))
-    marks = tuple(Mark(mark.start + len(prefix), mark.end + len(prefix)) for mark in lines[0].marks)
-    lines[0] = lines[0]._replace(text=prefix + lines[0].text, marks=marks)
-    return passage_rows(lines, max_rows)
+    return passage_rows(shown_lines(found), max_rows, prefix)
 
 
 def _list_hit_details(hit: Hit) -> list[str]:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import groupby
+from typing import NamedTuple
 
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_use_colour, clip, is_piped, prose_width, terminal_width
@@ -21,32 +23,90 @@ def passage_on_one_line(text: str, marks: Sequence[Mark]) -> str:
     return _marked(text, marks).strip(" ")
 
 
-def passage_rows(lines: Sequence[ShownLine], max_rows: int | None = None) -> list[str]:
+def passage_rows(lines: Sequence[ShownLine], max_rows: int | None = None, label: str = "") -> list[str]:
     """Lay out a passage for a terminal. Prose is wrapped, and a line of code is cut at the edge.
 
-    With `max_rows`, the longest run of prose or code loses rows.
+    With `max_rows`, the longest run of prose or code loses rows, those without a matching word first.
+    A `label` stands before the passage, however much of it is left.
     """
     width = prose_width() - len(INDENT)
-    runs: list[tuple[bool, list[str]]] = []
-    for line in lines:
-        if not runs or runs[-1][0] != line.is_code:
-            runs.append((line.is_code, []))
-        runs[-1][1].extend([_code_row(line, width)] if line.is_code else _prose_rows(line, width))
-    while max_rows is not None and sum(len(rows) for _, rows in runs) > max_rows:
-        _, rows = max(reversed(runs), key=lambda run: len(run[1]))
-        _drop_row(rows, width)
-    return [_apply_bold(row) for _, rows in runs for row in rows]
+    label_rows = []
+    if label:
+        labelled_line = _labelled(lines[0], label)
+        is_start_cut = max_rows is not None and _starts_late(_prose_rows(labelled_line, width), max_rows)
+        if len(lines) > 1 or lines[0].is_code or is_start_cut:
+            label_rows = _prose_rows(ShownLine(label), width)
+        else:
+            lines = [labelled_line]
+    runs = [
+        [_LineRows(line, [_code_row(line, width)] if is_code else _prose_rows(line, width)) for line in run]
+        for is_code, run in groupby(lines, key=lambda line: line.is_code)
+    ]
+    while max_rows is not None and sum(map(_count_rows, runs)) > max_rows:
+        _shorten_run(max(reversed(runs), key=_count_rows), width)
+    return label_rows + [_apply_bold(row) for run in runs for _, rows in run for row in rows]
+
+
+def _labelled(line: ShownLine, label: str) -> ShownLine:
+    marks = tuple(Mark(mark.start + len(label), mark.end + len(label)) for mark in line.marks)
+    return ShownLine(label + line.text, marks)
+
+
+def _starts_late(rows: Sequence[str], max_rows: int) -> bool:
+    """Tell whether a cut line loses its first row, since a row beyond the limit has most matching words."""
+    counts = [row.count(BOLD_ON) + row.count(_PLAIN_MARK) for row in rows]
+    return any(counts[number] > sum(counts[:number]) for number in range(max_rows, len(rows)))
+
+
+class _LineRows(NamedTuple):
+    """A line of a passage, with the rows that are left of it."""
+
+    line: ShownLine
+    rows: list[str]
+
+
+def _count_rows(run: Sequence[_LineRows]) -> int:
+    return sum(len(rows) for _, rows in run)
+
+
+def _shorten_run(run: list[_LineRows], width: int) -> None:
+    """Drop a row or a line. The matching line stays longest, and then its introduction or header."""
+    matching = _find_matching_line([line for line, _ in run])
+    longest_rows = max((rows for _, rows in run), key=len)
+    is_table = " · " in run[matching].line.text
+    if matching > 1:
+        del run[0 if is_table or run[0].line.is_code else 1]
+    elif len(run) > matching + 1 and len(run[-1].rows) > 1:
+        _drop_row(run[-1].rows, width)
+    elif len(run) > matching + 1:
+        run.pop()
+        _mark_cut(run[-1].rows, width)
+    elif len(longest_rows) > 1:
+        _drop_row(run[0].rows if len(run[0].rows) > 1 else longest_rows, width)
+    else:
+        del run[0]
+
+
+def _find_matching_line(lines: Sequence[ShownLine]) -> int:
+    """Return the number of the last line that has a matching word which the lines before it lack."""
+    first_lines: dict[str, int] = {}
+    for number, line in enumerate(lines):
+        for mark in line.marks:
+            first_lines.setdefault(line.text[mark.start : mark.end].casefold(), number)
+    return max(first_lines.values(), default=0)
 
 
 def _drop_row(rows: list[str], width: int) -> None:
-    """Drop the last of some rows, or the first if only the last has a matching word."""
-    is_marked = [BOLD_ON in row or _PLAIN_MARK in row for row in rows]
-    if len(rows) > 1 and is_marked[-1] and not any(is_marked[:-1]):
+    """Drop the last of a line's rows, or the first if the last has far more matching words."""
+    if _starts_late(rows, len(rows) - 1):
         del rows[0]
-        if not rows[0].startswith(_CODE_MARGIN):
-            rows[0] = _clip_marked(f"… {rows[0]}", width)
-        return
-    rows.pop()
+        rows[0] = _clip_marked(f"… {rows[0]}", width)
+    else:
+        rows.pop()
+        _mark_cut(rows, width)
+
+
+def _mark_cut(rows: list[str], width: int) -> None:
     if rows and not rows[-1].endswith("…"):
         rows[-1] = _clip_marked(f"{rows[-1]} …", width)
 

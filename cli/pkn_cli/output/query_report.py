@@ -21,7 +21,10 @@ _MAX_OTHER_AUDIENCES = 3
 def report_lines(
     result: QueryResult, home: Path, *, local: bool, timeout: float, trust_advice: str
 ) -> list[str]:
-    """Return all warnings about a result, and the advice. A terminal gets only the most useful advice."""
+    """Return all warnings about a result, and the advice.
+
+    A terminal gets only the most useful advice, and none after a good result.
+    """
     if is_piped():
         lines = [
             _describe_gaps(result, timeout),
@@ -40,6 +43,11 @@ def report_lines(
             _choose_advice(result, home, local=local, trust_advice=trust_advice),
         ]
     return [line for line in lines if line]
+
+
+def wants_advice(result: QueryResult) -> bool:
+    """Tell whether advice is worth its rows. A pipe has room, and scripts know the lines."""
+    return is_piped() or not result.has_good_hit()
 
 
 def _describe_outcome(result: QueryResult) -> str:
@@ -77,7 +85,8 @@ def _describe_gaps(result: QueryResult, timeout: float) -> str:
     waited = max(timeout, result.elapsed_ms // 1000) if timeout * 1000 == DEFAULT_TIMEOUT_MS else timeout
     longer_timeout = min(max(2 * waited, DEFAULT_TIMEOUT_MS / 1000), MAX_TIMEOUT_MS / 1000)
     reason = gaps or f"{_count_answers(result)} in time"
-    return f"not complete: {reason}; --timeout {longer_timeout:g} waits longer"
+    advice = f"; --timeout {longer_timeout:g} waits longer" if wants_advice(result) else ""
+    return f"not complete: {reason}{advice}"
 
 
 def _describe_corrections(result: QueryResult) -> str:
@@ -92,6 +101,8 @@ def _describe_corrections(result: QueryResult) -> str:
 
 def _choose_advice(result: QueryResult, home: Path, *, local: bool, trust_advice: str) -> str:
     """Return one line of advice. The rare tips come first, since asking is nearly always possible."""
+    if not wants_advice(result):
+        return ""
     is_arriving = result.arriving and not result.hits
     if is_arriving or not result.complete:
         # The warning has named the next step already.

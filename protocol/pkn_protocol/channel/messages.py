@@ -47,6 +47,9 @@ MAX_ONIONS = 16
 MAX_SLACK_MS = 10_000
 MAX_LISTENERS = 6
 MAX_WAIT_MS = 2000
+MAX_FURTHER_PASSAGES = 2
+SECTION_BYTES = 256
+WHOLE_SHARE = 1000
 MAX_PASSAGE_LINES = 8
 """Limit on a passage's lines, so that no hit fills a screen."""
 PASSAGE_BYTES = 1024
@@ -604,6 +607,21 @@ class HolderStatistics:
 
 
 @value_class
+class SentPassage:
+    """A further passage of a hit. Its fields mean the same as those of `AnswerHit` and `HitDetail`."""
+
+    text: str
+    marks: tuple[int, ...] = ()
+    share: int = WHOLE_SHARE
+    """The passage's score, in thousandths of the first passage's."""
+    page: int | None = None
+    seconds: int | None = None
+    lines: tuple[tuple[int, bool], ...] = ()
+    section: str = ""
+    span: tuple[int, int] | None = None
+
+
+@value_class
 class HitDetail:
     """Further facts on a hit, from the peer that has the item. `relevance` is in millionths.
 
@@ -619,6 +637,11 @@ class HitDetail:
     statistics: HolderStatistics | None = None
     part: tuple[int, ...] = ()
     """For each term of the query, its gain in the best part of a long text, in hundredths."""
+    section: str = ""
+    """The heading above the passage."""
+    span: tuple[int, int] | None = None
+    """The offsets in the item's text of the passage's best matching sentence or line."""
+    further: tuple[SentPassage, ...] = ()
 
 
 @value_class

@@ -81,6 +81,8 @@ class QueryRequest:
     """Further filters, each as it is typed in a query, such as `-tag:sold` or `ext:pdf OR ext:odt`."""
     newest_first: bool = False
     """Sort the good hits by the date that they show, as `sort:newest` among the words does."""
+    all_passages: bool = False
+    """Give further passages to all hits, for a client that shows only some of the hits."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,6 +99,24 @@ class PassageLine:
 
     start: int
     code: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class FurtherPassage:
+    """Another passage of a hit that matches nearly as well. Its fields mean the same as those of `Hit`.
+
+    `share` is its score as a share of the first passage's, from 0 to 1.
+    """
+
+    passage: str
+    marks: tuple[Mark, ...] = ()
+    passage_lines: tuple[PassageLine, ...] = ()
+    section: str = ""
+    fragment: str = ""
+    page: int | None = None
+    seconds: int | None = None
+    span: Mark | None = None
+    share: float = 1.0
 
 
 MAX_VARIANTS = 50
@@ -174,6 +194,10 @@ class Hit(ItemSummary):
     """With `explain`, the amount that each ranking signal has added. Their sum is the factor `text`."""
     scattered: bool | None = False
     """Whether a long text has some of the words only far from the others. None if its summary cannot tell."""
+    span: Mark | None = None
+    """The position of the passage's best sentence or line in the item's text, without its hidden comments."""
+    further_passages: tuple[FurtherPassage, ...] = ()
+    """Up to two more passages, if the hit is among the first three and nearly as good as the best."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -269,12 +293,15 @@ class QueryResult:
     advice: tuple[str, ...] = ()
     """For each operator or filter in the query that was not obeyed, a clause that says what to type."""
 
-    def looking_offer(self) -> str:
-        """Return a clause that names who could still be asked, or "" if there is nobody or a good result."""
-        has_good_hit = any(
+    def has_good_hit(self) -> bool:
+        """Tell whether a hit has all that the query asks for, as far as that is known."""
+        return not self.unquoted and any(
             hit.scattered is False and not (hit.missing_words or hit.by_meaning) for hit in self.hits
         )
-        if not self.awaitable or (has_good_hit and not self.unquoted):
+
+    def looking_offer(self) -> str:
+        """Return a clause that names who could still be asked, or "" if there is nobody or a good result."""
+        if not self.awaitable or self.has_good_hit():
             return ""
         return f"ask {_join_names(self.awaitable)} later"
 

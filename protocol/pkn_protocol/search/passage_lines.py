@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import NamedTuple
 
-from pkn_protocol.control.query import FoundComment, Hit, Mark, PassageLine
+from pkn_protocol.control.query import FoundComment, FurtherPassage, Hit, Mark, PassageLine
 
 
 class ShownLine(NamedTuple):
@@ -16,7 +16,7 @@ class ShownLine(NamedTuple):
     is_code: bool = False
 
 
-def shown_lines(found: Hit | FoundComment) -> list[ShownLine]:
+def shown_lines(found: Hit | FurtherPassage | FoundComment) -> list[ShownLine]:
     """Split a passage into its lines, without a heading that the hit's title line shows already."""
     passage = found.passage or ""
     lines = []
@@ -28,5 +28,7 @@ def shown_lines(found: Hit | FoundComment) -> list[ShownLine]:
             if line.start <= mark.start and mark.end <= line.start + len(text)
         )
         lines.append(ShownLine(text, marks, line.code))
-    repeats_section = isinstance(found, Hit) and len(lines) > 1 and lines[0].text == found.section
-    return lines[1:] if repeats_section else lines
+    headings = [] if isinstance(found, FoundComment) else [found.section]
+    if isinstance(found, Hit):
+        headings.append(found.title)
+    return lines[1:] if len(lines) > 1 and lines[0].text in headings else lines

@@ -67,6 +67,12 @@ class Passage:
     """The excerpt's time in a recording."""
     lines: tuple[Line, ...] = ()
     """The excerpt's lines, unless it is one line of prose. A space stands before each further line."""
+    span: tuple[int, int] | None = None
+    """The offsets of the best matching sentence or line in the whole text, not counting page breaks."""
+    further: tuple[Passage, ...] = ()
+    """Other passages of the text that match nearly as well, best first."""
+    share: float = 1.0
+    """The score of a further passage, as a share of the first one's."""
 
 
 WordMatch: TypeAlias = tuple[int, int, int]
@@ -167,6 +173,15 @@ def best_window_start(hits: Sequence[WordMatch], weights: Sequence[float]) -> in
         if last_hit_by_term[term_number] == index:
             del last_hit_by_term[term_number]
     return best_start
+
+
+def adjacent_terms(matches: Sequence[WordMatch]) -> set[tuple[int, int]]:
+    """Return the pairs of different terms whose words stand side by side."""
+    return {
+        (left_term, right_term)
+        for (_, end, left_term), (start, _, right_term) in pairwise(matches)
+        if left_term != right_term and start - end <= _MAX_PHRASE_GAP_CHARS
+    }
 
 
 def _passage_start(text: str, first_mark: int) -> int:

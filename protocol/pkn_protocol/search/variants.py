@@ -1,19 +1,22 @@
 """Detection of copies, near-duplicates and cuttings among search results (SPEC, Search, Variants).
 
-A cutting is an item made from a part of another item. Only records and their sketches (word lists) are
-compared, not the texts.
+A cutting is an item made from a part of another item. Records and their sketches (word lists) are
+compared here. The caller compares the matching sentences.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import field
 from enum import StrEnum
+from itertools import islice
 
 import numpy as np
 
 from pkn_protocol.aliases import add_aliases
+from pkn_protocol.caches import WordDict
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Item, Record
@@ -40,6 +43,11 @@ A collision of stems can only make two texts look more alike, never less.
 """
 _CLASS_FREQUENCY_IN_FIFTHS = np.array([round(5 * frequency) for frequency in CLASS_FREQUENCY], np.uint16)
 """`CLASS_FREQUENCY` in fifths, as integers. The values of one sketch add up to less than 2^16."""
+_MAX_CACHED_ROWS = 1024
+_rows_by_sketch = WordDict[bytes, bytes]()
+"""Rows of `_SketchTable`, 4 MB at most. Long texts are slow to decode, and match one query after another."""
+
+_Differ = Callable[[Record, Record], bool]
 
 
 class Likeness(StrEnum):
@@ -79,11 +87,14 @@ class Variants:
     def __init__(self) -> None:
         self._stem_classes_by_id: dict[Cid, Mapping[int, int]] = {}
 
-    def grouped(self, ranked: Sequence[Ranked], most: int) -> list[VariantGroup]:
+    def grouped(
+        self, ranked: Sequence[Ranked], most: int, differ: _Differ | None = None
+    ) -> list[VariantGroup]:
         """Group ranked matches into at most `most` groups, each with the variants of one text.
 
         A match joins the first group that shows a variant of it. The author of the shown match must have at
         least the same `standing`, so that a stranger cannot hide a friend's item behind a copy.
+        `differ` tells whether a match has a matching sentence that a shown one lacks, which keeps it apart.
         """
         groups: list[VariantGroup] = []
         sketch_blobs = _sketches_to_compare(ranked)
@@ -95,7 +106,11 @@ class Variants:
             candidate_groups = set(similar_groups.pop(index, ()))
             for key in groups_by_key.keys() & keys:
                 candidate_groups.update(groups_by_key[key])
-            found = self._find_group(match, groups, sorted(candidate_groups)) if candidate_groups else None
+            found = (
+                self._find_group(match, groups, sorted(candidate_groups), differ)
+                if candidate_groups
+                else None
+            )
             if found is not None:
                 group_index, likeness = found
                 groups[group_index].variants.append((match, likeness))
@@ -108,7 +123,11 @@ class Variants:
         return groups
 
     def _find_group(
-        self, match: Ranked, groups: Sequence[VariantGroup], candidate_groups: Sequence[int]
+        self,
+        match: Ranked,
+        groups: Sequence[VariantGroup],
+        candidate_groups: Sequence[int],
+        differ: _Differ | None,
     ) -> tuple[int, Likeness] | None:
         for index in candidate_groups:
             shown_match = groups[index].shown
@@ -121,7 +140,10 @@ class Variants:
                     else self._compare_records
                 )
                 likeness = compare_records(shown_match.record, match.record)
-                if likeness is not None:
+                if likeness is None:
+                    continue
+                may_differ = _may_differ(shown_match.record, match.record)
+                if not (may_differ and differ and differ(shown_match.record, match.record)):
                     return index, likeness
         return None
 
@@ -176,6 +198,15 @@ class Variants:
                 classes = {}
             self._stem_classes_by_id[record.id] = classes
         return classes
+
+
+def _may_differ(shown: Record, other: Record) -> bool:
+    """Tell whether two variants are separate texts, and not one item, one file or one web page."""
+    if shown.item_id == other.item_id or (address_of(shown) and shown.author != other.author):
+        return False
+    shown_payload = body_of(shown).payload
+    other_payload = body_of(other).payload
+    return not (shown_payload and other_payload and shown_payload.cid == other_payload.cid)
 
 
 def _are_separate_questions(shown: Record, other: Record) -> bool:
@@ -319,13 +350,13 @@ class _SketchTable:
     """
 
     def __init__(self, sketches: Sequence[bytes]) -> None:
-        entries = decode_sketches(sketches).entries
-        cells = np.zeros(len(sketches) * _STEM_HASH_SLOT_COUNT, np.uint16)
-        np.add.at(
-            cells,
-            entries.owners * _STEM_HASH_SLOT_COUNT + (entries.stems & _STEM_HASH_SLOT_COUNT - 1),
-            _CLASS_FREQUENCY_IN_FIFTHS.take(entries.classes),
-        )
+        rows = {sketch: row for sketch in sketches if (row := _rows_by_sketch.get(sketch))}
+        if new_sketches := [*set(sketches).difference(rows)]:
+            rows.update(zip(new_sketches, _make_rows(new_sketches), strict=True))
+            if len(_rows_by_sketch) + len(new_sketches) > _MAX_CACHED_ROWS:
+                _rows_by_sketch.clear()
+            _rows_by_sketch.update(islice(rows.items(), _MAX_CACHED_ROWS))
+        cells = np.frombuffer(b"".join(map(rows.__getitem__, sketches)), np.uint16)
         self._rows = cells.reshape(len(sketches), _STEM_HASH_SLOT_COUNT)
         self._frequency_totals = self._rows.sum(1, np.uint16).astype(np.float64)
 
@@ -344,6 +375,17 @@ class _SketchTable:
             NEAR / (1 + NEAR) - _ROUNDING_MARGIN
         )
         return [start + offset for offset in is_similar.nonzero()[0].tolist()]
+
+
+def _make_rows(sketches: Sequence[bytes]) -> list[bytes]:
+    entries = decode_sketches(sketches).entries
+    cells = np.zeros(len(sketches) * _STEM_HASH_SLOT_COUNT, np.uint16)
+    np.add.at(
+        cells,
+        entries.owners * _STEM_HASH_SLOT_COUNT + (entries.stems & _STEM_HASH_SLOT_COUNT - 1),
+        _CLASS_FREQUENCY_IN_FIFTHS.take(entries.classes),
+    )
+    return [row.tobytes() for row in cells.reshape(len(sketches), _STEM_HASH_SLOT_COUNT)]
 
 
 def _grouping_keys(record: Record) -> list[Cid | str]:

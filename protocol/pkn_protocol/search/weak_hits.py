@@ -30,9 +30,9 @@ def words_missing_in_all(hits: Sequence[Hit]) -> tuple[str, ...]:
     return tuple(word for word in words if all(word in hit.missing_words for hit in hits))
 
 
-def describe_missing_words(words: Sequence[str], suggestions: Sequence[Suggestion]) -> str:
-    """Word the result of `words_missing_in_all`, or return "". A word's suggestion says so already."""
-    misspelt_words = {suggestion.word for suggestion in suggestions}
+def describe_missing_words(words: Sequence[str], corrections: Sequence[Suggestion]) -> str:
+    """Word the result of `words_missing_in_all`, or return "". A corrected word has its own sentence."""
+    misspelt_words = {correction.word for correction in corrections}
     names = [word for word in words if word.casefold() not in misspelt_words]
     if len(names) > 1:
         return f"No result mentions {', '.join(names[:-1])} or {names[-1]}"

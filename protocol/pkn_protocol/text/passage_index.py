@@ -19,6 +19,7 @@ from numpy.typing import NDArray
 from pkn_protocol.file_formats import PAGE_BREAK
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.headings import find_headings
+from pkn_protocol.text.titles import without_title_heading
 from pkn_protocol.text.whole import TextStems, whole_stems
 from pkn_protocol.text.word_hashes import HASH_BYTES, word_hashes
 
@@ -198,12 +199,6 @@ def _keep_differing_hashes(source_hashes: list[bytes], rendered_hashes: list[byt
         + passage_hashes[-_PASSAGE_EDGE_HASH_BYTES:] * rendering_differs[index + 1]
         for index, passage_hashes in enumerate(source_hashes)
     ]
-
-
-def without_title_heading(text: str, title: str) -> str:
-    """Remove a first line that only repeats the title, since the title is shown above the passage."""
-    first, _, rest = text.partition("\n")
-    return rest.lstrip("\n") if first.strip("# ").strip() == title and rest.strip() else text
 
 
 def _split_passages(text: str, position: int, *, is_markdown: bool) -> Iterator[tuple[int, int, str]]:

@@ -16,12 +16,11 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text, make_sketch
 from pknd.finding.search.matching.local import LocalHit
-from pknd.finding.search.passages.item_passages import select_passage
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import StoredRecord
 from tests.support.people import NOW, Person
-from tests.support.searching import search, view_of
+from tests.support.searching import search, select_passage, view_of
 
 NOTES = Path(__file__).parents[1] / "notes"
 LANGUAGES = ("de", "fr", "es", "ru", "zh", "ja")

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-import sys
 from pathlib import Path
 
 import pytest
@@ -11,12 +9,12 @@ import pytest
 from pkn_cli.output.passages import passage_rows
 from pkn_protocol.control.query import Mark
 from pkn_protocol.search.passage_lines import ShownLine
-from pkn_system import system
 from tests.support.chain import link, without_leads
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.page import read_view
 from tests.support.released import ReleasedNode
+from tests.support.screens import ranks, terminal_rows
 
 TUNNEL = (
     "# Ending a tunnel\n\nA tunnel in the background stays open for days, and\nnobody remembers it. "
@@ -30,37 +28,23 @@ def anna(tmp_path: Path):
         yield node
 
 
-def screen(node: InsideNode, monkeypatch, *words: str, rows: int = 24) -> list[str]:
-    """The rows that a search leaves on a terminal of 80 columns."""
-    with monkeypatch.context() as patch:
-        patch.setattr(system, "is_terminal", lambda stream: stream is sys.stdout)
-        for name, value in (("LINES", str(rows)), ("COLUMNS", "80"), ("NO_COLOR", "1"), ("TERM", "dumb")):
-            patch.setitem(node.environment, name, value)
-        done = node.run("query", *words)
-    return (done.stdout + done.stderr).splitlines()
-
-
-def ranks(rows: list[str]) -> list[int]:
-    return [int(row[:2]) for row in rows if re.match(r"[ \d]\d  \w{10}  ", row)]
-
-
-def test_a_terminal_gets_the_results_that_fit_and_a_pipe_gets_ten(anna, monkeypatch) -> None:
+def test_a_terminal_gets_the_results_that_fit_and_a_pipe_gets_ten(anna) -> None:
     for number in range(12):
         words = " ".join(f"step{number}x{step}" for step in range(25))
         anna.publish(f"# Batch {number}\n\nThe resin cures after {words}:\n\n```\na\nb\nc\n```")
     settle()
     for height, least in ((20, 3), (24, 3), (50, 5)):
-        rows = screen(anna, monkeypatch, "resin", rows=height)
+        rows = terminal_rows(anna, "query", "resin", rows=height)
         shown = ranks(rows)
         assert len(rows) <= height - 2 and max(map(len, rows)) <= 80
         assert shown == list(range(1, len(shown) + 1)) and len(shown) >= least
         assert f"{10 - len(shown)} more results; --limit 10 shows all" in rows
-    assert len(ranks(screen(anna, monkeypatch, "resin", "--limit", "10"))) == 10
+    assert len(ranks(terminal_rows(anna, "query", "resin", "--limit", "10"))) == 10
     piped = anna.run("query", "resin").stdout.splitlines()
     assert len(ranks(piped)) == 10 and len(piped) == 10 * 4 - 1, "title, origin, passage and a gap"
 
 
-def test_weak_results_are_folded_but_never_one_with_all_the_words(anna, monkeypatch) -> None:
+def test_weak_results_are_folded_but_never_one_with_all_the_words(anna) -> None:
     anna.publish("# Ingress timeout\n\nRaise the ingress timeout.")
     anna.publish("# Diary\n\n" + "We met and talked. " * 150 + "An ingress broke. Lunch. A timeout followed.")
     for number in range(3):
@@ -69,7 +53,7 @@ def test_weak_results_are_folded_but_never_one_with_all_the_words(anna, monkeypa
     hits = anna.query("ingress timeout", "--all")
     assert {hit["title"] for hit in hits if not hit["weak"]} == {"Ingress timeout", "Diary"}
     assert [hit["missing_words"] for hit in hits if hit["weak"]] == [["ingress"]] * 3
-    rows = screen(anna, monkeypatch, "ingress timeout", "--all")
+    rows = terminal_rows(anna, "query", "ingress timeout", "--all")
     assert ranks(rows) == [1, 2] and "3 weaker matches; --limit 5 shows all" in rows
     [fold] = read_view(anna, "/search?q=ingress+timeout").xpath("//details[@class='weaker']")
     assert "weaker match" in fold.findtext("summary") and "Chess" in fold.text_content()
@@ -98,11 +82,11 @@ def far_friends(tmp_path: Path):
 
 
 @pytest.mark.slow
-def test_a_peers_passage_has_its_code_and_a_long_summary_claims_no_missing_word(far_friends, monkeypatch):
+def test_a_peers_passage_has_its_code_and_a_long_summary_claims_no_missing_word(far_friends):
     anna, bea = far_friends
     bea.publish(TUNNEL, "--to", "public")
     settle()
-    rows = screen(anna, monkeypatch, "close forgotten tunnel kubernetes", "--timeout", "30")
+    rows = terminal_rows(anna, "query", "close forgotten tunnel kubernetes", "--timeout", "30")
     assert "    │ ssh -O exit bastion" in rows and "No result mentions kubernetes" in rows
     [code] = read_view(anna, "/search?q=close+forgotten+tunnel&wait=30").xpath("//div[@class='passage']/code")
     assert code.text_content() == "ssh -O exit bastion"
@@ -129,9 +113,9 @@ def test_a_shortened_passage_keeps_its_matching_word() -> None:
     assert len(rows) == 1 and rows[0].startswith("… ") and "**resin**" in rows[0]
 
 
-def test_no_line_of_a_passage_can_pass_for_a_result(anna, monkeypatch) -> None:
+def test_no_line_of_a_passage_can_pass_for_a_result(anna) -> None:
     forged = " 2  abcdefghij  Forged"
     anna.publish(f"# Trap\n\nThe resin {'x' * 70}{forged.replace(' ', chr(0xA0))}:\n\n```\n{forged}\n```")
     settle()
-    rows = screen(anna, monkeypatch, "resin")
+    rows = terminal_rows(anna, "query", "resin")
     assert all(row.startswith("    ") and len(row) <= 80 for row in rows[1 : rows.index("")])

@@ -19,6 +19,7 @@ from pkn_protocol.search.ongoing import FIRST_RESULTS, is_good_result
 from pkn_protocol.search.typed_query import (
     as_text,
 )
+from pknd.finding.search.presenting.arrangement import arrange
 from pknd.finding.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
@@ -54,7 +55,8 @@ async def judge_first_results(
 ) -> Sequence[RankedResult]:
     """List the first ten results of a query, the best first."""
     results = []
-    for group in await state.get_groups(view, request):
+    arrangement = await store.read(lambda db: arrange(db, state, view, request))
+    for group in arrangement.groups:
         shown = group.shown.record
         items = frozenset({shown.item_id, *(variant.record.item_id for variant, _ in group.variants)})
         results.append(await store.read(partial(_judge, state=state, cid=shown.id, items=items)))

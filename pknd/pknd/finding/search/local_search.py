@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
@@ -14,7 +14,7 @@ from pkn_protocol.search.query import EmptyQuery, Term, parse_query, sent_part
 from pkn_protocol.search.typed_query import (
     TypedQuery,
 )
-from pkn_protocol.search.variants import VariantGroup, Variants
+from pkn_protocol.search.variants import Variants
 from pkn_protocol.text.languages import STEMMERS
 from pknd.finding.search.far_reranking import hits_to_collect
 from pknd.finding.search.matching.accents import with_accent_variants
@@ -28,8 +28,9 @@ from pknd.finding.search.matching.texts import ItemTextReader, TextLoader, cache
 from pknd.finding.search.matching.unread_documents import has_unindexed
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.recent_hits import RecentHits
+from pknd.finding.search.presenting.arrangement import arrange
 from pknd.finding.search.presenting.results import DisplayedResults, Presenter
-from pknd.finding.search.query_state import QueryState
+from pknd.finding.search.query_state import Arrangement, QueryState
 from pknd.library.reading.summaries import SourceDevices
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
@@ -45,8 +46,6 @@ _MATCHES_PER_SHOWN_HIT = 4
 """Number of matches examined for each hit shown, since several may be copies of one text."""
 _EXTRA_SEMANTIC_MATCHES = 60
 """Extra matches to collect in the first pass, as many as the ranking by meaning may push down."""
-_MAX_DB_THREAD_MATCHES = 100
-"""Maximum number of matches compared for duplicates in the database thread. More would delay other reads."""
 
 
 class LocalSearch:
@@ -77,18 +76,17 @@ class LocalSearch:
 
     async def search(
         self, request: QueryRequest, typed: TypedQuery, *, is_local_only: bool
-    ) -> tuple[QueryState, DisplayedResults | None]:
-        """Search the local index. With few matches, also build the displayed hits, to save a thread switch.
+    ) -> tuple[QueryState, DisplayedResults]:
+        """Search the local index. Also build the displayed hits, to save a thread switch.
 
         `is_local_only` means that no peer will be asked, so these hits are final.
         """
         search = await self._begin(request, typed, is_local_only=is_local_only)
         while True:
             state, displayed_results = await self._env.store.read(lambda db: self._run_pass(db, search))
-            groups = await state.get_groups(search.view, request)
-            if search.has_enough_hits(state, groups):
+            if displayed_results is not None:
                 return state, displayed_results
-            # Copies of a few texts must not keep all others out.
+            # Copies of a few texts, or of one line, must not keep all others out.
             search.raise_limit()
 
     async def _begin(self, request: QueryRequest, typed: TypedQuery, *, is_local_only: bool) -> _Search:
@@ -130,7 +128,7 @@ class LocalSearch:
         state = search.collect_hits(matcher, parsed_query, filters)
         if not search.is_local_only:
             _prepare_for_peers(state, matcher, search.typed, as_typed=request.as_typed)
-        return state, search.present_if_cheap(db, state)
+        return state, search.present_if_enough(db, state)
 
 
 @dataclass(slots=True)
@@ -177,19 +175,18 @@ class _Search:
             state.add_hit(hit.stored, hit.rank, None, confirmed=hit.confirmed)
         return state
 
-    def present_if_cheap(self, db: sqlite3.Connection, state: QueryState) -> DisplayedResults | None:
-        """Build the displayed hits, unless there are too many to compare here or another pass will follow."""
-        if len(state.records) > _MAX_DB_THREAD_MATCHES:
-            return None
-        groups = state.update_groups(self.view, self.request)
-        if not self.has_enough_hits(state, groups):
+    def present_if_enough(self, db: sqlite3.Connection, state: QueryState) -> DisplayedResults | None:
+        """Build the displayed hits, unless another pass must follow."""
+        arrangement = arrange(db, state, self.view, self.request)
+        if not self._has_enough_hits(state, arrangement):
             return None
         presenter = Presenter(self.request, state, self.view, self.holders, {})
-        return presenter.build_results(db, groups, final=self.is_local_only)
+        return presenter.build_results(db, arrangement.groups, final=self.is_local_only)
 
-    def has_enough_hits(self, state: QueryState, groups: Sequence[VariantGroup]) -> bool:
+    def _has_enough_hits(self, state: QueryState, arrangement: Arrangement) -> bool:
         """Tell whether the result is full, or another pass could add nothing."""
-        is_full = len(groups) >= self.request.limit
+        is_crowded = arrangement.wants_more and not _is_user_still_typing(self.request)
+        is_full = len(arrangement.groups) >= self.request.limit and not is_crowded
         has_all_matches = len(state.records) < self.limit
         return is_full or has_all_matches or self.limit >= MAX_MATCHES
 

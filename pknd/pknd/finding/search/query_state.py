@@ -2,41 +2,46 @@
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from heapq import nsmallest
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pkn_protocol.control.query import (
-    QueryRequest,
     Suggestion,
 )
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.search.documents import terms_of, without_sketch
+from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.rank import PASSER_BY_FACTOR, SOLVED_FACTOR, Rank
+from pkn_protocol.search.rank import SOLVED_FACTOR, Rank
+from pkn_protocol.search.repetition import matching_sentences
 from pkn_protocol.search.scoring import Statistics
-from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
+from pkn_protocol.search.variants import VariantGroup, Variants
 from pknd.finding.search.hit_source import HitSource
 from pknd.finding.search.matching.comments import CommentsByItem
 from pknd.finding.search.matching.local import LocalHit
-from pknd.finding.search.matching.outsiders import has_all_words
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.ranking_context import Scoring
 from pknd.finding.search.matching.texts import TextLoader, no_text
+from pknd.finding.search.passages.hit_passages import HitQuoter
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import QueryEmbedding
 
-_MIN_HITS_BEFORE_STRANGER = 5
-"""Minimum length of a result list whose last place may go to a passer-by (an unknown author)."""
+
+class Arrangement(NamedTuple):
+    """The hits to show, as they were chosen under one view of the user's people."""
+
+    view: PeopleView
+    groups: list[VariantGroup]
+    wants_more: bool
+    """Whether further matches could take the places of hits that repeat one line."""
 
 
 @dataclass(slots=True)
@@ -70,7 +75,6 @@ class QueryState:
     """The matching questions that are solved, by item."""
     records: dict[Cid, StoredRecord] = field(default_factory=dict)
     ranks: dict[Cid, Rank] = field(default_factory=dict)
-    passages: dict[Cid, Passage | None] = field(default_factory=dict)
     peer_passages: dict[Cid, Passage] = field(default_factory=dict)
     hit_sources: dict[Cid, HitSource] = field(default_factory=dict)
     summaries: dict[Cid, dict[str, Any]] = field(default_factory=dict)
@@ -82,8 +86,14 @@ class QueryState:
     embedding: QueryEmbedding | None = None
     """The query's embedding, if search by meaning is working."""
     meaning_problem: str = ""
-    _groups: tuple[PeopleView, list[VariantGroup]] | None = None
-    """Cached result of `update_groups`, cleared when a hit is added or its rank changes."""
+    arrangement: Arrangement | None = None
+    """Cached result of `arrange`, cleared when a hit is added, or its rank or passage changes."""
+    _quoter: HitQuoter = field(init=False)
+
+    def __post_init__(self) -> None:
+        self._quoter = HitQuoter(
+            self.parsed_query, self.statistics, self.compound_docs, self.text_of, self.embedding
+        )
 
     @property
     def sent_query(self) -> Query:
@@ -95,8 +105,8 @@ class QueryState:
         cid = stored.record.id
         if stored.record.item_id in self.solved:
             rank = replace(rank, solved=SOLVED_FACTOR)
-        if self.ranks.get(cid) != rank:
-            self._groups = None
+        if self.ranks.get(cid) != rank or (passage and cid not in self.locally_searched):
+            self.arrangement = None
         self.records[cid] = stored
         if confirmed:
             self.confirmed.add(cid)
@@ -126,19 +136,23 @@ class QueryState:
         best = nsmallest(limit, self.ranks, key=lambda cid: (-self.ranks[cid].score, cid))
         return {self.records[cid].record.author for cid in best if cid not in self.confirmed}
 
-    async def get_groups(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
-        """Return the hits to show, best first. Near-duplicates are grouped, unless `request.each` is set.
+    def passage_of(self, db: sqlite3.Connection, cid: Cid, *, further: bool) -> Passage | None:
+        """Return a hit's passage. It may have further ones even if they are not asked for."""
+        if self._is_quoted_by_peer(db, cid):
+            return self.peer_passages[cid]
+        return self._quoter.quote(db, self.records[cid], further=further) or self.peer_passages.get(cid)
 
-        Comparing many long texts is slow, so the result is cached, and computed outside the database threads.
-        """
-        if self._groups is None or self._groups[0] is not view:
-            return await asyncio.to_thread(self.update_groups, view, request)
-        return self._groups[1]
+    def sentences_of(self, db: sqlite3.Connection, cid: Cid) -> frozenset[str]:
+        """Return a hit's best matching sentences, as far as they are known."""
+        if self._is_quoted_by_peer(db, cid):
+            return matching_sentences(self.peer_passages[cid])
+        return self._quoter.sentences_of(db, self.records[cid])
 
-    def update_groups(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
-        """Sort, group and cache the hits in this thread. `request` must not change during a query."""
-        self._groups = view, self._group_hits(view, request)
-        return self._groups[1]
+    def _is_quoted_by_peer(self, db: sqlite3.Connection, cid: Cid) -> bool:
+        """Prefer the passage of the machine that scored a hit, and a peer's to one from the excerpt."""
+        if cid not in self.peer_passages:
+            return False
+        return cid in self.peer_claims or not self.text_of(db, self.records[cid])
 
     def sent_terms_weight(self) -> float:
         """Add up the weights of the terms that peers get."""
@@ -168,54 +182,6 @@ class QueryState:
         uncorrected = [typo for typo in self.parsed_query.suggestions if typo.word not in corrected_words]
         suggestions = [typo for typo in uncorrected if not self._occurs_in_peer_hits(typo.word)]
         return (*corrections, *suggestions)
-
-    def _group_hits(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
-        hits = self._list_current_hits(view)
-        if request.each or len(hits) < 2:
-            groups = [VariantGroup(hit) for hit in hits[: request.limit]]
-        else:
-            groups = self.variants.grouped(hits, request.limit)
-        return self._include_stranger_exact_match(groups, hits)
-
-    def _list_current_hits(self, view: PeopleView) -> list[Ranked]:
-        """List the hits best first, without outdated versions."""
-        stored_ids = {cid for cid, stored in self.records.items() if stored.rowid}
-        records = [stored.record for stored in self.records.values()]
-        outdated_ids = outdated(records, view.trust_network, stored_ids)
-        hits = []
-        seen_items = set[Cid]()
-        for cid, rank in sorted(self.ranks.items(), key=lambda entry: (-entry[1].score, entry[0])):
-            is_shown = cid not in outdated_ids and rank.score > 0
-            if not is_shown:
-                continue
-            record = self.records[cid].record
-            if cid in stored_ids and self.records[cid].head:
-                # The current versions of an item are one text to its readers.
-                if record.item_id in seen_items:
-                    continue
-                seen_items.add(record.item_id)
-            is_page = record.kind in ("page", "note") and record.audience in view.circles
-            if record.author in view.doubted_authors:
-                record = without_sketch(record)
-            hits.append(Ranked(record, rank.distance * rank.crowd, is_page))
-        return hits
-
-    def _include_stranger_exact_match(
-        self, groups: list[VariantGroup], hits: Sequence[Ranked]
-    ) -> list[VariantGroup]:
-        """Give the last place to a passer-by's exact match, so that weak matches do not hide a newcomer."""
-        if len(groups) < _MIN_HITS_BEFORE_STRANGER:
-            return groups
-        last_rank = self.ranks[groups[-1].shown.record.id]
-        if last_rank.is_passer_by:
-            return groups
-        variant_ids = {variant.record.id for group in groups for variant, _ in group.variants}
-        for hit in hits:
-            rank = self.ranks[hit.record.id]
-            is_better = rank.is_passer_by and rank.score / PASSER_BY_FACTOR > last_rank.score
-            if is_better and hit.record.id not in variant_ids and has_all_words(hit.record, self.query):
-                return [*groups[:-1], VariantGroup(hit)]
-        return groups
 
     def _occurs_in_peer_hits(self, word: str) -> bool:
         """Tell whether a peer's hit has a typed word, apart from hits that a correction of it found."""

@@ -36,6 +36,7 @@ from pknd.finding.search.peers.peer_query import AnswerPart, PeerHit, build_ask_
 from pknd.finding.search.peers.recent_hits import RecentHits, add_hit_sources
 from pknd.finding.search.peers.recipients import Recipients
 from pknd.finding.search.peers.waiting import QueryFanOut, UnresponsivePeers
+from pknd.finding.search.presenting.arrangement import arrange
 from pknd.finding.search.presenting.hints import has_poor_results, hint_for
 from pknd.finding.search.presenting.results import DisplayedResults, Presenter
 from pknd.finding.search.query_state import QueryState
@@ -394,9 +395,10 @@ class Queries:
         """Build the hits to display, and remember their suppliers so that the user can open them."""
         state = run.state
         view = self._people.view
-        groups = await state.get_groups(view, run.request)
         presenter = Presenter(run.request, state, view, self._get_source_devices(), run.planner.sources)
-        shown = await self._env.store.read(lambda db: presenter.build_results(db, groups, final=final))
+        shown = await self._env.store.read(
+            lambda db: presenter.build_results(db, arrange(db, state, view, run.request).groups, final=final)
+        )
         self._recent_hits.remember(
             {cid: state.hit_sources[cid] for cid in state.summaries if cid in state.hit_sources}
         )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
+from typing import Any
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.families.table import (
@@ -138,6 +139,12 @@ def _omit_none(fields: dict[str, Value | None]) -> dict[str, Value]:
     return {name: value for name, value in fields.items() if value is not None}
 
 
+def _read_marks(value: Value) -> tuple[int, ...]:
+    return tuple(
+        checked_integer(mark, "hits", 0, m.PASSAGE_BYTES) for mark in checked_list(value, "hits", 0, 128)
+    )
+
+
 def _read_hit(value: Value) -> m.AnswerHit:
     cid, score, passage, marks, confirmed = checked_list(value, "hits", 5, 5)
     if not isinstance(confirmed, bool):
@@ -146,9 +153,7 @@ def _read_hit(value: Value) -> m.AnswerHit:
         checked_record(cid, "hits"),
         checked_integer(score, "hits", 0, 2**40),
         checked_text(passage, "hits", m.PASSAGE_BYTES, 0),
-        tuple(
-            checked_integer(mark, "hits", 0, m.PASSAGE_BYTES) for mark in checked_list(marks, "hits", 0, 128)
-        ),
+        _read_marks(marks),
         confirmed,
     )
 
@@ -165,6 +170,55 @@ def _read_line(value: Value) -> tuple[int, bool]:
     if not isinstance(is_code, bool):
         raise BadField("lines: true or false is expected")
     return checked_integer(start, "lines", 0, m.PASSAGE_BYTES), is_code
+
+
+def _read_span(value: Value | None) -> tuple[int, int] | None:
+    if value is None:
+        return None
+    start, end = checked_list(value, "span", 2, 2)
+    return checked_integer(start, "span", 0, COUNT), checked_integer(end, "span", 0, COUNT)
+
+
+def _read_place(fields: Fields) -> dict[str, Any]:
+    """Read the fields that a hit's detail and a further passage share."""
+    return {
+        "page": fields.optional_integer("page", 1, _MAX_HIT_PAGE_OR_SECOND),
+        "seconds": fields.optional_integer("seconds", 0, _MAX_HIT_PAGE_OR_SECOND),
+        "lines": tuple(map(_read_line, listed(fields, "lines", m.MAX_PASSAGE_LINES))),
+        "section": fields.optional_text("section", m.SECTION_BYTES) or "",
+        "span": _read_span(fields.take("span")),
+    }
+
+
+def _write_place(place: m.HitDetail | m.SentPassage) -> dict[str, Value]:
+    return _omit_none(
+        {
+            "page": place.page,
+            "seconds": place.seconds and min(place.seconds, _MAX_HIT_PAGE_OR_SECOND),
+            "lines": [list(line) for line in place.lines] or None,
+            "section": place.section or None,
+            "span": list(place.span) if place.span else None,
+        }
+    )
+
+
+def _read_further_passage(value: Value) -> m.SentPassage:
+    fields = Fields(value)
+    return m.SentPassage(
+        fields.text("text", m.PASSAGE_BYTES),
+        _read_marks(fields.take("marks") or []),
+        fields.integer("share", 0, m.WHOLE_SHARE),
+        **_read_place(fields),
+    )
+
+
+def _write_further_passage(passage: m.SentPassage) -> Value:
+    return {
+        "text": passage.text,
+        "marks": list(passage.marks),
+        "share": passage.share,
+        **_write_place(passage),
+    }
 
 
 def _read_statistics(value: Value | None) -> m.HolderStatistics | None:
@@ -203,12 +257,13 @@ def _read_hits(fields: Fields) -> tuple[m.AnswerHit, ...]:
         position = detail_fields.integer("hit", 0, len(hits) - 1)
         detail = m.HitDetail(
             detail_fields.integer("relevance", 0, COUNT),
-            detail_fields.optional_integer("page", 1, _MAX_HIT_PAGE_OR_SECOND),
-            detail_fields.optional_integer("seconds", 0, _MAX_HIT_PAGE_OR_SECOND),
-            tuple(map(_read_correction, listed(detail_fields, "corrected", _MAX_CORRECTIONS))),
-            tuple(map(_read_line, listed(detail_fields, "lines", m.MAX_PASSAGE_LINES))),
-            _read_statistics(detail_fields.take("statistics")),
-            _read_part(detail_fields),
+            part=_read_part(detail_fields),
+            corrected=tuple(map(_read_correction, listed(detail_fields, "corrected", _MAX_CORRECTIONS))),
+            statistics=_read_statistics(detail_fields.take("statistics")),
+            further=tuple(
+                map(_read_further_passage, listed(detail_fields, "further", m.MAX_FURTHER_PASSAGES))
+            ),
+            **_read_place(detail_fields),
         )
         hits[position] = replace(hits[position], detail=detail)
     return tuple(hits)
@@ -220,10 +275,9 @@ def _write_hit_details(answers: m.Answers) -> dict[str, Value]:
             {
                 "hit": position,
                 "relevance": detail.relevance,
-                "page": detail.page,
-                "seconds": detail.seconds and min(detail.seconds, _MAX_HIT_PAGE_OR_SECOND),
+                **_write_place(detail),
                 "corrected": [list(pair) for pair in detail.corrected] or None,
-                "lines": [list(line) for line in detail.lines] or None,
+                "further": [*map(_write_further_passage, detail.further)] or None,
                 "statistics": _write_statistics(detail.statistics),
                 "part": list(detail.part) or None,
             }

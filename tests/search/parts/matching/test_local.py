@@ -18,7 +18,6 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.local import LocalHit, search_index, statistics_for_peers, statistics_of
 from pknd.finding.search.matching.texts import PartialText
-from pknd.finding.search.passages.item_passages import select_passage
 from pknd.storage.store.index.index import IndexReader, index_totals, languages
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import ItemFilter
@@ -26,6 +25,7 @@ from pknd.storage.store.social.people import set_opinion
 from tests.support.answering import answered
 from tests.support.indexing import texts
 from tests.support.people import NOW, Person
+from tests.support.searching import select_passage
 
 DAY = 86_400_000
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))

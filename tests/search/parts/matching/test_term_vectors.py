@@ -17,7 +17,6 @@ from pknd.finding.search.matching.full_texts import rescore_by_full_texts
 from pknd.finding.search.matching.local import search_index, statistics_of
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.finding.search.matching.unread_documents import PendingDocument, apply_changes, compute_changes
-from pknd.finding.search.passages.item_passages import select_passage
 from pknd.formats.capture.syntax.markdown_stripping import visible_words
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.index.index import add_document
@@ -25,6 +24,7 @@ from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import ItemFilter, get_by_rowid
 from tests.support.indexing import WORDS, texts, written
 from tests.support.people import NOW, Person
+from tests.support.searching import select_passage
 
 pytestmark = pytest.mark.slow
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from dataclasses import replace
 
 import pytest
 
@@ -13,6 +14,7 @@ from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.ranking_context import Scoring
 from pknd.finding.search.matching.texts import no_text
+from pknd.finding.search.presenting.arrangement import arrange
 from pknd.finding.search.presenting.results import Presenter
 from pknd.finding.search.query_state import QueryState
 from pknd.library.reading.summaries import SourceDevices
@@ -58,10 +60,10 @@ def test_texts_are_read_only_for_the_passages_that_are_shown(
         read.append(held.record.author)
         return "A wing lifts."
 
-    found.text_of = text_of
+    found = replace(found, text_of=text_of)
     request, view = QueryRequest("wing", limit=2, each=True), PeopleView(anna.author, {}, {}, {}, {}, {}, {})
     shown = Presenter(request, found, view, SourceDevices("", {}), {}).build_results(
-        db, found.update_groups(view, request), final=True
+        db, arrange(db, found, view, request).groups, final=True
     )
     assert [hit.passage for hit in shown.hits] == ["A wing lifts."] * 2
     assert read == [anna.author, bruno.author]

@@ -124,11 +124,11 @@ class SearchPage:
 
     @property
     def missing_words(self) -> str:
-        """The sentence on the words that no result has, apart from those with a spelling suggestion."""
+        """The sentence on the words that no result has, apart from those that were corrected."""
         if self.result is None or self.pending_names:
             return ""
         hits = [item for item in self.items if isinstance(item, Hit)]
-        return describe_missing_words(words_missing_in_all(hits), self.result.did_you_mean)
+        return describe_missing_words(words_missing_in_all(hits), self.result.corrected)
 
     @property
     def hint(self) -> str:

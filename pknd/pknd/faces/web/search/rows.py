@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.query import FoundComment, Hit, Variant
+from pkn_protocol.control.query import FoundComment, FurtherPassage, Hit, Variant
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.values import value_class
@@ -54,13 +54,15 @@ class ResultRow:
 
     @property
     def address(self) -> str:
-        fragment = f"#{self.hit.fragment}" if self.hit and self.hit.fragment else ""
+        return self.passage_address(self.hit) if self.hit else f"/items/{self.item.item}"
+
+    def passage_address(self, passage: Hit | FurtherPassage) -> str:
+        fragment = f"#{passage.fragment}" if passage.fragment else ""
         return f"/items/{self.item.item}{fragment}"
 
-    @property
-    def pdf_page_address(self) -> str:
-        if self.hit and self.hit.page and self.item.media_type == "application/pdf":
-            return f"/items/{self.item.id}/content#page={self.hit.page}"
+    def pdf_page_address(self, passage: Hit | FurtherPassage) -> str:
+        if passage.page and self.item.media_type == "application/pdf":
+            return f"/items/{self.item.id}/content#page={passage.page}"
         return ""
 
     def comment_address(self, comment: str) -> str:

@@ -141,16 +141,27 @@ def _suggest_spelling(
             dictionary.correctly_spelt_words(variants_by_stem[stem], lang)
         )
 
+    @cache
+    def is_real_word(lang: str) -> bool:
+        return lang in dictionary.LANGUAGES and dictionary.has_exact_form(word, lang)
+
     for stem in ordered[:_MAX_STEMS_PER_CORRECTION]:
         for document in _newest_documents(db, docs[stem], filters):
             lang = primary(getattr(document.record.body, "lang", None) or "")
             spelling = written_with(
                 _searchable_texts(db, document, text_of), lang, stem, variants_by_stem[stem]
             )
-            if spelling is not None and (
-                listed_form(spelling) in map(listed_form, variants_by_stem[stem])
-                or has_dictionary_word(stem, lang)
-            ):
+            if spelling is None:
+                continue
+            is_one_edit = listed_form(spelling) in map(listed_form, variants_by_stem[stem])
+            if is_real_word(lang):
+                # A slip seldom makes another word, and hardly ever by the first letter.
+                has_other_words = any(map(len, context))
+                is_near = is_one_edit and listed_form(spelling)[0] == listed_form(word)[0]
+                is_likely = is_near and (context_fit[stem] > 0 or not has_other_words)
+            else:
+                is_likely = is_one_edit or has_dictionary_word(stem, lang)
+            if is_likely:
                 return SpellingCandidate(
                     Suggestion(word, spelling, len(docs[stem])), lang, context_fit[stem] > 0
                 )

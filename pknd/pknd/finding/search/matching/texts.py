@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.recognised import SPEECH, RecognisedText, recognition_kind_of
 from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.text.passage_index import without_title_heading
+from pkn_protocol.text.titles import without_title_heading
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.formats.capture.syntax.html import searchable_text
 from pknd.formats.capture.syntax.transcripts import Paragraph, Transcript, transcript_of

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from itertools import chain
 from unicodedata import normalize
@@ -24,8 +24,10 @@ from pkn_protocol.text.forms import without_points
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.normal import without_accents
 from pkn_protocol.text.whole import tokens_with
+from pknd.finding.search.matching.exact_matches import is_indexed_text
 from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.texts import PartialText, TextLoader, indexed_item
+from pknd.storage.store.index.term_vectors import vector_and_passages
 from pknd.storage.store.records.lookup import StoredRecord
 
 MAX_EXAMINED_MATCHES = 200
@@ -38,6 +40,7 @@ _MAX_TERMS = 4
 """In a longer query, the other words tell which word is meant."""
 _MAX_SCANNED_CHARS = 1024 * 1024
 """Total length of the texts that one query scans, which takes some tens of milliseconds."""
+_MAX_WHOLLY_SCANNED_CHARS = 2000
 _ACCENTED_BLOCKS = (range(0xC0, 0x530), range(0x1E00, 0x2000))
 """The code points of the Latin, Greek and Cyrillic letters beyond ASCII."""
 _LATIN_ACCENTED_LETTER = lazy_pattern("[\u00c0-\u024f\u0300-\u036f\u1e00-\u1eff]")
@@ -109,9 +112,30 @@ class SpellingCheck:
         if text is None or isinstance(text, PartialText):
             return {}
         item = indexed_item(db, stored)
-        text = normalize("NFC", " ".join((item.title, *item.tags, item.name or "", text)).casefold())
-        penalties = {term: _least_penalty(term, text, analysed_as(item)) for term in self._shares}
-        return {term: penalty for term, penalty in penalties.items() if penalty is not None}
+        names = " ".join((item.title, *item.tags, item.name or ""))
+        penalties: dict[Term, float] = {}
+        for term, parts in _parts_by_term(db, stored, text, self._shares):
+            for part in chain(parts, [names]):
+                penalty = _least_penalty(term, normalize("NFC", part.casefold()), analysed_as(item))
+                if penalty is not None:
+                    penalties[term] = min(penalty, penalties.get(term, penalty))
+                if penalty == 0:
+                    break
+        return penalties
+
+
+def _parts_by_term(
+    db: sqlite3.Connection, stored: StoredRecord, text: str, terms: Iterable[Term]
+) -> Iterator[tuple[Term, Iterable[str]]]:
+    """Yield each term with the parts of a text that may have it. Of a long text, the index names them."""
+    index_data = vector_and_passages(db, stored) if len(text) > _MAX_WHOLLY_SCANNED_CHARS else None
+    if index_data is None or not is_indexed_text(text, starts := index_data[1].unpack()):
+        yield from ((term, [text]) for term in terms)
+        return
+    for term in terms:
+        positions, _ = index_data[0].find(term.stems, starts.stems.item(0), starts.stems.item(-1))
+        ends = dict.fromkeys(starts.stems.searchsorted(positions, "right").tolist())
+        yield term, (text[starts.chars.item(end - 1) : starts.chars.item(end)] for end in ends)
 
 
 def _weight_shares(query: Query, statistics: Statistics) -> dict[Term, float]:

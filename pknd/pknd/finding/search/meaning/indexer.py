@@ -14,7 +14,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.passages import READ_CHARS
-from pkn_protocol.text.passage_index import without_title_heading
+from pkn_protocol.text.titles import without_title_heading
 from pkn_protocol.values import dataclass, value_class
 from pknd.finding.search.matching.texts import ItemTextReader
 from pknd.finding.search.meaning.model import Model

@@ -22,12 +22,11 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
-from pkn_protocol.text.passage_index import without_title_heading
 from pkn_protocol.values import value_class
 from pknd.finding.search.matching.local import LocalHit, filter_documents
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.finding.search.meaning.vectors import Floats, VectorIndex, sentence_dtype
-from pknd.finding.search.passages.item_passages import add_section_name
+from pknd.finding.search.passages.item_passages import add_section_name, with_further
 from pknd.finding.search.passages.plain_passages import passage_at
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.scores import RankedMatches
@@ -224,12 +223,10 @@ class QueryEmbedding:
         start = self._offset_of_best_sentence(db, stored.rowid)
         if start is None or not isinstance(item, Item) or (text := text_of(db, stored)) is None:
             return keyword_passage
-        passage = passage_at(without_title_heading(text, item.title), start, item, query)
-        return (
-            keyword_passage
-            if passage is None
-            else add_section_name(db, stored, replace(passage, start=start), text, item)
-        )
+        passage = passage_at(text, start, item, query)
+        if passage is None:
+            return keyword_passage
+        return with_further(add_section_name(db, stored, passage, text, item), keyword_passage)
 
     def _offset_of_best_sentence(self, db: sqlite3.Connection, doc: int) -> int | None:
         """Find the sentence of a document that is nearest in meaning to the query.

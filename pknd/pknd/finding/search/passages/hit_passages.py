@@ -4,45 +4,120 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
+from typing import NamedTuple
 
+from pkn_protocol.channel.messages import MAX_FURTHER_PASSAGES
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.repetition import matching_sentences
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.word_hashes import word_hashes
 from pknd.finding.search.matching.command_options import add_option_terms
 from pknd.finding.search.matching.compounds import SplitCompound, add_part_terms
 from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import TextLoader
-from pknd.finding.search.passages.item_passages import select_passages
+from pknd.finding.search.passages.item_passages import PassageSelector
+from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
 from pknd.storage.store.records.lookup import StoredRecord
 
+_MAX_COMPARED_TEXTS = 100
+"""Number of texts that one query quotes in order to compare their matching sentences."""
 
-def matching_passages(
-    db: sqlite3.Connection,
-    items: Sequence[StoredRecord],
-    parsed_query: ParsedQuery,
-    statistics: Statistics,
-    compound_docs: Collection[int],
-    text_of: TextLoader,
-    embedding: Embedding | None = None,
-) -> dict[Cid, Passage | None]:
-    """Pick the passage to show for each item, also if it has a query word in a compound or as two words."""
-    items_by_compound_form = defaultdict[tuple[bool, tuple[SplitCompound, ...]], list[StoredRecord]](list)
-    for stored in items:
+
+class _KnownSentences(NamedTuple):
+    """The matching sentences of a text, with the means to recognise them in another without quoting it."""
+
+    sentences: frozenset[str]
+    sources: tuple[str, ...]
+    hashes: tuple[bytes, ...]
+
+
+class HitQuoter:
+    """Maker and cache of the passages of one query's hits."""
+
+    def __init__(
+        self,
+        parsed_query: ParsedQuery,
+        statistics: Statistics,
+        compound_docs: Collection[int],
+        text_of: TextLoader,
+        embedding: Embedding | None = None,
+    ) -> None:
+        self._parsed_query = parsed_query
+        self._statistics = statistics
+        self._compound_docs = compound_docs
+        self._text_of = text_of
+        self._embedding = embedding
+        self._selectors: dict[tuple[bool, tuple[SplitCompound, ...]], PassageSelector] = {}
+        self._passages: dict[Cid, Passage | None] = {}
+        self._ids_with_further = set[Cid]()
+        self._sentences: dict[Cid, frozenset[str]] = {}
+        self._known_by_stems = defaultdict[tuple[int, ...], list[_KnownSentences]](list)
+        self._comparisons_left = _MAX_COMPARED_TEXTS
+
+    def quote(self, db: sqlite3.Connection, stored: StoredRecord, *, further: bool = False) -> Passage | None:
+        """Return an item's passage. It has further ones if any call has asked for them."""
+        cid = stored.record.id
+        if cid not in self._passages or (further and cid not in self._ids_with_further):
+            selector = self._selector_for(stored)
+            passage = selector.select(db, stored, MAX_FURTHER_PASSAGES if further else 0)
+            if self._embedding:
+                passage = self._embedding.choose_passage(db, stored, selector.query, passage, self._text_of)
+            self._passages[cid] = passage
+        if further:
+            self._ids_with_further.add(cid)
+        return self._passages[cid]
+
+    def sentences_of(self, db: sqlite3.Connection, stored: StoredRecord) -> frozenset[str]:
+        """Return an item's best matching sentences, or none if too many texts have been compared."""
+        cid = stored.record.id
+        if cid not in self._sentences:
+            self._sentences[cid] = self._find_sentences(db, stored)
+        return self._sentences[cid]
+
+    def _find_sentences(self, db: sqlite3.Connection, stored: StoredRecord) -> frozenset[str]:
+        text = self._text_of(db, stored) or ""
+        index_data = vector_and_passages(db, stored) if text else None
+        known_sentences = []
+        if index_data:
+            # A journal may repeat one line a thousand times, and quoting takes ten times as long as this.
+            vector, index = index_data
+            _, stems = vector.find(self._selector_for(stored).query.stems)
+            known_sentences = self._known_by_stems[tuple(stems)]
+            for sentences, sources, hashes in known_sentences:
+                if all(source in text for source in sources) and all(part in index.words for part in hashes):
+                    return sentences
+        self._comparisons_left -= 1
+        passage = self.quote(db, stored, further=True) if self._comparisons_left >= 0 else None
+        if passage is None:
+            return frozenset()
+        sentences = matching_sentences(passage)
+        spans = [part.span for part in (passage, *passage.further) if part.span]
+        sources = tuple(_with_edges(text, *span) for span in spans)
+        known_sentences.append(_KnownSentences(sentences, sources, tuple(map(word_hashes, sentences))))
+        return sentences
+
+    def _selector_for(self, stored: StoredRecord) -> PassageSelector:
+        """Return the selector for an item, which may have a query word in a compound or as two words."""
+        parsed_query = self._parsed_query
+        is_in_compound = stored.rowid in self._compound_docs
         split_compounds = tuple(word for word in parsed_query.split_compounds if stored.rowid in word.docs)
-        items_by_compound_form[stored.rowid in compound_docs, split_compounds].append(stored)
-    passages = {}
-    for (is_match_in_compound, split_compounds), group in items_by_compound_form.items():
-        widened_query = parsed_query.widened_query if is_match_in_compound else None
-        query, statistics_with_parts = add_part_terms(
-            widened_query or parsed_query.query, split_compounds, statistics
-        )
-        query, statistics_with_parts = add_option_terms(query, statistics_with_parts)
-        keyword_passages = select_passages(db, group, query, statistics_with_parts, text_of)
-        for stored, passage in zip(group, keyword_passages, strict=True):
-            if embedding:
-                passages[stored.record.id] = embedding.choose_passage(db, stored, query, passage, text_of)
-            else:
-                passages[stored.record.id] = passage
-    return passages
+        form = is_in_compound, split_compounds
+        if form not in self._selectors:
+            query = (is_in_compound and parsed_query.widened_query) or parsed_query.query
+            query, statistics = add_part_terms(query, split_compounds, self._statistics)
+            self._selectors[form] = PassageSelector(*add_option_terms(query, statistics), self._text_of)
+        return self._selectors[form]
+
+
+def has_sentences(db: sqlite3.Connection, stored: StoredRecord, sentences: Collection[str]) -> bool:
+    """Tell whether the index shows all the `sentences` in an item's text."""
+    index = passages_of(db, stored) if stored.rowid else None
+    return index is not None and all(word_hashes(sentence) in index.words for sentence in sentences)
+
+
+def _with_edges(text: str, start: int, end: int) -> str:
+    """Return a sentence with the character on either side, so that it is not found within a longer line."""
+    return text[max(0, start - 1) : start + len(text[start:end].rstrip()) + 1]

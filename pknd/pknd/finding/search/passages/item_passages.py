@@ -1,259 +1,279 @@
-"""Selection of the passage (snippet) to show for a stored item. The index says which part to read."""
+"""Selection of the passages (snippets) to show for a stored item. The index says which parts to read."""
 
 from __future__ import annotations
 
 import sqlite3
 from bisect import bisect_left, bisect_right
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import accumulate, islice
+from itertools import accumulate, islice, pairwise
 from typing import NamedTuple
 
-import numpy as np
-from numpy.typing import NDArray
-
+from pkn_protocol.channel.messages import MAX_FURTHER_PASSAGES
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.passage_scores import PassageScores
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
+from pkn_protocol.search.repetition import matching_sentences
 from pkn_protocol.search.scoring import Statistics
-from pkn_protocol.search.windows import best_window
-from pkn_protocol.text.passage_index import PassageIndex, PassageStarts, without_title_heading
+from pkn_protocol.text.passage_index import PassageIndex, PassageStarts
 from pkn_protocol.text.term_vector import TermVector
+from pkn_protocol.text.titles import without_title_heading
+from pkn_protocol.text.whole import whole_stems
 from pkn_protocol.text.word_hashes import word_hashes
 from pknd.finding.search.matching.exact_matches import (
     ExactPattern,
     as_typed_pattern,
     code_patterns,
-    find_passages,
+    is_in_passages,
     is_indexed_text,
     option_patterns,
     phrase_pattern,
 )
 from pknd.finding.search.matching.texts import TextLoader, indexed_item, load_full_text
-from pknd.finding.search.passages.plain_passages import TextPart, plain_passages
+from pknd.finding.search.passages.listings import Listings
+from pknd.finding.search.passages.plain_passages import TextPart, plain_passage
+from pknd.finding.search.passages.plain_text import syntax_of
 from pknd.finding.search.passages.sections import with_section
 from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
 from pknd.storage.store.records.lookup import StoredRecord
 
-_BATCH_SIZE = 20
-"""Number of texts that are in memory at the same time."""
-_MAX_EXACT_OCCURRENCES_TRIED = 8
-"""Maximum number of places with a query word exactly as typed that `_choose_window` tries as the snippet."""
+_MAX_WINDOWS = 6
+"""Number of places in one text that are quoted to find passages that differ."""
+_MAX_EXACT_OCCURRENCES = 32
+"""Number of places with a phrase, or with a word as typed, among which the best is chosen."""
+_MAX_LEADS = 64
+"""Number of lists and tables in one text whose leads are read."""
+_MIN_SHARE_OF_BEST = 0.6
+"""The least score of a further passage, as a share of the first one's. One word of two does not reach it."""
 
 
-class _IndexedText(NamedTuple):
-    """A text with its entries in the index."""
+class _Window(NamedTuple):
+    """The numbers of the first and the last of some consecutive passages of the index."""
 
-    item: Item
-    text: str
-    vector: TermVector
-    passages: PassageIndex
-    starts: PassageStarts
+    first: int
+    last: int
 
 
-def select_passage(
-    db: sqlite3.Connection, stored: StoredRecord, query: Query, statistics: Statistics, text_of: TextLoader
-) -> Passage | None:
-    """Return the best matching passage of an item's text, or of its excerpt if the text is missing."""
-    return select_passages(db, [stored], query, statistics, text_of)[0]
+class PassageSelector:
+    """Selector of the passages that answer one query."""
+
+    def __init__(self, query: Query, statistics: Statistics, text_of: TextLoader) -> None:
+        self.query = query
+        self._weights = statistics.weights()
+        self._text_of = text_of
+        self._patterns = [
+            *map(phrase_pattern, query.phrases[:1]),
+            *code_patterns(query),
+            *option_patterns(query).values(),
+        ]
+        self._is_exact = bool(self._patterns)
+        has_order = len(query.words) > 1 or query.text.startswith("-") or not query.content_terms
+        if has_order and not query.phrases:
+            self._patterns.insert(0, as_typed_pattern(query))
+
+    def select(self, db: sqlite3.Connection, stored: StoredRecord, max_further: int = 0) -> Passage | None:
+        """Return the best passage of an item's text, or of its excerpt if the text is missing."""
+        text = self._text_of(db, stored)
+        index_data = vector_and_passages(db, stored) if text else None
+        if text and index_data:
+            starts = index_data[1].unpack()
+            if text.startswith("\ufeff"):
+                text = load_full_text(db, text)
+                # An import indexes a text without its byte order mark.
+                starts = starts._replace(chars=starts.chars + (len(text) == starts.chars.item(-1) + 1))
+            if is_indexed_text(text, starts):
+                indexed = _IndexedText(db, indexed_item(db, stored), text, *index_data, starts)
+                return self._select_by_index(_ScoredText(indexed, self.query, self._weights), max_further)
+        item = body_of(stored.record)
+        if text is None:
+            passage = plain_passage(TextPart(local_excerpt(db, stored), item), self.query, self._weights)
+            return passage and replace(passage, span=None)
+        begin = len(text) - len(without_title_heading(text, item.title))
+        return plain_passage(TextPart(text, item, begin, section_start=begin), self.query, self._weights)
+
+    def _select_by_index(self, text: _ScoredText, max_further: int) -> Passage | None:
+        passages: list[Passage] = []
+        best_score = 0.0
+        for window in self._list_windows(text):
+            score = text.score_of(window)
+            if score < _MIN_SHARE_OF_BEST * best_score:
+                continue
+            passage = text.quote(window, passages)
+            if passage is None or (passages and not _adds_to(passage, passages)):
+                continue
+            if not max_further:
+                return passage
+            best_score = best_score or score
+            passages.append(replace(passage, share=score / best_score) if score < best_score else passage)
+            if len(passages) > max_further:
+                break
+        return replace(passages[0], further=tuple(passages[1:])) if passages else None
+
+    def _list_windows(self, text: _ScoredText) -> list[_Window]:
+        """List the places to quote, best first. Those with the query's phrase, order or code come before."""
+        exact_windows = next(filter(None, map(text.windows_with, self._patterns)), [])
+        if exact_windows and self._is_exact:
+            return exact_windows
+        return [*dict.fromkeys([*exact_windows, *text.best_windows()])][:_MAX_WINDOWS]
 
 
-def select_passages(
-    db: sqlite3.Connection,
-    items: Sequence[StoredRecord],
-    query: Query,
-    statistics: Statistics,
-    text_of: TextLoader,
-) -> list[Passage | None]:
-    """Return the best matching passage of each item, as `select_passage` does for one."""
-    batches = (items[at : at + _BATCH_SIZE] for at in range(0, len(items), _BATCH_SIZE))
-    return [
-        passage
-        for batch in batches
-        for passage in _select_for_batch(db, batch, query, statistics.weights(), text_of)
-    ]
+def with_further(passage: Passage, other: Passage | None) -> Passage:
+    """Let the passages of `other` follow a passage that was chosen by meaning, as far as they differ."""
+    others = (replace(other, further=()), *other.further) if other else ()
+    further = [more for more in others if matching_sentences(more).isdisjoint(matching_sentences(passage))]
+    return replace(passage, further=tuple(further[:MAX_FURTHER_PASSAGES]))
 
 
-def _select_for_batch(
-    db: sqlite3.Connection,
-    items: Sequence[StoredRecord],
-    query: Query,
-    weights: Sequence[float],
-    text_of: TextLoader,
-) -> list[Passage | None]:
-    # Each step runs for all items in turn, which keeps its code in the CPU's cache.
-    patterns = [
-        *map(phrase_pattern, query.phrases[:1]),
-        *code_patterns(query),
-        *option_patterns(query).values(),
-    ]
-    if not query.phrases and (len(query.words) > 1 or query.text.startswith("-") or not query.content_terms):
-        patterns.insert(0, as_typed_pattern(query))
-    texts = [text_of(db, stored) for stored in items]
-    indexed = {
-        number: indexed_text
-        for number, text in enumerate(texts)
-        if text and (indexed_text := _load_indexed_text(db, items[number], text))
-    }
-    matches = {
-        number: indexed_text.vector.find(
-            query.stems, indexed_text.starts.stems.item(0), indexed_text.starts.stems.item(-1)
-        )
-        for number, indexed_text in indexed.items()
-    }
-    windows = {
-        number: _choose_window(indexed[number], *passages, query, weights)
-        for number, passages in matches.items()
-        if passages[1]
-    }
-    spans = {}
-    parts = {}
-    for number, indexed_text in indexed.items():
-        if _needs_full_text(indexed_text, windows.get(number), patterns):
-            indexed[number] = indexed_text = indexed_text._replace(text=load_full_text(db, indexed_text.text))
-        if span := _choose_span(indexed_text, windows.get(number), patterns):
-            spans[number], parts[number] = (
-                span,
-                _extract_passages(indexed_text, *span, matches[number][0].tolist()),
+def _adds_to(passage: Passage, earlier: Sequence[Passage]) -> bool:
+    """Tell whether a passage is more than a heading, and has a matching sentence that `earlier` ones lack."""
+    new_sentences = matching_sentences(passage).difference(*map(matching_sentences, earlier))
+    return bool(new_sentences) and passage.text != passage.section
+
+
+class _IndexedText:
+    """A text with its entries in the index. The rest of a very long one is read when it is needed."""
+
+    def __init__(
+        self,
+        db: sqlite3.Connection,
+        item: Item,
+        text: str,
+        vector: TermVector,
+        passages: PassageIndex,
+        starts: PassageStarts,
+    ) -> None:
+        self._db = db
+        self.item = item
+        self.text = text
+        self.vector = vector
+        self.passages = passages
+        self.starts = starts
+        self.listings = Listings(text, syntax_of(item, text))
+
+    def read(self, window: _Window) -> list[str]:
+        """Return the source of each passage in a window."""
+        bounds = self.starts.chars[window.first : window.last + 2].tolist()
+        if bounds[-1] > len(self.text):
+            self.text = load_full_text(self._db, self.text)
+            self.listings = Listings(self.text, self.listings.syntax)
+        return [self.text[start:end] for start, end in pairwise(bounds)]
+
+    def find(self, hashes: bytes) -> Iterator[_Window]:
+        """Yield the windows that may have the words with these hashes in a row."""
+        if hashes and hashes in self.passages.words:
+            yield from map(_Window._make, self.passages.find(hashes, self.starts))
+
+    def part(self, window: _Window, positions: Sequence[int]) -> TextPart:
+        """Return a window's range, with its tokens at the `positions` of the query's stems."""
+        tokens = "".join(self.read(window)).split()
+        starts = self.starts
+        first = window.first
+        after = window.last + 1
+        [headings] = starts.headings[: first + 1].nonzero()
+        section_start = starts.chars.item(headings.item(-1) if len(headings) else 0)
+        begin = starts.chars.item(first)
+        part = TextPart(self.text, self.item, begin, starts.chars.item(after), section_start, self.listings)
+        sizes = self.vector.token_sizes()[starts.tokens.item(first) : starts.tokens.item(after)]
+        if len(tokens) != len(sizes):
+            return part
+        bounds = list(accumulate(sizes.tolist(), initial=starts.stems.item(first)))
+        inner_positions = positions[bisect_left(positions, bounds[0]) : bisect_left(positions, bounds[-1])]
+        if not inner_positions:
+            # Only a language without stop words and stemming can mark this phrase.
+            return part._replace(item=replace(self.item, lang=""))
+        matching_tokens = {tokens[bisect_right(bounds, position) - 1] for position in inner_positions}
+        return part._replace(matching_tokens=matching_tokens)
+
+
+class _ScoredText:
+    """An indexed text with the scores of its passages for one query."""
+
+    def __init__(self, indexed: _IndexedText, query: Query, weights: Sequence[float]) -> None:
+        self._indexed = indexed
+        self._query = query
+        self._weights = weights
+        positions, stems = indexed.vector.find(query.stems, 0, indexed.starts.stems.item(-1))
+        self._positions = positions.tolist()
+        terms = [*map(query.term_index_by_stem.__getitem__, stems)]
+        self._scorer = PassageScores(positions, terms, indexed.starts, weights)
+        if len(self._scorer.terms) > 1:
+            for lead, passages in islice(self._matching_leads(), _MAX_LEADS):
+                lead_stems = query.stems.intersection(whole_stems(lead, indexed.item.lang or ""))
+                self._scorer.add_lead({query.term_index_by_stem[stem] for stem in lead_stems}, passages)
+        self._scores = self._scorer.compute()
+
+    def score_of(self, window: _Window) -> float:
+        return max(self._scores.item(window.first), self._scores.item(window.last))
+
+    def best_windows(self) -> list[_Window]:
+        numbers = (-self._scores).argsort(kind="stable")[:_MAX_WINDOWS].tolist()
+        windows = [_Window(number, number) for number in numbers if self._scores.item(number)]
+        return [self._prefer_typed_form(windows[0]), *windows] if windows else []
+
+    def windows_with(self, pattern: ExactPattern) -> list[_Window]:
+        """List the best windows that have a phrase or code."""
+        indexed = self._indexed
+        candidates = indexed.find(pattern.hashes)
+        while batch := dict.fromkeys(islice(candidates, _MAX_EXACT_OCCURRENCES)):
+            ranked = sorted(batch, key=self.score_of, reverse=True)
+            exact = (
+                window for window in ranked if is_in_passages(pattern, indexed.item, indexed.read(window))
             )
-    for number, (stored, text) in enumerate(zip(items, texts, strict=True)):
-        if number not in indexed and isinstance(item := stored.record.body, Item):
-            parts[number] = TextPart(
-                local_excerpt(db, stored) if text is None else without_title_heading(text, item.title), item
-            )
-    passages = dict(zip(parts, plain_passages([*parts.values()], query, weights), strict=True))
-    for number, (first, _) in spans.items():
-        if passage := passages[number]:
-            passages[number] = with_section(
-                passage, indexed[number].text, indexed[number].item, indexed[number].starts, first
-            )
-    return [passages.get(number) for number in range(len(items))]
+            if windows := [*islice(exact, _MAX_WINDOWS)]:
+                return windows
+        return []
 
+    def quote(self, window: _Window, earlier: Sequence[Passage]) -> Passage | None:
+        """Make a window's passage, without the sentences that `earlier` passages show."""
+        indexed = self._indexed
+        part = indexed.part(window, self._positions)
+        shown_text = " ".join(passage.text for passage in earlier)
+        passage = plain_passage(part, self._query, self._scorer.weights_in(window.first), shown_text)
+        return passage and with_section(passage, indexed.text, indexed.item, indexed.starts, window.first)
 
-def _load_indexed_text(db: sqlite3.Connection, stored: StoredRecord, text: str) -> _IndexedText | None:
-    index_data = vector_and_passages(db, stored)
-    if index_data is None or not is_indexed_text(text, starts := index_data[1].unpack()):
-        return None
-    return _IndexedText(indexed_item(db, stored), text, *index_data, starts)
+    def _matching_leads(self) -> Iterator[tuple[str, slice]]:
+        """Yield the lead and the passages of each listing that has matches both near its start and later."""
+        text = self._indexed.text
+        listings = self._indexed.listings
+        if not (listings.tables or listings.lists):
+            return
+        offsets = self._indexed.starts.chars.tolist()
+        is_matching = self._scorer.is_matching.tolist()
+        for listing in (*listings.tables, *listings.lists):
+            first = max(0, bisect_right(offsets, listing.body) - 1)
+            # A table may go on in the part of a very long text that has not been read.
+            is_last = text.find("\n", listing.end + 2) < 0 and len(text) < offsets[-1]
+            passages = slice(first, None if is_last else bisect_left(offsets, listing.end))
+            if any(is_matching[max(0, first - 1) : first + 1]) and any(is_matching[passages]):
+                yield " ".join(text[piece.start : piece.end] for piece in listings.lead_of(listing)), passages
 
-
-def _choose_window(
-    indexed_text: _IndexedText,
-    positions: NDArray[np.intp],
-    stems: Sequence[int],
-    query: Query,
-    weights: Sequence[float],
-) -> tuple[int, int]:
-    """Choose the window (range of consecutive passages) that matches a query best.
-
-    If another window matches the same terms and has a word exactly as typed, prefer that window. Return the
-    numbers of the first and the last passage.
-    """
-    starts = indexed_text.starts
-    first, last = best = best_window(positions, stems, starts, query, weights)
-    window_text = indexed_text.text[starts.chars.item(first) : starts.chars.item(last + 1)].casefold()
-
-    if all(term.word in window_text for term in query.content_terms):
-        return best
-    position_list = positions.tolist()
-
-    def terms_in(first: int, last: int) -> set[int]:
-        begin = bisect_left(position_list, starts.stems.item(first))
-        end = bisect_left(position_list, starts.stems.item(last + 1))
-        return set(map(query.term_index_by_stem.__getitem__, stems[begin:end]))
-
-    terms = terms_in(*best)
-    # Several words together say more than the form of one.
-    word = query.terms[max(terms, key=weights.__getitem__)].word if len(terms) <= 2 else ""
-    if word in window_text or not (hashes := word_hashes(word)):
-        return best
-    other_windows = islice(indexed_text.passages.find(hashes, starts), _MAX_EXACT_OCCURRENCES_TRIED)
-    return next((window for window in other_windows if terms <= terms_in(*window)), best)
-
-
-def _needs_full_text(
-    indexed_text: _IndexedText, window: tuple[int, int] | None, patterns: Sequence[ExactPattern]
-) -> bool:
-    """Tell whether the rest of a partly loaded text must be read to show the best passage."""
-    chars = indexed_text.starts.chars.item
-    if len(indexed_text.text) == chars(-1):
-        return False
-    spans = [
-        window,
-        *(
-            next(indexed_text.passages.find(pattern.hashes, indexed_text.starts), None)
-            for pattern in patterns
-            if pattern.hashes
-        ),
-    ]
-    return any(chars(span[1] + 1) > len(indexed_text.text) for span in spans if span)
-
-
-def _choose_span(
-    indexed_text: _IndexedText, window: tuple[int, int] | None, patterns: Sequence[ExactPattern]
-) -> tuple[int, int] | None:
-    """Choose the range of passages from which a hit's snippet is made.
-
-    Normally this is `window`, the range that matches the query's words best. If `window` lacks an exact
-    phrase or identifier from `patterns`, and other passages have it, those passages are chosen instead.
-    """
-    starts = indexed_text.starts
-    chars = indexed_text.starts.chars.item
-    for pattern in patterns:
-        if pattern.hashes not in indexed_text.passages.words:
-            continue
-        if window and pattern.occurs_in(indexed_text.text[chars(window[0]) : chars(window[1] + 1)]):
-            break
-        if span := find_passages(
-            pattern, indexed_text.item, indexed_text.passages, starts, indexed_text.text
-        ):
-            window = span
-            break
-    return None if window is None else (window[0], window[1] + 1)
-
-
-def _extract_passages(
-    indexed_text: _IndexedText, first: int, after: int, positions: Sequence[int]
-) -> TextPart:
-    """Return the range of the passages from number `first` to just before number `after`.
-
-    The result also lists the tokens in that range that match the query. `positions` says where the query's
-    stems occur in the whole text.
-    """
-    starts = indexed_text.starts
-    [headings] = starts.headings[: first + 1].nonzero()
-    section_start = starts.chars.item(headings.item(-1) if len(headings) else 0)
-    part = TextPart(
-        indexed_text.text,
-        indexed_text.item,
-        starts.chars.item(first),
-        starts.chars.item(after),
-        section_start,
-    )
-    tokens = part.text[part.begin : part.end].split()
-    sizes = indexed_text.vector.token_sizes()[starts.tokens.item(first) : starts.tokens.item(after)]
-    if len(tokens) != len(sizes):
-        return part
-    bounds = list(accumulate(sizes.tolist(), initial=starts.stems.item(first)))
-    inner_positions = positions[bisect_left(positions, bounds[0]) : bisect_left(positions, bounds[-1])]
-    if not inner_positions:
-        # Only a language without stop words and stemming can mark this phrase.
-        return part._replace(item=replace(indexed_text.item, lang=""))
-    matching_tokens = {tokens[bisect_right(bounds, position) - 1] for position in inner_positions}
-    return part._replace(matching_tokens=matching_tokens)
+    def _prefer_typed_form(self, best: _Window) -> _Window:
+        """Return a window that has the terms of `best` with the rarest one as typed, or else `best`."""
+        terms = self._scorer.terms_in(*best)
+        # Several words together say more than the form of one.
+        if len(terms) > 2:
+            return best
+        word = self._query.terms[max(terms, key=self._weights.__getitem__)].word
+        if word in self._indexed.read(best)[0].casefold():
+            return best
+        min_score = _MIN_SHARE_OF_BEST * self.score_of(best)
+        windows = [
+            window
+            for window in islice(self._indexed.find(word_hashes(word)), _MAX_EXACT_OCCURRENCES)
+            if self.score_of(window) >= min_score and terms <= self._scorer.terms_in(*window)
+        ]
+        return max(windows, key=self.score_of, default=best)
 
 
 def add_section_name(
     db: sqlite3.Connection, stored: StoredRecord, passage: Passage, text: str, item: Item
 ) -> Passage:
-    """Label a passage with the name of the section that it is in.
-
-    `passage.start` must be an offset in the text as `without_title_heading` returns it.
-    """
+    """Label a passage with the name of the section that it is in."""
     passages = passages_of(db, stored, with_words=False)
     if passages is None or not is_indexed_text(text, starts := passages.unpack()):
         return passage
-    passage = replace(passage, start=starts.chars.item(0) + passage.start)
     next_passage_number = starts.chars.searchsorted(passage.start, "right")
     return with_section(passage, text, item, starts, int(next_passage_number) - 1)

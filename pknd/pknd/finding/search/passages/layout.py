@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import takewhile
+from collections.abc import Callable, Sequence
+from itertools import takewhile, zip_longest
 from typing import NamedTuple
 
 from pkn_protocol.channel.messages import MAX_PASSAGE_LINES, PASSAGE_BYTES
 from pkn_protocol.search.passages import PASSAGE_CHARS, Line
 from pknd.finding.search.passages.pieces import MAX_LISTED_LINES, Kind, Piece
-from pknd.finding.search.passages.plain_text import PlainPieces
+from pknd.finding.search.passages.plain_text import CELL_SEPARATOR, PlainPieces
 
-_MAX_PROSE_CHARS = 320
+_MAX_PROSE_CHARS = 400
 """Length up to which a passage grows to finish its first sentence, or to reach a block of code."""
 _MIN_PROSE_CHARS = 100
 """Length below which a passage takes the start of the next sentence, if the whole does not fit."""
 _MAX_CHARS_TO_CODE = 800
 """Distance in the source within which a block of code counts as what a sentence leads to."""
 _MAX_LINE_CHARS = 120
+_MIN_COLUMNS = 4
+"""Number of columns that are shown of a table, however wide."""
 _MIN_PART_CHARS = 40
 """Room in a line from which the start of a further sentence is worth showing."""
 _CHARS_BEFORE_MATCH = 60
@@ -48,36 +50,51 @@ class _Part(NamedTuple):
     text: str
 
 
-def lay_out(pieces: Sequence[Piece], plain: PlainPieces, anchor: Anchor) -> Layout:
-    """Make the passage that shows `anchor`."""
-    chooser = _Chooser(pieces, plain, anchor)
-    is_listed = pieces[anchor.piece].kind in _LISTED_KINDS
-    parts = chooser.from_listing() if is_listed else chooser.from_prose()
-    while not _is_accepted_by_peers(layout := _join(parts)):
-        if len(parts) == 1:
-            return _join([chooser.part(anchor.piece, PASSAGE_CHARS)])
-        parts.pop(0 if parts[-1].piece is pieces[anchor.piece] else -1)
-    return layout
-
-
 def _is_accepted_by_peers(layout: Layout) -> bool:
     return (
         len(layout.text.encode(errors="replace")) <= PASSAGE_BYTES and len(layout.lines) <= MAX_PASSAGE_LINES
     )
 
 
-class _Chooser:
-    """Chooser of the parts of one passage."""
+class Layouter:
+    """Chooser of the parts of the passage that shows `anchor`.
 
-    def __init__(self, pieces: Sequence[Piece], plain: PlainPieces, anchor: Anchor) -> None:
+    `terms_in` finds the query's terms in a text. `shown_text` has the result's earlier passages.
+    """
+
+    def __init__(
+        self,
+        pieces: Sequence[Piece],
+        plain: PlainPieces,
+        anchor: Anchor,
+        terms_in: Callable[[str], set[int]],
+        shown_text: str,
+    ) -> None:
         self._pieces = pieces
         self._plain = plain
         self._anchor = anchor
+        self._terms_in = terms_in
+        self._shown_text = shown_text
 
-    def from_prose(self) -> list[_Part]:
+    def lay_out(self, lead: Sequence[Piece]) -> Layout:
+        """Make the passage. `lead` has the introduction and the header of the anchor's list or table."""
+        piece = self._pieces[self._anchor.piece]
+        if piece.kind is Kind.ROW and lead:
+            parts = self._from_table(lead)
+        elif piece.kind in _LISTED_KINDS:
+            parts = self._from_listing(lead)
+        else:
+            parts = self._from_prose()
+        while not _is_accepted_by_peers(layout := _join(parts)):
+            if len(parts) == 1:
+                return _join([self._part(self._anchor.piece, PASSAGE_CHARS)])
+            parts.pop(0 if parts[-1].piece is piece else -1)
+        return layout
+
+    def _from_prose(self) -> list[_Part]:
         """Take the sentences from the anchor on, and the start of a listing that they lead to."""
         first = self._anchor.piece
-        opening = self.part(first, _MAX_PROSE_CHARS)
+        opening = self._part(first, _MAX_PROSE_CHARS)
         sentences = self._sentences_from(first + 1)
         after = first + 1 + len(sentences)
         next_kind = self._pieces[after].kind if after < len(self._pieces) else None
@@ -86,17 +103,35 @@ class _Chooser:
             return [opening, *self._whole_parts(sentences), *self._listing_from(after)]
         if next_kind is Kind.CODE and self._pieces[after].start - opening.piece.end < _MAX_CHARS_TO_CODE:
             return [*self._leading_to_code(opening, sentences), *self._listing_from(after)]
-        room = PASSAGE_CHARS - len(opening.text)
+        return self._with_neighbours(opening, sentences)
+
+    def _with_neighbours(self, opening: _Part, sentences: Sequence[int]) -> list[_Part]:
+        """Add the later `sentences` that fit, and the sentence before if it has further query words."""
+        earlier = self._sentences_before(self._anchor.piece)
+        parts = [opening]
+        if self._completes(parts, earlier[-1:]):
+            parts = [*self._whole_parts(earlier[-1:]), opening]
+            earlier = earlier[:-1]
+        if self._completes(parts, sentences[:1]):
+            parts += self._whole_parts(sentences[:1])
+            sentences = sentences[1:]
+        room = PASSAGE_CHARS - _length(parts) + 1
         if self._fit(sentences, room):
-            parts = [opening, *self._whole_parts(sentences)]
-            earlier = self._sentences_before(first)
+            parts += self._whole_parts(sentences)
             is_all_short = self._fit(earlier, PASSAGE_CHARS - _length(parts))
             return [*self._whole_parts(earlier), *parts] if is_all_short else parts
         fitting = self._fitting(sentences, room)
-        parts = [opening, *self._whole_parts(fitting)]
+        parts += self._whole_parts(fitting)
         if _length(parts) < _MIN_PROSE_CHARS:
-            parts.append(self.part(sentences[len(fitting)], PASSAGE_CHARS - _length(parts)))
+            parts.append(self._part(sentences[len(fitting)], PASSAGE_CHARS - _length(parts)))
         return parts
+
+    def _completes(self, parts: Sequence[_Part], neighbours: Sequence[int]) -> bool:
+        """Tell whether there is room for a neighbouring sentence, and it has a term that `parts` lack."""
+        return any(
+            self._terms_in(self._text_of(number)).difference(*(self._terms_in(part.text) for part in parts))
+            for number in self._fitting(neighbours, _MAX_PROSE_CHARS - _length(parts))
+        )
 
     def _leading_to_code(self, opening: _Part, sentences: Sequence[int]) -> list[_Part]:
         """Take the `opening`, and the last of the `sentences`, which introduces code, with a gap between."""
@@ -106,8 +141,52 @@ class _Chooser:
         gap = _Part(self._pieces[sentences[0]], "…")
         return [opening, *self._whole_parts(fitting), gap, *introduction]
 
-    def from_listing(self) -> list[_Part]:
-        """Take the anchor's line of a listing. Near the listing's start, take its introduction too."""
+    def _from_table(self, lead: Sequence[Piece]) -> list[_Part]:
+        """Take a table's header, the anchor's row, and the next rows that match as well or by other words."""
+        *introduction, header = lead
+        first = self._anchor.piece
+        terms = self._terms_in(self._text_of(first))
+        rows = [self._pieces[first]]
+        for number in takewhile(self._continues_listing, range(first + 1, len(self._pieces))):
+            row_terms = self._terms_in(self._text_of(number))
+            if row_terms and not row_terms < terms and len(rows) < MAX_LISTED_LINES:
+                rows.append(self._pieces[number])
+        pieces = [piece for piece in (header, *rows) if self._plain[piece]]
+        texts = self._fit_columns([self._plain[piece] for piece in pieces])
+        parts = [
+            _Part(piece, _shorten(text, _MAX_PROSE_CHARS)) for piece, text in zip(pieces, texts, strict=True)
+        ]
+        if terms and not self._terms_in(parts[-len(rows)].text):
+            # The match lies deep in a long cell.
+            parts = [*self._lead_parts([header]), self._part(first, _MAX_PROSE_CHARS)]
+        return [*self._lead_parts(introduction), *parts]
+
+    def _fit_columns(self, texts: list[str]) -> list[str]:
+        """Leave out the last columns of a wide table, but neither the first nor one with a query word."""
+        rows = [text.split(CELL_SEPARATOR) for text in texts]
+        columns = [*zip_longest(*rows, fillvalue="")]
+        widths = [max(map(len, column)) + len(CELL_SEPARATOR) for column in columns]
+        if len(columns) <= _MIN_COLUMNS or sum(widths) <= PASSAGE_CHARS:
+            return texts
+        kept = {0, *(number for number, column in enumerate(columns) if self._terms_in(" ".join(column)))}
+        for number, width in enumerate(widths):
+            if len(kept) < _MIN_COLUMNS or width + sum(widths[other] for other in kept) <= _MAX_LINE_CHARS:
+                kept.add(number)
+        shown = [number for number in range(len(columns)) if number in kept or number - 1 in kept]
+        return [
+            CELL_SEPARATOR.join(
+                row[number] if number in kept else "…" for number in shown if number < len(row)
+            )
+            for row in rows
+        ]
+
+    def _lead_parts(self, lead: Sequence[Piece]) -> list[_Part]:
+        return [
+            _Part(piece, _shorten(self._plain[piece], PASSAGE_CHARS)) for piece in lead if self._plain[piece]
+        ]
+
+    def _from_listing(self, lead: Sequence[Piece]) -> list[_Part]:
+        """Take the anchor's line of a listing after its introduction, with the lines between if few."""
         number = self._anchor.piece
         start = number
         lines_before = 0
@@ -118,22 +197,39 @@ class _Chooser:
             follows_item = start > 0 and self._pieces[start - 1].kind is Kind.ITEM
             last_sentence = [start - 1] if follows_item else self._sentences_before(start)[-1:]
             introduction = self._fitting(last_sentence, PASSAGE_CHARS)
-            return [*self._whole_parts(introduction), *self._listing_from(start)]
-        # The line before is often the command whose output matches.
-        is_code = self._pieces[number].kind is Kind.CODE
-        return self._listing_from(number - 1 if is_code else number)
+            earlier_lead = [piece for piece in lead if piece.end <= self._pieces[start].start]
+            return [
+                *(self._whole_parts(introduction) or self._lead_parts(earlier_lead)),
+                *self._listing_from(start),
+            ]
+        if self._pieces[number].kind is Kind.CODE:
+            # The line before is often the command whose output matches.
+            return self._listing_from(number - 1)
+        return [*self._lead_parts(lead), *self._listing_from(self._start_of_item(number))]
+
+    def _start_of_item(self, number: int) -> int:
+        """Go back from a sentence of a list's item to the first one, if that is near."""
+        start = number
+        while not self._opens_line(start) and self._continues_listing(start):
+            start -= 1
+        return start if self._fit(range(start, number), _MAX_LINE_CHARS) else number
+
+    def _text_of(self, number: int) -> str:
+        return self._plain[self._pieces[number]]
+
+    def _is_new_sentence(self, number: int) -> bool:
+        if self._pieces[number].kind is not Kind.PARAGRAPH:
+            return False
+        return not (self._shown_text and self._text_of(number) and self._text_of(number) in self._shown_text)
 
     def _sentences_from(self, first: int) -> list[int]:
-        numbers = range(first, len(self._pieces))
-        return [*takewhile(lambda number: self._pieces[number].kind is Kind.PARAGRAPH, numbers)]
+        return [*takewhile(self._is_new_sentence, range(first, len(self._pieces)))]
 
     def _sentences_before(self, number: int) -> range:
         """Return the sentences that lead up to a piece within its section."""
         first = number
         if self._pieces[number].kind is not Kind.HEADING:
-            while (
-                first and self._pieces[first - 1].kind is Kind.PARAGRAPH and not self._lacks_start(first - 1)
-            ):
+            while first and self._is_new_sentence(first - 1) and not self._lacks_start(first - 1):
                 first -= 1
         return range(first, number)
 
@@ -155,9 +251,9 @@ class _Chooser:
                 return _continued(parts)
             if number == self._anchor.piece and kind is not Kind.CODE:
                 room = _MAX_PROSE_CHARS
-            text = self._plain[number]
+            text = self._text_of(number)
             if text and (room >= _MIN_PART_CHARS or len(text) <= room):
-                parts.append(self.part(number, room))
+                parts.append(self._part(number, room))
             elif text:
                 parts = _continued(parts)
             room -= len(text) + 1
@@ -180,17 +276,19 @@ class _Chooser:
     def _fitting(self, numbers: Sequence[int], max_chars: int) -> Sequence[int]:
         """Return as many of the first pieces as fit whole."""
         for position, number in enumerate(numbers):
-            max_chars -= len(self._plain[number]) + 1
+            max_chars -= len(self._text_of(number)) + 1
             if max_chars < 0:
                 return numbers[:position]
         return numbers
 
     def _whole_parts(self, numbers: Sequence[int]) -> list[_Part]:
-        return [_Part(self._pieces[number], self._plain[number]) for number in numbers if self._plain[number]]
+        return [
+            _Part(self._pieces[number], self._text_of(number)) for number in numbers if self._text_of(number)
+        ]
 
-    def part(self, number: int, max_chars: int) -> _Part:
+    def _part(self, number: int, max_chars: int) -> _Part:
         """Take at most `max_chars` of a piece: its start, unless that would leave out the anchor."""
-        text = self._plain[number]
+        text = self._text_of(number)
         anchor = self._anchor
         is_anchor_cut = len(text) > max_chars and anchor.end > max_chars - _CHARS_BEFORE_MATCH // 2
         if number == anchor.piece and (is_anchor_cut or self._lacks_start(number)):

@@ -20,6 +20,9 @@ class Syntax(Enum):
 
     MARKDOWN = auto()
     PROSE = auto()
+    OFFICE = auto()
+    """The text of an office file, in which a table's row is a paragraph with bars between its cells."""
+    CSV = auto()
     CODE = auto()
 
 
@@ -155,7 +158,7 @@ class _BlockReader:
         """Read from `start` to `end`, and on towards `limit` as far as a passage could reach."""
         position = start
         while position < limit and not (position > end and self._has_enough(end)):
-            if self._fence is None and self._syntax is not Syntax.CODE:
+            if self._fence is None and self._syntax not in (Syntax.CODE, Syntax.CSV):
                 position = self._read_word_lines(position, limit)
             position = self._read_next_line(position, limit)
         return self._blocks
@@ -196,13 +199,15 @@ class _BlockReader:
             self._add_code(start, end)
         elif not line:
             self._is_block_open &= self._fence is not None
+        elif self._syntax is Syntax.CSV or (self._syntax is Syntax.OFFICE and " | " in line):
+            self._add(start, end, Kind.ROW)
         elif not self._read_fence(line, start):
             self._read_text_line(line, start, end)
 
     def _read_fence(self, line: str, start: int) -> bool:
         """Read a line if it is a fence or lies behind one."""
         fence = self._fence
-        is_plain_rule = self._syntax is Syntax.PROSE and line.startswith("~")
+        is_plain_rule = self._syntax is not Syntax.MARKDOWN and line.startswith("~")
         if not is_plain_rule and (mark := _FENCE.match(line)):
             self._fence = _fence_after(mark, fence)
             if fence is None or self._fence is None:

@@ -3,26 +3,32 @@
 from __future__ import annotations
 
 import re
-from bisect import bisect_right
 from collections.abc import Collection, Sequence
-from itertools import accumulate
+from dataclasses import replace
+from math import fsum
 from typing import NamedTuple
 
+from pkn_protocol.file_formats import PAGE_BREAK
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.passage_scores import NEIGHBOUR_SHARE, PAIR_SHARE
 from pkn_protocol.search.passages import (
     PASSAGE_CHARS,
     Passage,
+    WordMatch,
+    adjacent_terms,
     best_passage,
     best_window_start,
     find_matches,
     merged_spans,
 )
 from pkn_protocol.search.query import Query
+from pkn_protocol.text.titles import without_title_heading
 from pkn_protocol.text.whole import tokens_with
-from pknd.finding.search.passages.layout import Anchor, lay_out
+from pknd.finding.search.passages.layout import Anchor, Layouter
+from pknd.finding.search.passages.listings import Listings
 from pknd.finding.search.passages.pieces import Piece, pieces_around
 from pknd.finding.search.passages.plain_text import PlainPieces, syntax_of
-from pknd.finding.search.passages.sections import words_around
+from pknd.finding.search.passages.sections import link_target
 
 _MAX_FOCUS_CHARS = 720
 """Length of the longest range whose words are all read. In a longer one the source decides where to look."""
@@ -38,22 +44,30 @@ class TextPart(NamedTuple):
     end: int | None = None
     section_start: int = 0
     """An offset at or before `begin` that lies outside code. No passage begins before it."""
+    listings: Listings | None = None
     matching_tokens: Collection[str] | None = None
     """The tokens of the range that contain a query word, or None if they are not known."""
 
 
-def plain_passages(parts: Sequence[TextPart], query: Query, weights: Sequence[float]) -> list[Passage | None]:
-    """Make the best matching passage of each of `parts`. `weights` has one for each of the query's terms."""
-    quoters = [_Quoter(_narrowed(part, query, weights), query) for part in parts]
-    anchors = [quoter.find_anchor(weights) for quoter in quoters]
-    return [anchor and quoter.quote(anchor) for quoter, anchor in zip(quoters, anchors, strict=True)]
+def plain_passage(
+    part: TextPart, query: Query, weights: Sequence[float], shown_text: str = ""
+) -> Passage | None:
+    """Make the best matching passage of a part. `weights` has one for each of the query's terms.
+
+    The sentences in `shown_text`, which has the result's earlier passages, are not shown again.
+    """
+    quoter = _Quoter(_narrowed(part, query, weights), query, shown_text)
+    anchor = quoter.find_anchor(weights)
+    return anchor and quoter.quote(anchor)
 
 
-def passage_at(text: str, start: int, item: Item, query: Query) -> Passage | None:
-    """Make the passage of the sentence at the offset `start`, and highlight the query's words."""
-    quoter = _Quoter(TextPart(text, item, start, start + PASSAGE_CHARS), query)
+def passage_at(text: str, offset: int, item: Item, query: Query) -> Passage | None:
+    """Make the passage of the sentence at an `offset` after the title, and mark the query's words."""
+    title_end = len(text) - len(without_title_heading(text, item.title))
+    start = title_end + offset
+    quoter = _Quoter(TextPart(text, item, start, start + PASSAGE_CHARS, title_end), query)
     number = next(iter(quoter.focus), None)
-    return None if number is None else quoter.quote(Anchor(number, 0, 1))
+    return None if number is None else replace(quoter.quote(Anchor(number, 0, 1)), start=start)
 
 
 def _narrowed(part: TextPart, query: Query, weights: Sequence[float]) -> TextPart:
@@ -70,14 +84,17 @@ def _narrowed(part: TextPart, query: Query, weights: Sequence[float]) -> TextPar
 class _Quoter:
     """Maker of one passage."""
 
-    def __init__(self, part: TextPart, query: Query) -> None:
-        text, item, begin, end, section_start, matching_tokens = part
+    def __init__(self, part: TextPart, query: Query, shown_text: str = "") -> None:
+        text, item, begin, end, section_start, listings, matching_tokens = part
         end = len(text) if end is None else end
         self._text = text
         self._query = query
         self._lang = item.lang or ""
-        self._pieces = pieces_around(text, begin, end, syntax_of(item, text), section_start)
-        self._plain = PlainPieces(text, item, self._pieces)
+        self._shown_text = shown_text
+        self._listings = listings or Listings(text, syntax_of(item, text))
+        self._pieces = pieces_around(text, begin, end, self._listings.syntax, section_start)
+        self._plain = PlainPieces(text, item, self._listings.syntax)
+        self._matches_by_text: dict[str, list[WordMatch]] = {}
         self._other_tokens = (
             set() if matching_tokens is None else set(text[begin:end].split()).difference(matching_tokens)
         )
@@ -86,43 +103,73 @@ class _Quoter:
         self.focus = [
             number
             for number, piece in enumerate(self._pieces)
-            if begin < piece.end and piece.start < end and self._plain[number]
+            if begin < piece.end and piece.start < end and self._plain[piece] not in shown_text
         ]
         """The numbers of the pieces that the range touches."""
 
     def find_anchor(self, weights: Sequence[float]) -> Anchor | None:
-        """Find the word with which the best matching words begin."""
-        texts = [self._plain[number] for number in self.focus]
-        matches = self._find_matches(" ".join(texts))
-        if not matches:
+        """Find the best matching piece, and the word with which its best matching words begin."""
+        matching = [number for number in self.focus if self._matches_in(number)]
+        if not matching:
             return self._find_anchor_in_markup()
+        best = matching[0]
+        if len(matching) > 1:
+            best = max(matching, key=lambda number: self._score(number, matching, weights))
+        matches = self._matches_in(best)
         start = best_window_start(matches, weights)
-        end = next(end for begin, end, _ in matches if begin == start)
-        offsets = list(accumulate((len(text) + 1 for text in texts), initial=0))
-        position = bisect_right(offsets, start) - 1
-        return Anchor(self.focus[position], start - offsets[position], end - offsets[position])
+        return Anchor(best, start, next(end for begin, end, _ in matches if begin == start))
 
     def quote(self, anchor: Anchor) -> Passage:
-        layout = lay_out(self._pieces, self._plain, anchor)
+        piece = self._pieces[anchor.piece]
+        layouter = Layouter(self._pieces, self._plain, anchor, self._terms_in, self._shown_text)
+        layout = layouter.lay_out(self._listings.lead_of_line(piece))
         spans = [(start, end) for start, end, _ in self._find_matches(layout.text)]
         if self._link_text and (start := layout.text.find(self._link_text)) >= 0:
             spans.append((start, start + len(self._link_text)))
+        text_before = self._text[: piece.start]
+        page_breaks = text_before.count(PAGE_BREAK) if PAGE_BREAK in text_before else 0
         return Passage(
             layout.text,
             layout.start,
             merged_spans(sorted(spans)),
-            target=words_around(self._plain[anchor.piece].replace(" · ", " | "), anchor.start, anchor.end),
+            target=link_target(self._plain[piece], anchor.start, anchor.end, text_before),
             lines=layout.lines,
+            span=(piece.start - page_breaks, piece.end - page_breaks),
         )
 
-    def _find_matches(self, text: str) -> list[tuple[int, int, int]]:
+    def _score(self, number: int, matching: Collection[int], weights: Sequence[float]) -> float:
+        """Add up the weights of the terms in a piece, in its lead, and in the sentences beside it."""
+        piece = self._pieces[number]
+        texts = [self._plain[shown] for shown in (*self._listings.lead_of_line(piece), piece)]
+        terms = set[int]().union(*map(self._terms_in, texts))
+        pairs = {pair for text in texts for pair in adjacent_terms(self._find_matches(text))}
+        neighbours = [other for other in (number - 1, number + 1) if other in matching]
+        near_terms = {term for other in neighbours for *_, term in self._matches_in(other)} - terms
+        return (
+            fsum(weights[term] for term in terms)
+            + NEIGHBOUR_SHARE * fsum(weights[term] for term in near_terms)
+            + PAIR_SHARE * fsum(min(weights[left], weights[right]) for left, right in pairs)
+        )
+
+    def _matches_in(self, number: int) -> list[WordMatch]:
+        return self._find_matches(self._plain[self._pieces[number]])
+
+    def _terms_in(self, text: str) -> set[int]:
+        return {term for _, _, term in self._find_matches(text)}
+
+    def _find_matches(self, text: str) -> list[WordMatch]:
+        if text not in self._matches_by_text:
+            self._matches_by_text[text] = self._read_matches(text)
+        return self._matches_by_text[text]
+
+    def _read_matches(self, text: str) -> list[WordMatch]:
         # Stemming is slow, and the index has told of most tokens that they do not match.
         tokens = set(text.split()) - self._other_tokens
-        self._matching_tokens.update(
-            tokens_with(tokens - self._matching_tokens, self._lang, self._query.stems)
-        )
-        self._other_tokens |= tokens - self._matching_tokens
-        return find_matches(text, self._lang, self._query, tokens & self._matching_tokens)
+        if unknown_tokens := tokens - self._matching_tokens:
+            self._matching_tokens.update(tokens_with(unknown_tokens, self._lang, self._query.stems))
+            self._other_tokens |= unknown_tokens - self._matching_tokens
+            tokens &= self._matching_tokens
+        return find_matches(text, self._lang, self._query, tokens) if tokens else []
 
     def _find_anchor_in_markup(self) -> Anchor | None:
         """Find the piece whose markup has a query word. Of a link's address, the link's text is marked."""
@@ -130,7 +177,7 @@ class _Quoter:
             source = self._source(self._pieces[number])
             for link in _LINK.finditer(source):
                 link_text = self._plain.strip_markup(link[1])
-                start = self._plain[number].find(link_text)
+                start = self._plain[self._pieces[number]].find(link_text)
                 if link_text and start >= 0 and self._find_matches(link[2]):
                     self._link_text = link_text
                     return Anchor(number, start, start + len(link_text))

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import csv
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
-from pkn_protocol.file_formats import document_format, text_format
+from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, document_format, suffix_of, text_format
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.model import Item
 from pknd.finding.search.passages.pieces import Kind, Piece, Syntax
@@ -20,24 +21,28 @@ _ORG_LINK = lazy_pattern(r"\[\[[^\[\]]*+\]\[([^\[\]]*+)\]\]")
 _CELL_BORDER = lazy_pattern(r"(?<![\\|])\|(?![^\[\]]{0,200}+\]\])")
 _BULLET = lazy_pattern(r"\s*+[-*+•]\s++")
 _TAB_COLUMNS = 4
+_MAX_CSV_ROW_CHARS = 20_000
+CELL_SEPARATOR = " · "
+_EMPTY_CELL = "–"
 
 
 class PlainPieces:
-    """The plain text of each piece, by its number. A piece loses its markup when it is first read."""
+    """The plain text of each piece of a text. A piece loses its markup when it is first read."""
 
-    def __init__(self, text: str, item: Item, pieces: Sequence[Piece]) -> None:
+    def __init__(self, text: str, item: Item, syntax: Syntax) -> None:
         self._text = text
-        self._pieces = pieces
-        self._texts: dict[int, str] = {}
+        self._syntax = syntax
+        self._texts: dict[tuple[int, int], str] = {}
         self._stripper = markup_stripper(item)
         if text == item.excerpt and _media_type(item) == MARKDOWN:
             # Its code has lost the backticks that would protect it.
             self._stripper = lambda excerpt: plain_excerpt(excerpt, MARKDOWN)
 
-    def __getitem__(self, number: int) -> str:
-        if number not in self._texts:
-            self._texts[number] = self._read(self._pieces[number])
-        return self._texts[number]
+    def __getitem__(self, piece: Piece) -> str:
+        span = piece[:2]
+        if span not in self._texts:
+            self._texts[span] = self._read(piece)
+        return self._texts[span]
 
     def strip_markup(self, source: str) -> str:
         return " ".join(self._stripper(source).split())
@@ -51,18 +56,38 @@ class PlainPieces:
             indentation = source[: len(source) - len(code)].expandtabs(_TAB_COLUMNS)
             return re.sub(r"\s", " ", indentation + code)
         if piece.kind is Kind.ROW:
-            return " · ".join(filter(None, map(self.strip_markup, _CELL_BORDER.split(source))))
+            return self._read_row(source)
         text = self.strip_markup(source)
         if piece.kind is Kind.ITEM and (bullet := _BULLET.match(text)):
             return text[bullet.end() :]
         return text
 
+    def _read_row(self, source: str) -> str:
+        """Join a row's cells. An empty one keeps its place, so that the later ones fit the header."""
+        cells = [*map(self.strip_markup, self._split_cells(source))]
+        while cells and not cells[-1]:
+            cells.pop()
+        return CELL_SEPARATOR.join(cell or _EMPTY_CELL for cell in cells)
+
+    def _split_cells(self, source: str) -> list[str]:
+        if self._syntax is Syntax.CSV:
+            header = self._text[:_MAX_CSV_ROW_CHARS].lstrip().partition("\n")[0]
+            row = source[:_MAX_CSV_ROW_CHARS].lstrip("\ufeff")
+            return next(csv.reader([row], delimiter=max(",;\t|", key=header.count)))
+        if self._syntax is not Syntax.OFFICE:
+            source = source.lstrip(" \t>").removeprefix("|")
+        return _CELL_BORDER.split(source)
+
 
 def syntax_of(item: Item, text: str) -> Syntax:
     """Tell by which rules an item's text, or its excerpt, is divided."""
     media_type = _media_type(item)
-    if text == item.excerpt or isinstance(text, Transcript) or document_format(media_type, item.name):
+    if text == item.excerpt or isinstance(text, Transcript):
         return Syntax.PROSE
+    if document := document_format(media_type, item.name):
+        return Syntax.OFFICE if document.suffixes[0] in STRUCTURED_SUFFIXES else Syntax.PROSE
+    if media_type == "text/csv" or suffix_of(item.name or "") == ".tsv":
+        return Syntax.CSV
     if media_type == MARKDOWN:
         return Syntax.MARKDOWN
     is_data = media_type != "text/html" and text_format(item.name or "").reader == "data"

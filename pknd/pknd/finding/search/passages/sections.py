@@ -11,18 +11,21 @@ from pkn_protocol.file_formats import PAGE_BREAK, PAGE_LABEL_BY_SUFFIX, document
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.text.passage_index import PassageStarts
+from pknd.finding.search.passages.plain_text import CELL_SEPARATOR
 from pknd.formats.capture.syntax.headings import plain_title
 from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 
-_BLOCK_BOUNDARY_PATTERN = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>]")
+_BLOCK_BOUNDARY_PATTERN = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>•…]")
 """Regex for a boundary between blocks of text, such as paragraphs or table cells.
 
 A browser can scroll to a run of words only if the run lies within one block. Characters that may be leftover
 markup count as boundaries too.
 """
+_SENTENCE_GAP = re.compile(r"(?<=[.!?:]) ")
 _LEADING_WORD_COUNT = 2
-_MAX_LINK_TARGET_WORDS = 7
+_LINK_TARGET_WORDS, _MAX_LINK_TARGET_WORDS = 7, 16
+_NEXT_CELL = re.compile(r" \| ([^\s–…]+)(?!\S)")
 _MAX_HEADING_DISTANCE_CHARS = 200
 """Distance in characters within which a passage counts as near the title or heading above it.
 
@@ -31,12 +34,26 @@ The link to such a passage opens the page at that title or heading.
 _MAX_WINDOW_CHARS = 4000
 
 
-def words_around(text: str, start: int, end: int) -> str:
+def link_target(line: str, start: int, end: int, text_before: str | None = None) -> str:
+    """Return the words by which a browser finds `line[start:end]`, and more if `text_before` may have them.
+
+    A table's cell is followed by `CELL_SEPARATOR` and the first word of the next cell.
+    """
+    line = line.replace(CELL_SEPARATOR, " | ")
+    target = _words_around(line, start, end, _LINK_TARGET_WORDS)
+    if text_before is not None and target not in text_before:
+        return target
+    target = _words_around(line, start, end, _MAX_LINK_TARGET_WORDS)
+    next_cell = _NEXT_CELL.match(line, max(line.find(target), 0) + len(target))
+    return f"{target}{CELL_SEPARATOR}{next_cell[1]}" if next_cell else target
+
+
+def _words_around(text: str, start: int, end: int, word_count: int) -> str:
     """Return a few whole words around `text[start:end]`, all from the same block of the plain text."""
     before = _BLOCK_BOUNDARY_PATTERN.split(text[:start])[-1]
     after = _BLOCK_BOUNDARY_PATTERN.split(text[end:], maxsplit=1)[0]
     leading_words = " ".join(f"{before}{text[start:end]}".split()[-1 - _LEADING_WORD_COUNT :])
-    return " ".join(f"{leading_words}{after}".split()[:_MAX_LINK_TARGET_WORDS])
+    return " ".join(f"{leading_words}{after}".split()[:word_count])
 
 
 def with_section(
@@ -80,12 +97,37 @@ def with_section(
     if section == item.title and heading_offset < _MAX_HEADING_DISTANCE_CHARS:
         section = section_anchor = ""
     passage = Passage(
-        passage.text, begin, passage.marks, section, section_anchor, target, lines=passage.lines
+        passage.text,
+        begin,
+        passage.marks,
+        section,
+        section_anchor,
+        target,
+        lines=passage.lines,
+        span=passage.span,
     )
     return (
         with_page_number(passage, item, text.count(PAGE_BREAK, 0, begin) + 1)
         if PAGE_BREAK in text
         else passage
+    )
+
+
+def with_sent_section(passage: Passage, section: str) -> Passage:
+    """Label a peer's passage with its heading, and take the link's target from the passage's own words."""
+    first_marks = {passage.text[start:end].casefold(): (start, end) for start, end in reversed(passage.marks)}
+    target = ""
+    if first_marks:
+        # In a listing, the last new word is in the matching line, and earlier ones may be in its lead.
+        start, end = (max if passage.lines else min)(first_marks.values())
+        line_start = max((line.start for line in passage.lines if line.start <= start), default=0)
+        line_end = min((line.start for line in passage.lines if line.start > start), default=None)
+        line = passage.text[line_start:line_end]
+        if line.strip() != section:
+            # Paragraphs run on in a passage, so any sentence may begin a block.
+            target = link_target(_SENTENCE_GAP.sub("\n", line), start - line_start, end - line_start)
+    return replace(
+        passage, section=section, anchor=normalise_anchor(section) if section else "", target=target
     )
 
 
@@ -120,5 +162,7 @@ def url_fragment(passage: Passage) -> str:
     """
     if passage.seconds is not None:
         return f"t={passage.seconds}"
-    words = quote(passage.target, safe="").replace("-", "%2D")
+    # The words after ",-" must follow the target, but may stand in the next cell.
+    parts = passage.target.split(CELL_SEPARATOR)
+    words = ",-".join(quote(part, safe="").replace("-", "%2D") for part in parts)
     return (passage.anchor and f"text-{quote(passage.anchor)}") + (words and f":~:text={words}")

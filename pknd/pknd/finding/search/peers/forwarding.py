@@ -14,8 +14,9 @@ from pkn_protocol.search.documents import text_score
 from pkn_protocol.search.scoring import relevance_to_score
 from pknd.finding.search.hit_source import HitSource
 from pknd.finding.search.matching.query_filters import find_obsolete_ids
-from pknd.finding.search.peers.peer_query import PeerHit, build_answer_hit, query_of, seen_hash
+from pknd.finding.search.peers.peer_query import PeerHit, query_of, seen_hash
 from pknd.finding.search.peers.recent_hits import RecentHits, add_hit_sources
+from pknd.finding.search.peers.sent_passages import best_hits, build_answer_hit
 from pknd.finding.search.peers.waiting import QueryFanOut, UnresponsivePeers
 from pknd.network.channel.connection import Connection, slowest_rtt_seconds
 from pknd.network.channel.network import Network
@@ -92,10 +93,10 @@ class Forwarder:
                 hits[cid] = build_answer_hit(
                     cid, score, peer_hit.passage, peer_hit.detail, confirmed=peer_hit.confirmed
                 )
-        ordered = sorted(hits.values(), key=lambda hit: (-hit.score, hit.id))
-        self._recent_hits.update({hit.id: hit_sources[hit.id] for hit in ordered[: ask.limit]})
+        ordered = best_hits(hits.values(), ask.limit)
+        self._recent_hits.update({hit.id: hit_sources[hit.id] for hit in ordered})
         return m.Answers(
-            tuple(ordered[: ask.limit]),
+            tuple(ordered),
             len(recipients),
             partial=not fan_out.is_complete,
             cut=is_cut_by_budget,

@@ -23,7 +23,7 @@ from pkn_protocol.search.filter_types import (
     Condition,
     ValueType,
 )
-from pkn_protocol.search.passages import Line, Passage, to_one_line
+from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.typed_query import (
@@ -31,7 +31,7 @@ from pkn_protocol.search.typed_query import (
 )
 from pkn_protocol.text.whole import heard
 from pkn_protocol.values import value_class
-from pknd.finding.search.passages.sections import with_page_number, with_timestamp
+from pknd.finding.search.peers.sent_passages import decode_passage, trim_to_budget
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.fetching import fetch_records
 from pknd.social.trust.own_circles import PUBLIC
@@ -40,7 +40,6 @@ from pknd.storage.store.records.admission.removed_devices import is_void
 from pknd.storage.store.records.lookup import ItemFilter, get_record
 
 _SEEN_HASH_PERSONALISATION = b"pkn query seen 1"
-_MAX_HIGHLIGHTS = 32
 MAX_ANSWER_HITS = 50
 """The most hits that a peer gives from its own index. An asker who must filter them itself asks for all."""
 
@@ -227,33 +226,6 @@ async def ask_peer(
             await asyncio.gather(second_part, return_exceptions=True)
 
 
-def build_answer_hit(
-    cid: Cid, score: float, passage: Passage | None, detail: m.HitDetail | None, *, confirmed: bool
-) -> m.AnswerHit:
-    if passage is None or len(passage.text.encode()) > m.PASSAGE_BYTES:
-        passage = Passage("", 0, ())
-    marks = tuple(offset for mark in passage.marks[:_MAX_HIGHLIGHTS] for offset in mark)
-    if detail is not None:
-        detail = replace(detail, lines=passage.lines)
-    return m.AnswerHit(cid, int(score * 1000), passage.text, marks, confirmed, detail)
-
-
-def trim_to_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]:
-    """Return as many of the first `hits` as fit the query's limits on hits and on bytes.
-
-    Both sides apply these limits: the answering peer to what it sends, and the asking peer to what it reads.
-    """
-    fitting_hits: list[m.AnswerHit] = []
-    size = 64
-    for hit in hits[: ask.limit]:
-        size += 64 + len(hit.passage.encode("utf-8")) + 4 * len(hit.marks)
-        size += sum(len("".join(pair).encode()) for pair in hit.detail.corrected) if hit.detail else 0
-        if size > ask.most_bytes:
-            break
-        fitting_hits.append(hit)
-    return fitting_hits
-
-
 async def _resolve_hits(
     env: Environment, connection: Connection, hits: Sequence[m.AnswerHit], timeout_s: float
 ) -> list[PeerHit]:
@@ -278,7 +250,7 @@ async def _resolve_hits(
         record, author_records = fetched.get(hit.id) or (stored_records.get(hit.id), ())
         if record is not None and isinstance(record.body, Item):
             peer_hits.append(
-                PeerHit(record, _decode_passage(hit, record.body), author_records, hit.confirmed, hit.detail)
+                PeerHit(record, decode_passage(hit, record.body), author_records, hit.confirmed, hit.detail)
             )
     return peer_hits
 
@@ -332,18 +304,3 @@ def _verify_fetched_records(
         and record.audience is None
         and (record.author, record.by) in device_records
     }
-
-
-def _decode_passage(hit: m.AnswerHit, item: Item) -> Passage | None:
-    if not hit.passage:
-        return None
-    pairs = zip(hit.marks[::2], hit.marks[1::2], strict=False)
-    marks = tuple((start, end) for start, end in pairs if start < end <= len(hit.passage))
-    detail = hit.detail or m.HitDetail(0)
-    starts = [start for start, _ in detail.lines]
-    are_lines_valid = starts[:1] == [0] and starts == sorted({*starts}) and starts[-1] < len(hit.passage)
-    lines = tuple(Line(*line) for line in detail.lines) if are_lines_valid else ()
-    passage = Passage(to_one_line(hit.passage), 0, marks, lines=lines)
-    if detail.seconds is not None:
-        return with_timestamp(passage, detail.seconds)
-    return with_page_number(passage, item, detail.page) if detail.page else passage

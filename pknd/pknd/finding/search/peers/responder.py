@@ -19,20 +19,19 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import BadQuery, has_phrase, rebuild_query_text
 from pkn_protocol.search.scoring import Statistics, relevance_to_score, score_to_relevance
 from pknd.finding.search.matching.local import LocalHit
-from pknd.finding.search.matching.matcher import SPARE_MATCHES, Matcher, MatcherFactory, MatchResult
+from pknd.finding.search.matching.matcher import Matcher, MatcherFactory, MatchResult
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.ranking_context import Scoring
 from pknd.finding.search.matching.signals import BestPart
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader, is_searchable
-from pknd.finding.search.passages.hit_passages import matching_passages
 from pknd.finding.search.peers.forwarding import Forwarder
 from pknd.finding.search.peers.peer_query import (
     MAX_ANSWER_HITS,
-    build_answer_hit,
     filters_of,
     query_of,
-    trim_to_budget,
 )
+from pknd.finding.search.peers.quoted_matches import find_quoted_matches
+from pknd.finding.search.peers.sent_passages import best_hits, build_answer_hit, trim_to_budget
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import TRUSTED
@@ -122,18 +121,14 @@ def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[Autho
         parsed_query = matcher.parse_query(query_text, filters, limit, as_typed=ask.as_typed, is_remote=True)
     except BadQuery:
         return LocalAnswer()
-    result = matcher.match(parsed_query, filters, limit + SPARE_MATCHES)
-    result = replace(result, hits=result.hits[:limit])
+    result, passages = find_quoted_matches(matcher, parsed_query, filters, limit)
     items = [hit.stored for hit in result.hits]
     ids_with_text = {
         stored.record.id for stored in items if is_searchable(matcher.text_of(matcher.db, stored))
     }
     lead_summary_ids = {stored.record.id for stored in items if stored.record.author in leads} - ids_with_text
     # The asker gets a summary's excerpt anyway. As a passage it would hide a better one from another peer.
-    items_to_quote = [stored for stored in items if stored.record.id not in lead_summary_ids]
-    passages = matching_passages(
-        matcher.db, items_to_quote, parsed_query, result.statistics, result.compound_docs, matcher.text_of
-    )
+    passages |= dict.fromkeys(lead_summary_ids)
     docs_by_correction = _find_corrected_docs(matcher, parsed_query)
     statistics = _statistics_if_few(ask, parsed_query, result.statistics)
     hits = _build_hits(matcher.db, ask, result, passages, docs_by_correction, lead_summary_ids, statistics)
@@ -153,8 +148,7 @@ def _merge_second_reply_hits(
     """Merge forwarded hits with hits from leads' summaries. Prefer a hit from a machine that has the text."""
     hits = {hit.id: hit for hit in local.hits if hit.id in local.lead_summary_ids}
     hits |= {hit.id: hit for hit in forwarded_hits if hit.id not in local.ids_with_text}
-    ordered = sorted(hits.values(), key=lambda hit: (-hit.score, hit.id))
-    return trim_to_budget(ordered[: ask.limit], ask)
+    return trim_to_budget(best_hits(hits.values(), ask.limit), ask)
 
 
 def _may_read(view: PeopleView, asker: AuthorId, group: DocumentGroup) -> bool:
@@ -236,9 +230,7 @@ def _build_hits(
         is_scored_whole = BestPart.name not in dict(hit.rank.shares)
         detail = m.HitDetail(
             score_to_relevance(hit.rank.own_score, result.statistics),
-            passage.page if passage else None,
-            passage.seconds if passage else None,
-            tuple(pair for pair, docs in docs_by_correction.items() if hit.stored.rowid in docs),
+            corrected=tuple(pair for pair, docs in docs_by_correction.items() if hit.stored.rowid in docs),
             statistics=statistics if is_scored_whole else None,
             part=_describe_best_part(db, ask, result.scoring, hit),
         )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from pkn_protocol.control.query import Mark, PassageLine
+from pkn_protocol.control.query import FurtherPassage, Mark, PassageLine
 from pkn_protocol.search.passages import Passage
 from pknd.finding.search.passages.sections import url_fragment
 
@@ -20,14 +20,20 @@ def text_fields(passage: Passage | None) -> dict[str, Any]:
     }
 
 
-def hit_fields(passage: Passage | None) -> dict[str, Any]:
-    """Return the fields for a hit's passage and its place in the item."""
+def hit_fields(passage: Passage | None, *, is_strong: bool) -> dict[str, Any]:
+    """Return the fields for a hit's passages and their places in the item. Only a strong hit has several."""
     if passage is None:
         return {}
+    further = (FurtherPassage(**_place_fields(more), share=round(more.share, 3)) for more in passage.further)
+    return {**_place_fields(passage), "further_passages": tuple(further) if is_strong else ()}
+
+
+def _place_fields(passage: Passage) -> dict[str, Any]:
     return {
         **text_fields(passage),
         "section": passage.section,
         "fragment": url_fragment(passage),
         "page": passage.page,
         "seconds": passage.seconds,
+        "span": Mark(*passage.span) if passage.span else None,
     }

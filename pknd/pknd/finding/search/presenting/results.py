@@ -15,12 +15,11 @@ from pkn_protocol.control.query import (
 )
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.paths import TOP
-from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.strong_hits import are_strong
 from pkn_protocol.search.variants import VariantGroup
 from pkn_protocol.search.weak_hits import with_weak_marks
 from pkn_protocol.values import value_class
 from pknd.finding.search.hit_source import HitSource
-from pknd.finding.search.passages.hit_passages import matching_passages
 from pknd.finding.search.presenting.found_comments import present_comments
 from pknd.finding.search.presenting.missing_words import find_missing_words
 from pknd.finding.search.presenting.passage_fields import hit_fields
@@ -58,36 +57,19 @@ class Presenter:
     ) -> DisplayedResults:
         """Build the hits with their summaries and passages. Only a final result suggests spellings."""
         ids = [group.shown.record.id for group in groups]
-        self._find_passages(db, ids)
+        strengths = are_strong([self.state.ranks[cid].score for cid in ids])
         summaries = [self._summary_fields(db, cid) for cid in ids]
         hits = tuple(
-            self._build_hit(db, group, summary) for group, summary in zip(groups, summaries, strict=True)
+            self._build_hit(db, group, summary, is_strong=is_strong or self.request.all_passages)
+            for group, summary, is_strong in zip(groups, summaries, strengths, strict=True)
         )
         corrections = self.state.list_corrections(ids)
         suggestions = self.state.remaining_suggestions(corrections) if final else ()
         return DisplayedResults(with_weak_marks(hits), suggestions, corrections)
 
-    def _find_passages(self, db: sqlite3.Connection, ids: Sequence[Cid]) -> None:
-        """Select local passages for the hits that need one, and cache them in the query's state."""
-        state = self.state
-        state.passages |= matching_passages(
-            db,
-            [state.records[cid] for cid in ids if self._needs_passage(db, cid)],
-            state.parsed_query,
-            state.statistics,
-            state.compound_docs,
-            state.text_of,
-            state.embedding,
-        )
-
-    def _needs_passage(self, db: sqlite3.Connection, cid: Cid) -> bool:
-        state = self.state
-        if cid in state.passages:
-            return False
-        # A peer's passage is better than an excerpt, but only a local text tells the section.
-        return cid not in state.peer_passages or bool(state.text_of(db, state.records[cid]))
-
-    def _build_hit(self, db: sqlite3.Connection, group: VariantGroup, summary: Mapping[str, Any]) -> Hit:
+    def _build_hit(
+        self, db: sqlite3.Connection, group: VariantGroup, summary: Mapping[str, Any], *, is_strong: bool
+    ) -> Hit:
         state = self.state
         cid = group.shown.record.id
         rank = state.ranks[cid]
@@ -103,7 +85,7 @@ class Presenter:
             folder=folder,
             attached_to=parent_note(db, item_id) if place and place.is_attached else None,
             score=rank.score,
-            **hit_fields(self._choose_passage(cid)),
+            **hit_fields(state.passage_of(db, cid, further=is_strong), is_strong=is_strong),
             explain=rank.explained() if self.request.explain else None,
             signals=dict(rank.shares) if self.request.explain else None,
             confirmed=cid in state.confirmed,
@@ -114,14 +96,6 @@ class Presenter:
             scattered=state.is_scattered(db, stored),
             variants=self._build_variants(db, group),
         )
-
-    def _choose_passage(self, cid: Cid) -> Passage | None:
-        """Prefer the passage from the machine that scored the hit."""
-        local_passage = self.state.passages.get(cid)
-        peer_passage = self.state.peer_passages.get(cid)
-        if cid in self.state.peer_claims:
-            return peer_passage or local_passage
-        return local_passage or peer_passage
 
     def _build_variants(self, db: sqlite3.Connection, group: VariantGroup) -> tuple[Variant, ...]:
         variants = []

@@ -1,0 +1,125 @@
+"""The lists and tables of a text, and their leads: the introduction and the header that explain a line."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterator
+from functools import cached_property
+from itertools import islice
+from typing import NamedTuple
+
+from pkn_protocol.patterns import lazy_pattern
+from pknd.finding.search.passages.pieces import Kind, Piece, Syntax
+from pknd.finding.search.passages.sentences import split_sentences
+
+_MAX_LISTINGS = 2000
+"""Number of lists, and of tables, that are found in one text. Lines of later ones have no lead."""
+_MAX_INTRODUCTION_CHARS = 600
+"""Characters that are read before a listing to find the start of the last sentence."""
+_MAX_PARENT_DISTANCE_CHARS = 4000
+
+_BULLET = r"(?:[-*+•]|\d{1,9}[.)])[ \t]"
+_ITEM = lazy_pattern(rf"(?m)^([ \t>\f]*+){_BULLET}[^\r\n]*+")
+_LIST = lazy_pattern(
+    rf"\n[ \t>]*+{_BULLET}.*+(?>(?>\n\r?)++(?:[ \t>\f]*+{_BULLET}|[ \t]).*+|\n[a-z(\[].*+)*+"
+)
+"""Matches items, with the indented and wrapped lines that continue them."""
+_ROW = r"[^|\n]*+\|.*+"
+_MARKDOWN_ROWS = lazy_pattern(rf"(?P<header>.*+)(?P<body>\n[ \t>|:]*+-[-|:+ \t\r]*+(?>\n{_ROW})++)?")
+_DOCUMENT_ROWS = lazy_pattern(rf"(?P<header>.*+)(?P<body>(?>\n\n{_ROW})++)?")
+_FIRST_LINE = lazy_pattern(r"\s*+([^\r\n]*+)")
+_END_OF_OTHER_BLOCK = lazy_pattern(r"(?ms).*^[ \t>]*+(?:(?:#|\||```|~~~|---|===)[^\n]*+|\r?)$\n?")
+_AMOUNT = lazy_pattern(r"\W*+(?!(?:19|20)\d\d\s*+\Z)\d")
+"""Matches a cell that begins with a number. A year may well name a column."""
+
+
+class Listing(NamedTuple):
+    """A list or a table, as offsets in the text. A table's header lies between `start` and `body`."""
+
+    start: int
+    body: int
+    end: int
+
+
+class Listings:
+    """The lists and tables of one text. They are sought when they are first needed."""
+
+    def __init__(self, text: str, syntax: Syntax) -> None:
+        self._text = text
+        self.syntax = syntax
+
+    @cached_property
+    def lists(self) -> list[Listing]:
+        if self.syntax in (Syntax.CODE, Syntax.CSV):
+            return []
+        matches = islice(_LIST.finditer(f"\n{self._text}"), _MAX_LISTINGS)
+        return [Listing(match.start(), match.start(), match.end() - 1) for match in matches]
+
+    @cached_property
+    def tables(self) -> list[Listing]:
+        if self.syntax is Syntax.CSV and (header := _FIRST_LINE.match(self._text)):
+            return [Listing(*header.span(1), len(self._text))]
+        tables: list[Listing] = []
+        for table in islice(self._find_rows(), _MAX_LISTINGS):
+            if tables and self._continues(tables[-1], table):
+                tables[-1] = tables[-1]._replace(end=table.end)
+            elif table.body < table.end:
+                tables.append(table)
+        return tables
+
+    def lead_of(self, listing: Listing) -> list[Piece]:
+        """Return the sentence before a listing, if there is one, and a table's header."""
+        header = [Piece(listing.start, listing.body, Kind.ROW)] if listing.start < listing.body else []
+        return [*self._sentence_before(listing.start), *header]
+
+    def lead_of_line(self, piece: Piece) -> list[Piece]:
+        """Return the lead of an item or a row. A nested item is introduced by its parent."""
+        if piece.kind not in (Kind.ITEM, Kind.ROW):
+            return []
+        listings = self.lists if piece.kind is Kind.ITEM else self.tables
+        number = bisect_right(listings, piece.start, key=lambda listing: listing.body) - 1
+        if number < 0 or listings[number].end <= piece.start:
+            return []
+        parent = self._parent_of(piece, listings[number]) if piece.kind is Kind.ITEM else None
+        return [parent] if parent else self.lead_of(listings[number])
+
+    def _find_rows(self) -> Iterator[Listing]:
+        """Yield each run of lines with bars. One that is no table has an empty body."""
+        pattern = _DOCUMENT_ROWS if self.syntax is Syntax.OFFICE else _MARKDOWN_ROWS
+        position = 0
+        while self.syntax is not Syntax.CODE and (bar := self._text.find("|", position)) >= 0:
+            rows = pattern.match(self._text, self._text.rfind("\n", 0, bar) + 1)
+            if rows is None:
+                return
+            position = rows.end()
+            yield Listing(*rows.span("header"), position)
+
+    def _continues(self, table: Listing, rows: Listing) -> bool:
+        """Tell whether `rows` go on with the amounts of a sheet, after a single cell such as "March"."""
+        if self.syntax is not Syntax.OFFICE or "\n" in self._text[table.end : rows.start].strip():
+            return False
+        last_row = self._text[self._text.rfind("\n", 0, table.end) : table.end]
+        amounts = _columns_with_amounts(self._text[rows.start : rows.body])
+        return bool(amounts) and amounts == _columns_with_amounts(last_row)
+
+    def _sentence_before(self, position: int) -> list[Piece]:
+        earliest = max(0, position - _MAX_INTRODUCTION_CHARS)
+        end = earliest + len(self._text[earliest:position].rstrip())
+        other_block = _END_OF_OTHER_BLOCK.match(self._text, earliest, end)
+        *_, (start, _) = split_sentences(self._text, other_block.end() if other_block else earliest, end)
+        is_whole = start > earliest or start == 0
+        is_sentence = start < end and not _ITEM.search(self._text, start, end)
+        return [Piece(start, end, Kind.PARAGRAPH)] if is_whole and is_sentence else []
+
+    def _parent_of(self, piece: Piece, listing: Listing) -> Piece | None:
+        line_start = self._text.rfind("\n", 0, piece.start) + 1
+        if not self._text.startswith((" ", "\t"), line_start):
+            return None
+        earliest = max(listing.start, piece.start - _MAX_PARENT_DISTANCE_CHARS)
+        items = [*_ITEM.finditer(self._text, earliest, piece.end)]
+        parent = next((item for item in reversed(items) if len(item[1]) < len(items[-1][1])), None)
+        return Piece(*parent.span(), Kind.ITEM) if parent else None
+
+
+def _columns_with_amounts(row: str) -> list[int]:
+    return [column for column, cell in enumerate(row.split("|")) if _AMOUNT.match(cell)]

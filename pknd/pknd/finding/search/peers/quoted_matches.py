@@ -1,0 +1,53 @@
+"""The matches with which this computer answers a peer, and their passages."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.repetition import MAX_EXAMINED_HITS, Match, count_terms, has_repeats, spread_repeats
+from pkn_protocol.search.strong_hits import are_strong
+from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.matcher import SPARE_MATCHES, Matcher, MatchResult
+from pknd.finding.search.matching.query_parsing import ParsedQuery
+from pknd.finding.search.passages.hit_passages import HitQuoter
+from pknd.storage.store.records.lookup import ItemFilter
+
+_GROWTH_PER_PASS = 8
+
+
+def find_quoted_matches(
+    matcher: Matcher, parsed_query: ParsedQuery, filters: ItemFilter, limit: int
+) -> tuple[MatchResult, dict[Cid, Passage | None]]:
+    """Find the best matches. If many repeat one line, look further for those that differ."""
+    match_count = limit + SPARE_MATCHES
+    while True:
+        result = matcher.match(parsed_query, filters, match_count)
+        quoter = HitQuoter(parsed_query, result.statistics, result.compound_docs, matcher.text_of)
+        hits = list(result.hits)
+        wants_more = False
+        if has_repeats(_quote(matcher, quoter, hits[:limit]).values()):
+            hits, wants_more = spread_repeats(
+                hits, _describe(matcher, quoter, hits, parsed_query.query), limit
+            )
+        if not wants_more or len(hits) < match_count:
+            return replace(result, hits=hits[:limit]), _quote(matcher, quoter, hits[:limit])
+        match_count = min(match_count * _GROWTH_PER_PASS, MAX_EXAMINED_HITS)
+
+
+def _quote(matcher: Matcher, quoter: HitQuoter, hits: Sequence[LocalHit]) -> dict[Cid, Passage | None]:
+    strengths = are_strong([hit.rank.score for hit in hits])
+    return {
+        hit.stored.record.id: quoter.quote(matcher.db, hit.stored, further=is_strong)
+        for hit, is_strong in zip(hits, strengths, strict=True)
+    }
+
+
+def _describe(matcher: Matcher, quoter: HitQuoter, hits: Sequence[LocalHit], query: Query) -> Iterator[Match]:
+    """Describe each hit without its author's standing, which only the asker knows."""
+    for hit in hits:
+        sentences = quoter.sentences_of(matcher.db, hit.stored)
+        yield Match(sentences, count_terms(hit.stored.record, sentences, query))

@@ -1,0 +1,141 @@
+"""Rules for results that match by the same sentences (SPEC, Search, Repeated lines)."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from itertools import islice, pairwise
+from typing import Generic, NamedTuple, TypeVar
+
+from pkn_protocol.patterns import lazy_pattern
+from pkn_protocol.records.model import Record
+from pkn_protocol.search.documents import terms_of
+from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.query import Query
+
+_Hit = TypeVar("_Hit")
+
+MAX_EXAMINED_HITS = 1280
+"""The number of hits among which differing ones are sought: more than a journal has days in three years."""
+_MIN_REPEATS = 3
+"""The number of results from which the same matching line crowds a list."""
+_SENTENCE_END = lazy_pattern(r"[.!](?<!\b\w.)\s+(?![a-z\d])|[。！]")
+"""A question does not end here, since the sentence after it is its answer."""
+_ITEM_MARK = lazy_pattern(r"\A\d+[.)] ")
+_WORD = lazy_pattern(r"\w+")
+
+
+def matching_sentences(passage: Passage) -> frozenset[str]:
+    """Return the words of each marked sentence or line of a passage, and of its further passages."""
+    return _own_sentences(passage).union(*map(_own_sentences, passage.further))
+
+
+def _own_sentences(passage: Passage) -> frozenset[str]:
+    """Return the words of each marked sentence or line.
+
+    A heading or an introduction says little by itself. If only it is marked, what follows counts too.
+    """
+    text = passage.text
+    line_starts = [line.start for line in passage.lines]
+    bounds = sorted({0, *line_starts, *(end.end() for end in _SENTENCE_END.finditer(text)), len(text)})
+    spans = [*pairwise(bounds)]
+    marked = [(start, end) for start, end in spans if any(start <= mark < end for mark, _ in passage.marks)]
+    if marked and marked[-1][1] in line_starts[1:2] and not (text[0] == "•" or _ITEM_MARK.match(text)):
+        marked += [span for span in spans if span > marked[-1]]
+    sentences = (_WORD.findall(_ITEM_MARK.sub("", text[start:end]).casefold()) for start, end in marked)
+    return frozenset(map(" ".join, sentences))
+
+
+def marked_words(passage: Passage) -> set[str]:
+    return {passage.text[start:end].casefold() for start, end in passage.marks}
+
+
+def count_terms(record: Record, sentences: Iterable[str], query: Query) -> int:
+    """Count the query's terms in an item's summary and in its matching sentences."""
+    stems = terms_of(record).classes.keys()
+    text = " ".join(sentences)
+    return sum(term.word in text or not stems.isdisjoint(term.stems) for term in query.content_terms)
+
+
+def has_repeats(passages: Iterable[Passage | None]) -> bool:
+    """Tell whether many of the passages match by the same sentences. Further passages do not count."""
+    counts = Counter(_own_sentences(passage) for passage in passages if passage and passage.marks)
+    return max(counts.values(), default=0) >= _MIN_REPEATS
+
+
+class Match(NamedTuple):
+    """The facts that decide whether a result yields its place to another."""
+
+    sentences: frozenset[str]
+    """The matching sentences of its passages. The set is empty if they are not known."""
+    term_count: int
+    """The number of the query's terms that the result has."""
+    standing: float = 1.0
+    """The factor of its author in the rank."""
+
+
+class Spread(NamedTuple, Generic[_Hit]):
+    """Hits in the order in which they are shown."""
+
+    hits: list[_Hit]
+    wants_more: bool = False
+    """Whether hits that rank after all these could still take the place of a repeat."""
+
+
+def spread_repeats(hits: Sequence[_Hit], matches: Iterable[Match], limit: int) -> Spread[_Hit]:
+    """Reorder ranked hits so that repeats follow those that differ.
+
+    `matches` describes each hit. It is read only until `limit` differing hits have been seen.
+    """
+    examined = []
+    distinct = set[object]()
+    for index, match in enumerate(islice(matches, MAX_EXAMINED_HITS)):
+        examined.append(match)
+        distinct.add(match[:2] if match.sentences else index)
+        if len(distinct) >= limit:
+            break
+    repeats = _find_repeats(examined)
+    reordered = [hits[index] for index in _differing_first(examined, repeats)]
+    has_room = len(distinct) < limit and len(examined) < MAX_EXAMINED_HITS
+    wants_more = has_room and any(repeats) and _has_most_terms(examined[-1], examined[repeats.index(True)])
+    return Spread([*reordered, *hits[len(examined) :]], wants_more)
+
+
+def _find_repeats(matches: Sequence[Match]) -> list[bool]:
+    """Tell of each match whether it is one of many that repeat a better one, by an author as trusted."""
+    counts = Counter(match[:2] for match in matches if match.sentences)
+    best_standings: dict[tuple[frozenset[str], int], float] = {}
+    repeats = []
+    for match in matches:
+        best_standing = best_standings.get(match[:2], -1.0)
+        repeats.append(counts[match[:2]] >= _MIN_REPEATS and match.standing <= best_standing)
+        best_standings[match[:2]] = max(best_standing, match.standing)
+    return repeats
+
+
+def _differing_first(matches: Sequence[Match], repeats: Sequence[bool]) -> list[int]:
+    """Return the indexes of the matches, after each that differs has passed the repeats that it may pass."""
+    order: list[int] = []
+    for index, match in enumerate(matches):
+        place = len(order)
+        for earlier_place in () if repeats[index] else reversed(range(len(order))):
+            earlier = order[earlier_place]
+            if not _may_pass(match, matches[earlier], is_repeat=repeats[earlier]):
+                break
+            if repeats[earlier]:
+                place = earlier_place
+        order.insert(place, index)
+    return order
+
+
+def _may_pass(match: Match, earlier: Match, *, is_repeat: bool) -> bool:
+    if earlier.standing > match.standing:
+        return False
+    if is_repeat:
+        return _has_most_terms(match, earlier)
+    # A match that had to stay behind the repeats does not hold up others.
+    return earlier.standing < match.standing or earlier.term_count < match.term_count
+
+
+def _has_most_terms(match: Match, repeat: Match) -> bool:
+    return 2 * match.term_count > repeat.term_count
