@@ -224,6 +224,7 @@ def full_text_scores(
     A query term in a text's title also counts as a match in that text's headings. It gets at least the
     highest count that the term has in the headings of the other texts.
     """
+    texts = [(vector, _without_weak_names(vector, names, query)) for vector, names in texts]
     rows = [_count_terms(vector, names, query) for vector, names in texts]
     term_count = len(query.terms)
     title_terms_by_text = [
@@ -258,6 +259,15 @@ def full_text_scores(
     return scores
 
 
+def _without_weak_names(vector: TermVector, names: Mapping[int, int], query: Query) -> Mapping[int, int]:
+    """Keep the title "JavaScript" from lifting a text that also mentions a script, and so is not demoted."""
+    if query.weak_stems.isdisjoint(names):
+        return names
+    found = vector.counts(query.stems).keys() - query.weak_stems
+    ignored = {stem for term in query.terms if found & term.stems for stem in term.weak & query.weak_stems}
+    return {stem: role for stem, role in names.items() if stem not in ignored}
+
+
 def _count_terms(vector: TermVector, names: Mapping[int, int], query: Query) -> list[int]:
     """Count the query's terms in a text.
 
@@ -267,7 +277,7 @@ def _count_terms(vector: TermVector, names: Mapping[int, int], query: Query) -> 
     term_counts = [0] * (2 * len(query.terms))
     counts = vector.counts(query.keys)
     for key in query.stems.intersection(names).union(counts):
-        count = counts[key] or 1
+        count = 1 if key in query.weak_stems else counts[key] or 1
         for column in query.columns_by_key[key]:
             term_counts[column] = max(term_counts[column], count)
     return term_counts

@@ -129,9 +129,14 @@ class Query:
         return frozenset(stem for term in self.terms for stem in term.stems)
 
     @cached_property
+    def weak_stems(self) -> frozenset[int]:
+        """The stems that count little in every term that has them."""
+        return self.stems.difference(*(term.stems - term.weak for term in self.terms))
+
+    @cached_property
     def heading_keys(self) -> tuple[frozenset[int], ...]:
         """For each term, the index keys under which it is found in headings."""
-        return tuple(heading_keys(term.stems) for term in self.terms)
+        return tuple(heading_keys(term.stems - term.weak) for term in self.terms)
 
     @cached_property
     def keys(self) -> frozenset[int]:

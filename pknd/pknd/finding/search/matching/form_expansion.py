@@ -21,6 +21,9 @@ from pknd.storage.store.index.index import IndexReader, in_other_languages
 from pknd.storage.store.index.postings import Uint32Array
 from pknd.storage.store.index.vocabulary import has_word, stems_of_words
 
+_MAX_NAME_WORDS = 4
+"""A query of up to this many words may be one name, as "array index out of bounds exception" is."""
+_COMMON_WORD_DOCS = 30
 _MAX_HASHES = 3
 """Limit on the hashes in one query that are completed. Each costs as much as a prefix."""
 _MAX_EXAMINED_DOCS = 256
@@ -33,12 +36,26 @@ def with_indexed_forms(
     """Add those other forms of a query's words that the index has."""
     expanded = _with_whole_hashes(index, with_other_forms(query, langs), langs)
     added = expanded.stems - query.stems
-    index.prefetch((*query.keys, *added))
+    index.prefetch(query.keys)
+    needless = _parts_of_common_words(index, expanded) & added
+    added -= needless
     unused = added - index.indexed_stems(added)
     unused -= stems_in_folders(db, unused)
     if index.has_comments():
         unused = frozenset(stem for stem in unused if not any_comment_has(index, frozenset([stem])))
-    return replace(expanded, terms=tuple(term.without(unused) for term in expanded.terms))
+    return replace(expanded, terms=tuple(term.without(unused | needless) for term in expanded.terms))
+
+
+def _parts_of_common_words(index: IndexReader, query: Query) -> frozenset[int]:
+    """Return the keys inside names of a question's common words, which would cost time and say nothing."""
+    if len(query.content_terms) <= _MAX_NAME_WORDS:
+        return frozenset()
+    common_terms = (
+        term
+        for term in query.terms
+        if any(len(index.posting_list(stem)) > _COMMON_WORD_DOCS for stem in term.stems - term.local)
+    )
+    return frozenset(stem for term in common_terms for stem in term.weak)
 
 
 def _with_whole_hashes(index: IndexReader, query: Query, langs: Collection[str]) -> Query:
