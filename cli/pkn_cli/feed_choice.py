@@ -8,8 +8,10 @@ from typing import Any
 import click
 
 from pkn_cli import options
+from pkn_cli.query_words import advice_lines
 from pkn_protocol.control.feeds import DEFAULT_ITEMS, MAX_ITEMS, FeedChoice, Podcast
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.search.typed_query import read_query
 
 
 def feed_choice_options(function: Callable[..., None]) -> Callable[..., None]:
@@ -60,6 +62,8 @@ def parse_feed_choice(
     given_fields = [name for name, value in podcast_fields.items() if value]
     if given_fields and not podcast:
         raise click.UsageError(f"--{given_fields[0]} describes a podcast: add --podcast")
+    for line in advice_lines(read_query(query or "")):
+        click.echo(line, err=True)
     podcast_details = Podcast(**podcast_fields) if podcast else None
     return FeedChoice(
         tags,

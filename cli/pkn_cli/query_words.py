@@ -49,7 +49,7 @@ def join_query_words(words: Sequence[str]) -> str:
 
 def _quote_filter_value(argument: str) -> str:
     name, _, value = argument.partition(":")
-    if " " not in value or value.startswith(" ") or re.search("[\"':]", value):
+    if " " not in value or value.startswith(" ") or re.search(r"""^['(]|"|:\S""", value):
         return argument
     quoted = f'{name}:"{value}"'
     token, *others = read_tokens(quoted)

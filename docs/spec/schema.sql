@@ -1172,7 +1172,8 @@ CREATE TABLE served_feed (
     secret TEXT NOT NULL UNIQUE,
     choice TEXT NOT NULL UNIQUE,
     made INTEGER NOT NULL,
-    first_filters_only INTEGER NOT NULL DEFAULT 0
+    first_filters_only INTEGER NOT NULL DEFAULT 0,
+    label TEXT
 );
 
 CREATE TABLE setting (

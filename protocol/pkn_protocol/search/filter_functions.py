@@ -20,6 +20,8 @@ from pkn_protocol.text.whole import whole_stems
 
 _SHARED_LETTERS = 2
 """The forms of a word begin alike. Looking for that beginning spares decoding most records."""
+_MAX_SHORT_WORD_CHARS = 5
+"""The forms of a longer word share one letter more."""
 
 
 def is_in_folder(path: str | None, folder: str) -> bool:
@@ -31,10 +33,10 @@ def is_in_folder(path: str | None, folder: str) -> bool:
 
 def title_has(title: str | None, block: bytes, text: str) -> bool:
     """Tell whether a title has a word in any form, a beginning such as `kil*`, or several words in a row."""
-    words = plain_words(text)
+    words, beginning = _words_and_beginning(text)
     if not title or not words:
         return False
-    if fold_words(words)[:_SHARED_LETTERS] not in fold_words([normal_form(title)]):
+    if beginning not in _folded(title):
         return False
     if text.endswith("*"):
         return f" {' '.join(words)}" in f" {' '.join(plain_words(title))}"
@@ -60,6 +62,17 @@ def has_extension(file_name: str | None, block: bytes, extension: str) -> bool:
     # Nobody remembers whether a picture ends in .jpg or .jpeg.
     is_same_format = media_type.startswith("image/") and media_type == media_type_for(file_name)
     return is_same_format or file_name.lower().endswith(suffix)
+
+
+@word_cache(maxsize=64)
+def _words_and_beginning(text: str) -> tuple[list[str], str]:
+    words = plain_words(text)
+    folded = fold_words(words[:1])
+    return words, folded[: _SHARED_LETTERS + (len(folded) > _MAX_SHORT_WORD_CHARS)]
+
+
+def _folded(title: str) -> str:
+    return title.lower() if title.isascii() else fold_words([normal_form(title)])
 
 
 def _folder_key(path: str) -> str:

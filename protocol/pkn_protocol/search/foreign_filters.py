@@ -53,6 +53,9 @@ class ForeignFilter(NamedTuple):
 
 def recognise_foreign_filter(name: str, value: str) -> ForeignFilter | None:
     """Recognise `name:value` as an attempt at a filter. `name` is in lower case."""
+    is_path = name in _NAMES_BY_FILTER["folder"].split() and not value.startswith(":")
+    if is_path:
+        return ForeignFilter(spell_filter("folder", value.replace("//", "/")), is_private=True)
     if _CODE_VALUE.match(value):
         return None
     if name in ("sort", "order", "orderby", "sortby"):

@@ -13,7 +13,7 @@ from pkn_protocol.search.query import Query, Term, wanted_text
 from pkn_protocol.text.analysis import analyse, stem_hash
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.dates import date_keys, spelt_dates
-from pkn_protocol.text.english import other_number, other_spellings
+from pkn_protocol.text.english import has_further_meaning, other_number, other_spellings
 from pkn_protocol.text.forms import is_unspaced, part_key
 from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.languages import STEMMERS
@@ -30,16 +30,23 @@ HASH = re.compile(r"(?=[a-f]*[0-9])[0-9a-f]{7,64}")
 _SHORT_HASH_LENGTHS = (7, 8, 9, 10, 12)
 _MIN_WHOLE_HASH_CHARS = 32
 _THOUSANDS = re.compile(r"\d{1,3}( \d{3})+")
+_PHRASE = re.compile('"[^"]*"')
 _TYPED_WORD = re.compile(r"[^\W_]+")
 
 
-def with_other_forms(query: Query, langs: Collection[str]) -> Query:
-    """Let the words outside quotes match their variants, and the parts of names."""
+def with_other_forms(query: Query, langs: Collection[str], *, as_typed: bool = False) -> Query:
+    """Let the words outside quotes match their variants, and the parts of names.
+
+    A spelling with a further meaning excludes nothing. With `as_typed`, as in saved searches, it is not used.
+    """
     if len(query.terms) + len(query.excluded) > MAX_EXPANDED_TERMS:
         return query
     variants: dict[str, set[int]] = defaultdict(set)
     forms = []
+    excluded_words = {term.word for term in query.excluded}
     for words, form, stems in _find_variants(query.text, langs):
+        if has_further_meaning(form) and (as_typed or words[0] in excluded_words):
+            continue
         forms.append(form)
         for word in words:
             variants[word].update(stems)
@@ -74,7 +81,7 @@ def grouped_numbers(words: Sequence[str]) -> Iterator[list[str]]:
 
 def _find_variants(text: str, langs: Collection[str]) -> Iterator[tuple[Sequence[str], str, Collection[int]]]:
     """Yield typed words, another form of them, and the stems of that form."""
-    for typed in dict.fromkeys(filter(str.isascii, _TYPED_WORD.findall(text))):
+    for typed in dict.fromkeys(filter(str.isascii, _TYPED_WORD.findall(_PHRASE.sub(" ", text)))):
         word = typed.lower()
         for form in (*other_spellings(word), *other_number(typed)):
             yield [word], form, word_stems(form, ["en"])

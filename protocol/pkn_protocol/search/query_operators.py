@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from pkn_protocol.search.query_tokens import Token
+from pkn_protocol.search.query_tokens import OR_SPELLINGS, Token
 
 _CODE_AFTER_OPERATOR = {
     "NOT": "NULL IN EXISTS LIKE ILIKE BETWEEN DISTINCT VALID DEFERRABLE MATCHED FOUND",
@@ -31,7 +31,7 @@ def apply_operators(tokens: Sequence[Token]) -> list[Rewrite]:
     is_code = _CODE.search(" ".join(token.words for token in tokens)) is not None
     _negate_filters(tokens)
     _join_filters(tokens)
-    rewrites = []
+    rewrites = list(_advise_on_negated_groups(tokens))
     for position, token in enumerate(tokens[:-1]):
         operator = token.typed
         following = tokens[position + 1]
@@ -39,7 +39,7 @@ def apply_operators(tokens: Sequence[Token]) -> list[Rewrite]:
             rewrites.append(_advise_minus(tokens, position))
         if operator not in _CODE_AFTER_OPERATOR or not token.words:
             continue
-        is_keyword = following.typed.strip("(),;.:").upper() in _CODE_AFTER_OPERATOR[operator].split()
+        is_keyword = following.typed.strip("(),;.:") in _CODE_AFTER_OPERATOR[operator].split()
         if (is_code or is_keyword) and following.words:
             continue
         if operator == "NOT":
@@ -61,7 +61,7 @@ def _join_filters(tokens: Sequence[Token]) -> None:
     """Turn `tag:a OR tag:b` into one condition. A negation before a bracket covers all its values."""
     for position in range(len(tokens) - 2, 0, -1):
         left, operator, right = tokens[position - 1 : position + 2]
-        if operator.typed not in ("OR", "or", "|", "||") or not (left.condition and right.condition):
+        if operator.typed not in OR_SPELLINGS or not (left.condition and right.condition):
             continue
         opens_group = left.typed.lstrip("-!").startswith("(") and "(-" not in left.typed
         has_negation = right.condition.is_negated or (left.condition.is_negated and not opens_group)
@@ -70,6 +70,18 @@ def _join_filters(tokens: Sequence[Token]) -> None:
             left.condition = replace(left.condition, values=values)
             operator.words = ""
             right.condition = None
+
+
+def _advise_on_negated_groups(tokens: Sequence[Token]) -> Iterator[Rewrite]:
+    for token in tokens:
+        is_open_group = token.typed.lstrip("-!").startswith("(") and not token.typed.endswith(")")
+        if (
+            is_open_group
+            and token.condition
+            and token.condition.is_negated
+            and len(token.condition.values) == 1
+        ):
+            yield Rewrite("only the first filter in the brackets was negated; put a minus before each")
 
 
 def _advise_minus(tokens: Sequence[Token], position: int) -> Rewrite:

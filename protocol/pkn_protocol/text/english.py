@@ -53,6 +53,7 @@ _ENDINGS = frozenset(
     ("", *"s d ed ing er ers al ally able ably ful less ite ites hood hoods ism ist y ly scale".split())  # noqa: SIM905
 )
 _LOOKALIKES = frozenset("literal literally tired tireless retire retired retires axes".split())  # noqa: SIM905
+_FURTHER_MEANINGS = lazy_pattern("(?:check|curb|draft|tire|program|meter|liter)(?:s|ed|ing|ers?)?")
 _ISE = lazy_pattern("([a-z]{3,}[iy])([sz])(e[sd]?|ers?|ing|able|ations?|ational)")
 _ALWAYS_ISE = lazy_pattern(".*(?:advert|expert|franch|merchand|parad|treat|[pr]r|pr[eo]m|[aouvw]|c(?<!ic))i")
 _ACRONYM = lazy_pattern("[b-df-hj-np-tv-xz]{2,5}[aeiou]?")
@@ -79,6 +80,11 @@ def other_spellings(word: str) -> Iterator[str]:
             yield word.replace(british, american)
         elif american in word:
             yield word.replace(american, british)
+
+
+def has_further_meaning(spelling: str) -> bool:
+    """Tell whether a spelling is also another word, as "check" is more than a cheque."""
+    return _FURTHER_MEANINGS.fullmatch(spelling) is not None
 
 
 def other_number(typed: str) -> Iterator[str]:

@@ -66,6 +66,13 @@ def test_the_asker_applies_what_an_old_peer_ignores(tmp_path):
             ben.publish(f"# {title}\n", "--to", "public", "--tag", tag)
         result = anna.pkn("query", "title:kiln", "-tag:sold", "after:2020", "--timeout", "30")
         assert ([hit["title"] for hit in result["hits"]], result["complete"]) == (["New kiln"], True)
+        for text in (
+            "# Show the routes\n\nThis will show them all.",
+            "# Hints\n\nThe shower is in the basement.",
+            "# Rechnung\n\nDas Bild wurde schon bezahlt, und die Ware ist gestern angekommen.",
+        ):
+            ben.publish(text, "--to", "public")
+        assert anna.titles("shower", "--timeout", "30")[0] == "Hints"
 
 
 def test_an_old_home_gets_the_new_forms_in_the_background(tmp_path):

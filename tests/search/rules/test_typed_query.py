@@ -20,6 +20,7 @@ from pkn_protocol.search.typed_query import as_text, read_conditions, read_query
         ("kiln folder:“Tax papers” -team:'Old guard'", "kiln", 'folder:"Tax papers" -team:"Old guard"'),
         ('5" pipe (team:aero), 3" nut', '5" pipe 3" nut', "team:aero"),
         ("kiln before:2022/1/31 after:7d", "kiln", "before:2022/1/31 after:7d"),
+        ("kiln -folder:(Tax OR Bills)", "kiln", "-folder:Tax -folder:Bills"),
         ("title:kiln", "kiln", "title:kiln"),
         ('title:"gas kiln" -sold', "gas kiln -sold", 'title:"gas kiln"'),
         ("glaze title:kiln", "glaze", "title:kiln"),
@@ -58,6 +59,9 @@ def test_pasted_code_is_text(code):
     [
         ("kiln NOT gas", "kiln -gas"),
         ("kiln NOT (gas OR 80)", 'kiln -gas -"80"'),
+        ("kiln NOT valid", "kiln -valid"),
+        ("kiln -author: Ben", "kiln -author:Ben"),
+        ("kiln NOT (tag:a AND tag:b)", ""),
         ("kiln not tag:sold", "kiln -tag:sold"),
         ("kiln AND gas", '"kiln" "gas"'),
         ('"annual leave" OR "time off"', '"annual leave"'),
@@ -85,6 +89,7 @@ def test_no_name_in_a_filter_is_shared(name):
         "-{}:Secret",
         'NOT {}:"Top Secret"',
         "({}:Secret)",
+        "-{}:(a OR Secret)",
         "OR {}:Secret,",
         "!{}:Secret",
     ):
@@ -98,6 +103,9 @@ def test_the_example_of_each_filter_is_read():
 
 
 def test_quotes_that_the_shell_took_come_back():
+    assert (
+        read_query(join_query_words(["kiln", "folder:Ben's papers", "path:$HOME/Tax"])).shared_words == "kiln"
+    )
     assert join_query_words(["kiln", "-folder:Tax papers"]) == 'kiln -folder:"Tax papers"'
     for words in ["folder:tax kiln"], ["author:me gas", "kiln"], ["tag:a gas", "kiln"], ["title: Home", "x"]:
         assert join_query_words(words) == " ".join(words)
@@ -119,13 +127,13 @@ def test_stored_words_keep_their_meaning():
         "in:e",
     ]
     parts += ["sort:newest", 'folder:"f g"', "before:2020", "Author:h", "-", ":", "("]
+    assert len(read_query(with_first_filters_only("x tag:a or tag:b")).conditions) == 2
     chance = random.Random(1)
     for _ in range(500):
         text = " ".join(chance.choices(parts, k=chance.randrange(1, 7)))
         typed = read_query(as_text(text))
         assert (typed.words, typed.conditions, typed.newest_first) == (text, (), False)
-        if "tag:a or tag:a" not in text:
-            assert read_query(with_first_filters_only(text)).words == split_filters(text)[0]
+        assert read_query(with_first_filters_only(text)).words == split_filters(text)[0]
 
 
 def test_any_text_can_be_read():

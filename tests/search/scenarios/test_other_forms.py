@@ -115,12 +115,24 @@ async def test_a_german_note_changes_no_english_search_and_a_wrong_guess_is_foun
 
 
 async def test_quotes_keep_a_spelling_and_a_minus_leaves_out_both(anna):
-    await publish(anna, "Paint", "The colour of the wall, in JavaScript.")
+    await publish(anna, "Paint", "Check the colour of the wall, in JavaScript.")
     assert await titles(anna, '"color"') == await titles(anna, "wall -color") == []
-    assert await titles(anna, "wall -script") == ["Paint"]
+    for words in "wall -script", 'wall -"color"', "wall -cheque", "cheque":
+        assert await titles(anna, words) == ["Paint"], words
+    assert await titles(anna, "cheque", as_typed=True) == []
 
 
 async def test_only_the_first_prefixes_are_completed(anna):
     await publish(anna, "Zebra", "It has stripes.")
     result = await search(anna, "aa* bb* cc* dd* ee* ff* zeb*")
     assert not result.hits and "up to 6 words" in result.hint
+
+
+@pytest.mark.slow
+async def test_a_code_finds_an_old_title_behind_many_newer_mentions(anna):
+    await publish(anna, "ISO 27001", "Our policy.")
+    await publish(anna, "Audit", "We passed ISO 27001.")
+    for number in range(45):
+        await publish(anna, f"Minutes {number}", "We spoke of ISO 27001.")
+    assert (await titles(anna, "ISO27001"))[0] == "ISO 27001"
+    assert await titles(anna, "ISO27001 title:audit") == ["Audit"]

@@ -169,6 +169,10 @@ async def test_feeds_differ_by_their_filters_and_show_no_names(anna, tmp_path):
     ids = [await export_id(query) for query in queries]
     assert len(set(ids)) == len(ids)
     assert await export_id(queries[-1]) == ids[-1]
+    feeds = anna.daemon.transfer.own_feeds
+    served = await feeds.serve(FeedChoice(query=queries[0]))
+    await anna.daemon.finding.news.remove_search(queries[0])
+    assert b"secretteam" not in (await feeds.read(served.address.split("/")[-2], None))[1]
 
 
 async def test_the_browser_sorts_advises_and_offers_a_friend_s_folders(anna, tmp_path):

@@ -16,9 +16,7 @@ from pkn_protocol.records.ids import Cid, did_key
 from pkn_protocol.search.documents import text_score as summary_score
 from pkn_protocol.search.names import names_of
 from pkn_protocol.search.ongoing import FIRST_RESULTS, is_good_result
-from pkn_protocol.search.typed_query import (
-    as_text,
-)
+from pkn_protocol.search.typed_query import as_text
 from pknd.finding.search.presenting.arrangement import arrange
 from pknd.finding.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView

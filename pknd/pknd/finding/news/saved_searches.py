@@ -21,9 +21,7 @@ from pkn_protocol.records.model import ITEM_KINDS
 from pkn_protocol.records.recognised import recognition_kind_of
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import BadQuery, EmptyQuery, parse_query
-from pkn_protocol.search.typed_query import (
-    read_query,
-)
+from pkn_protocol.search.typed_query import read_query
 from pknd.base.errors import DomainError
 from pknd.finding.search.matching.local import filter_documents
 from pknd.finding.search.matching.matcher import MatcherFactory

@@ -35,9 +35,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, count_lines, lines_of
-from pkn_protocol.search.typed_query import (
-    as_text,
-)
+from pkn_protocol.search.typed_query import as_text
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.finding.news.addressed import mentions_user

@@ -20,10 +20,7 @@ from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import MAX_ITEMS_PER_EXPERT, WORD_THRESHOLD, RankedExpert, experts, may_know
 from pkn_protocol.search.rank import DAY_MS, Rank
 from pkn_protocol.search.related import query_of_stems, telling_stems
-from pkn_protocol.search.typed_query import (
-    TypedQuery,
-    read_query,
-)
+from pkn_protocol.search.typed_query import TypedQuery, read_query
 from pkn_protocol.text.languages import guess_language
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.far_experts import FarMatch, FarWriter, describe_far_experts, lead_matches

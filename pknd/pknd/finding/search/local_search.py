@@ -11,9 +11,7 @@ from typing import TYPE_CHECKING
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.search.other_forms import with_other_forms
 from pkn_protocol.search.query import EmptyQuery, Term, parse_query, sent_part
-from pkn_protocol.search.typed_query import (
-    TypedQuery,
-)
+from pkn_protocol.search.typed_query import TypedQuery
 from pkn_protocol.search.variants import Variants
 from pkn_protocol.text.languages import STEMMERS
 from pknd.finding.search.far_reranking import hits_to_collect

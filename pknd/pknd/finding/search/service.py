@@ -20,9 +20,7 @@ from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.fanout import AskPeer, Effect, FanOut, TopChanged
 from pkn_protocol.search.query import Query, excluded_parts
 from pkn_protocol.search.scoring import Statistics
-from pkn_protocol.search.typed_query import (
-    TypedQuery,
-)
+from pkn_protocol.search.typed_query import TypedQuery
 from pkn_protocol.search.weak_hits import words_missing_in_all
 from pknd.base.services import QueryUpdate
 from pknd.finding.search.date_order import query_newest_first

@@ -11,9 +11,7 @@ from typing import TypeAlias
 from pkn_protocol.control.query import QueryRequest, QueryResult, Scope
 from pkn_protocol.search.pasted_messages import QuotedQuery
 from pkn_protocol.search.query import without_phrases
-from pkn_protocol.search.typed_query import (
-    TypedQuery,
-)
+from pkn_protocol.search.typed_query import TypedQuery
 from pknd.base.services import QueryUpdate
 
 Updates: TypeAlias = AsyncGenerator[QueryUpdate, None]

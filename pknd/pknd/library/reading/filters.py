@@ -15,15 +15,8 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, did_key, parse_did_key
 from pkn_protocol.records.paths import TOP
-from pkn_protocol.search.filter_types import (
-    FILTER_TYPES,
-    MAX_FILTER_VALUES,
-    Condition,
-    ValueType,
-)
-from pkn_protocol.search.typed_query import (
-    read_conditions,
-)
+from pkn_protocol.search.filter_types import FILTER_TYPES, MAX_FILTER_VALUES, Condition, ValueType
+from pkn_protocol.search.typed_query import read_conditions
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tag

@@ -16,12 +16,8 @@ from pkn_protocol.records.fields import Fields, checked_list, checked_text
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, did_key
 from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch
 from pkn_protocol.records.settings import ADDRESS, PETNAME, TRUST, UNSET
-from pkn_protocol.search.filter_types import (
-    MAX_FILTER_VALUES,
-)
-from pkn_protocol.search.typed_query import (
-    read_conditions,
-)
+from pkn_protocol.search.filter_types import MAX_FILTER_VALUES
+from pkn_protocol.search.typed_query import read_conditions
 from pkn_protocol.values import value_class
 from pknd.formats.http_client.urls import parse_web_address
 from pknd.network.peers.service import parse_address

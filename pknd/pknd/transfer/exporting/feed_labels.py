@@ -46,12 +46,15 @@ def label_feed(db: sqlite3.Connection, view: PeopleView, choice: FeedChoice, typ
     watch = find_watch(db, text)
     # The browser names a saved search by its words, and adds its team, folder and author after a comma.
     name_start, comma, _ = text.partition(", ")
-    if watch and comma and watch.query.lstrip("- ").startswith(name_start):
+    if watch and comma and name_start.removeprefix("NOT ") in watch.query:
         filters = watch.filters
         has_private_condition = any(condition.type.is_private for condition in filters.conditions)
         if filters.author or filters.audience or filters.folder or has_private_condition:
             words = read_query(watch.query).shared_words
             return FeedLabel(choice.tags, _key_of(db, view, choice.author), words, hidden=text)
+    if "-author:" in text:
+        # Even a query from before negation meant a person by this.
+        typed = read_query(text)
     typed_author = typed.required("author")
     author = _key_of(db, view, choice.author or typed_author)
     conditions = [entry for entry in typed.conditions if entry != Condition("author", (typed_author or "",))]

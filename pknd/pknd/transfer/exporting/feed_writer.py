@@ -20,11 +20,8 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import MAX_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.ids import Cid, did_key, parse_cid, parse_did_key
-from pkn_protocol.search.typed_query import (
-    as_text,
-    read_query,
-    with_first_filters_only,
-)
+from pkn_protocol.search.filter_types import spell_filter
+from pkn_protocol.search.typed_query import as_text, read_query, with_first_filters_only
 from pkn_protocol.values import value_class
 from pknd.finding.search.service import Queries
 from pknd.finding.search.unquoted_retry import final_result
@@ -224,6 +221,9 @@ class FeedWriter:
         )
         if watch is not None:
             request = saved_filters(watch, self._people.view).applied_to(request)
+            if since := read_query(watch.query).required("since"):
+                # In a feed, `since:7d` is always the last week.
+                request = replace(request, conditions=(*request.conditions, spell_filter("since", since)))
         tags = tuple(dict.fromkeys((*request.tags, *choice.tags)))
         request = replace(Filters.of(choice), tags=tags).applied_to(request)
         hits = (await final_result(self._query_service.query(request))).hits

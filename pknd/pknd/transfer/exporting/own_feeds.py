@@ -8,6 +8,7 @@ import sqlite3
 from base64 import urlsafe_b64encode
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing
+from dataclasses import replace
 from pathlib import Path, PurePath
 from urllib.parse import quote
 
@@ -35,12 +36,14 @@ from pknd.library.links.targets import item_id_in_link
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.served_feeds import (
     StoredServedFeed,
+    keep_label,
     serve_feed,
     served_feed_by_secret,
     served_feeds,
     stop_serving,
 )
 from pknd.storage.store.store import Store
+from pknd.transfer.exporting.feed_labels import FeedLabel
 from pknd.transfer.exporting.feed_writer import FeedWriter, is_allowed_in_feed
 from pknd.transfer.exporting.file_names import portable_name
 from pknd.transfer.exporting.last_copies import is_last_copy_feed
@@ -143,11 +146,12 @@ class OwnFeeds:
     async def serve(self, choice: FeedChoice) -> ServedFeed:
         """Serve a feed from now on, also after a restart."""
         # A filter that names nothing is refused now, and not when a reader asks.
-        await self._writer.select_items(choice)
+        selection = await self._writer.select_items(choice)
         secret = urlsafe_b64encode(self._env.random_bytes(_SECRET_BYTES)).decode()
         text = json.dumps(to_json(choice, defaults=False), sort_keys=True)
         now = self._env.now()
         stored = await self._env.store.write(lambda db: serve_feed(db, secret, text, now=now))
+        await self._lasting_label(stored, selection.label)
         await self._env.store.pause.allow(f"feed {stored.number}")
         return _to_served_feed(stored, await self._start_site())
 
@@ -179,6 +183,7 @@ class OwnFeeds:
         choice = _choice_of(stored)
         site = await self._start_site()
         selection = await self._writer.select_items(choice, first_filters_only=stored.first_filters_only)
+        selection = replace(selection, label=await self._lasting_label(stored, selection.label))
         media_type = "application/rss+xml" if choice.podcast else "application/atom+xml"
         if selection.etag == known_etag:
             return selection.etag, None, media_type
@@ -211,6 +216,14 @@ class OwnFeeds:
         return await self._writer.items.payload(
             detail.id, timeout_s=_CONTENT_TIMEOUT_S, first=first, last=last
         )
+
+    async def _lasting_label(self, stored: StoredServedFeed, label: FeedLabel) -> FeedLabel:
+        """Keep a label that hides names. Once its saved search is removed, they would look like words."""
+        if stored.label_json:
+            return FeedLabel(*json.loads(stored.label_json))
+        if label.hidden:
+            await self._env.store.write(lambda db: keep_label(db, stored.number, json.dumps(label)))
+        return label
 
     async def _load_feed(self, secret: str) -> StoredServedFeed:
         def read_feed(db: sqlite3.Connection) -> StoredServedFeed | None:

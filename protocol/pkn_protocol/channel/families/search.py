@@ -31,10 +31,7 @@ from pkn_protocol.records.fields import (
 )
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import KIND_BYTES, TAG_BYTES, TAGS, TIME_MOST
-from pkn_protocol.search.filter_types import (
-    MAX_FILTER_VALUE_BYTES,
-    MAX_FILTER_VALUES,
-)
+from pkn_protocol.search.filter_types import MAX_FILTER_VALUE_BYTES, MAX_FILTER_VALUES
 
 _QUERY_ID_BYTES = 16
 _MAX_WORD_BYTES = 256

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from functools import partial
@@ -180,7 +181,8 @@ async def _save_search(request: web.Request) -> web.StreamResponse:
     labels = [filters.circle, (filters.folder or "").rpartition("/")[2]]
     labels += [value for _, value in other_filters.as_options(since=params.since)]
     suffix = "".join(f", {label}" for label in labels if label)[: WATCH_NAME_CHARS // 2]
-    name = words.lstrip("- ")[: WATCH_NAME_CHARS - len(suffix)] + suffix
+    # No name may begin with a hyphen.
+    name = re.sub("^-", "NOT ", words)[: WATCH_NAME_CHARS - len(suffix)] + suffix
     await face.finding.news.save_search(name, filters.applied_to(WatchRequest(words)))
     return redirect_to("/watched#searches")
 

@@ -156,7 +156,10 @@ class TextIndexer:
         entries = await loop.run_in_executor(threads, store.read_blocking, load)
         if entries:
             documents = await loop.run_in_executor(threads, analyse_outdated, entries)
+            started_at = self._env.monotonic()
             await store.write(partial(renew_outdated, entries=entries, documents=documents))
+            # Leave the writer to the user for at least half of the time.
+            await asyncio.sleep(self._env.monotonic() - started_at)
         return bool(entries)
 
     def _load_pending(self) -> list[PendingDocument]:

@@ -6,7 +6,7 @@ import re
 import sqlite3
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
-from itertools import pairwise, product
+from itertools import chain, pairwise, product
 
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.documents import full_text_score
@@ -19,12 +19,12 @@ from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.term_vector import packed_stems
 from pkn_protocol.text.whole import whole_stems
 from pkn_protocol.values import value_class
-from pknd.finding.search.matching.local import LocalHit, Ranker
+from pknd.finding.search.matching.local import LocalHit, Ranker, filter_documents
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.term_vectors import documents_with_stem_sequence, vector_of
 from pknd.storage.store.index.vocabulary import stems_of_words
-from pknd.storage.store.records.lookup import get_by_rowid
+from pknd.storage.store.records.lookup import ItemFilter, get_by_rowid
 
 _MAX_JOINABLE_QUERY_WORDS = 32
 _MIN_PART_CHARS = 3
@@ -120,11 +120,22 @@ def find_split_compounds(
 
 
 def documents_with_sequence(
-    db: sqlite3.Connection, index: IndexReader, stems: Sequence[int]
+    db: sqlite3.Connection, index: IndexReader, stems: Sequence[int], filters: ItemFilter | None = None
 ) -> tuple[int, ...]:
-    """List some documents that have the stems in a row. The index must have each stem."""
-    docs = index.documents_with_all(frozenset([stem]) for stem in stems)[-_MAX_EXAMINED_TEXTS:]
-    return tuple(documents_with_stem_sequence(db, docs, stems, limit=_MAX_TEXTS_PER_SPLIT))
+    """List the newest documents that have the stems in a row. The index must have each stem.
+
+    With `filters`, choose among those that pass, and add those that are named by the stems.
+    """
+    docs = index.documents_with_all(frozenset([stem]) for stem in stems)
+    groups = [docs[-_MAX_EXAMINED_TEXTS:]]
+    if filters is not None and len(docs) > _MAX_TEXTS_PER_SPLIT:
+        groups.append(
+            sorted(set(docs).intersection(*map(index.documents_named, stems)))[-_MAX_EXAMINED_TEXTS:]
+        )
+        if replace(filters, now=0, leads=False, only_author_tags=False) != ItemFilter():
+            groups = [sorted(filter_documents(db, group, filters)) for group in groups]
+    found = (documents_with_stem_sequence(db, group, stems, limit=_MAX_TEXTS_PER_SPLIT) for group in groups)
+    return tuple(dict.fromkeys(chain(*found)))
 
 
 def _find_phrasal_verb(

@@ -31,10 +31,10 @@ _MAX_EXAMINED_DOCS = 256
 
 
 def with_indexed_forms(
-    db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str]
+    db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str], *, as_typed: bool
 ) -> Query:
     """Add those other forms of a query's words that the index has."""
-    expanded = _with_whole_hashes(index, with_other_forms(query, langs), langs)
+    expanded = _with_whole_hashes(index, with_other_forms(query, langs, as_typed=as_typed), langs)
     added = expanded.stems - query.stems
     index.prefetch(query.keys)
     needless = _parts_of_common_words(index, expanded) & added

@@ -24,7 +24,7 @@ from pknd.storage.store.index.index import NewDocument, renew_documents
 from pknd.storage.store.records.discussion.recognised import searchable_words
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 
-_MAX_RECORDS_PER_BATCH = 500
+_MAX_RECORDS_PER_BATCH = 2000
 _MAX_CHARS_PER_BATCH = 2 * 1024 * 1024
 """Each batch rewrites most chunks of the index, and a larger one would keep new texts waiting."""
 

@@ -14,10 +14,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.query import BadQuery, EmptyQuery, has_phrase
-from pkn_protocol.search.typed_query import (
-    TypedQuery,
-    read_query,
-)
+from pkn_protocol.search.typed_query import TypedQuery, read_query
 from pknd.base.errors import DomainError
 from pknd.finding.search.matching.matcher import Matcher
 from pknd.finding.search.matching.query_parsing import ParsedQuery

@@ -235,11 +235,11 @@ def parse_and_expand(
     query = with_foreign_stems_judged(db, index, query, langs)
     query = with_affixed_forms(query, langs, index)
     query = add_joined_spellings(index, with_accent_variants(query, langs, index), langs)
-    query = with_folder_names(db, with_indexed_forms(db, index, query, langs))
+    query = with_folder_names(db, with_indexed_forms(db, index, query, langs, as_typed=as_typed))
     index.prefetch((*query.keys, name_key(hash_title(query_text))))
     unknown = unknown_words(query, index)
     split_compounds = find_split_compounds(db, index, query, langs, unknown[:MAX_CORRECTED_WORDS], text_of)
-    split_compounds += find_spaced_forms(db, index, query, langs)
+    split_compounds += find_spaced_forms(db, index, query, langs, filters)
     unknown = [word for word in unknown if all(word != compound.word for compound in split_compounds)]
     if widened_query := widen(query) if widen else None:
         unknown = [word for word in unknown_words(widened_query, index) if word in unknown]

@@ -210,6 +210,8 @@ class Form(Signal):
     """A text has a word only in another form, inside a name, or by another language's stem."""
 
     name = "form"
+    # Releases up to 0.10 claim full scores for foreign stems.
+    is_in_claims = False
 
     def score(self, db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
         return hit.rank.text * factor_of_received(db, scoring, hit)

@@ -20,8 +20,9 @@ from pkn_protocol.text.whole import whole_stems
 from pknd.finding.search.matching.compounds import SplitCompound, documents_with_sequence
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import Uint32Array
+from pknd.storage.store.records.lookup import ItemFilter
 
-_MAX_FORMS = 24
+_MAX_FORMS = 12
 """Limit on the wordings that one query looks for. A date has about ten."""
 _MAX_LONG_NUMBERS = 2
 _MAX_GROUP_CHARS = 9
@@ -38,7 +39,7 @@ _Form = tuple[tuple[str, ...], tuple[int, ...]]
 
 
 def find_spaced_forms(
-    db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str]
+    db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str], filters: ItemFilter
 ) -> list[SplitCompound]:
     """Find the texts that have "ISO 27001" for `ISO27001`, or "14 March 2024" for `2024-03-14`."""
     if len(query.terms) > MAX_EXPANDED_TERMS:
@@ -52,7 +53,7 @@ def find_spaced_forms(
     )
     compounds = []
     for words, stems in islice(indexed_forms, _MAX_FORMS):
-        if docs := documents_with_sequence(db, index, stems):
+        if docs := documents_with_sequence(db, index, stems, filters):
             compounds += [SplitCompound(word, stems, docs, is_variant=True) for word in words]
     return compounds
 

@@ -11,7 +11,13 @@ import numpy as np
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.documents import terms_of
-from pkn_protocol.search.other_forms import MAX_EXPANDED_TERMS, VARIANT_WORTH, languages_by_stem, worth_of
+from pkn_protocol.search.other_forms import (
+    MAX_EXPANDED_TERMS,
+    VARIANT_WORTH,
+    WEAK_WORTH,
+    languages_by_stem,
+    worth_of,
+)
 from pkn_protocol.search.query import Term
 from pknd.finding.search.matching.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.local import LocalHit
@@ -82,9 +88,13 @@ def factor_of_received(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) 
     """Judge a peer's hit by its text if that is here, or else by its summary."""
     if len(scoring.query.terms) > MAX_EXPANDED_TERMS:
         return 1.0
+    query = scoring.query
+    wanted = query.stems.union(*(languages_by_stem(term.word) for term in query.terms))
     vector = vector_of(db, hit.stored) if hit.stored.rowid else None
-    stems = terms_of(hit.stored.record).classes.keys() | (vector.distinct_stems() if vector else ())
-    return _judge(scoring, hit, stems).factor
+    stems = set(vector.find(wanted)[1] if vector else terms_of(hit.stored.record).classes)
+    factor = _judge(scoring, hit, stems).factor
+    # No comparison with the other hits follows, so the factor alone must outweigh a title.
+    return factor**2 if factor < (WEAK_WORTH + VARIANT_WORTH) / 2 else factor
 
 
 def _documents_with_typed_form(search: IndexSearch, term: Term) -> set[int]:

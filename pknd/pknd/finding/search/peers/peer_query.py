@@ -17,18 +17,11 @@ from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.model import Device, Item, Record
 from pkn_protocol.search.budget import Budget
-from pkn_protocol.search.filter_types import (
-    MAX_FILTER_VALUE_BYTES,
-    MAX_FILTER_VALUES,
-    Condition,
-    ValueType,
-)
+from pkn_protocol.search.filter_types import MAX_FILTER_VALUE_BYTES, Condition, ValueType
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
-from pkn_protocol.search.typed_query import (
-    read_conditions,
-)
+from pkn_protocol.search.typed_query import read_conditions
 from pkn_protocol.text.whole import heard
 from pkn_protocol.values import value_class
 from pknd.finding.search.peers.sent_passages import decode_passage, trim_to_budget
@@ -40,6 +33,8 @@ from pknd.storage.store.records.admission.removed_devices import is_void
 from pknd.storage.store.records.lookup import ItemFilter, get_record
 
 _SEEN_HASH_PERSONALISATION = b"pkn query seen 1"
+_MAX_PEER_FILTER_VALUES = 6
+"""Each value is tested for every match. An asker with more applies them itself."""
 MAX_ANSWER_HITS = 50
 """The most hits that a peer gives from its own index. An asker who must filter them itself asks for all."""
 
@@ -142,7 +137,7 @@ def _read_peer_conditions(texts: Iterable[str]) -> tuple[Condition, ...]:
         with suppress(ValueError):
             conditions += filter(_may_be_sent, read_conditions([text]))
     value_count = sum(len(condition.values) for condition in conditions)
-    return tuple(conditions) if value_count <= MAX_FILTER_VALUES else ()
+    return tuple(conditions) if value_count <= _MAX_PEER_FILTER_VALUES else ()
 
 
 def _with_date_bounds(filters: ItemFilter) -> ItemFilter:

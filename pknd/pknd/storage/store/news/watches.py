@@ -9,9 +9,7 @@ from typing import Any
 
 from pkn_protocol.control.filters import FILTER_NAMES
 from pkn_protocol.search.filters import split_filters
-from pkn_protocol.search.typed_query import (
-    read_conditions,
-)
+from pkn_protocol.search.typed_query import read_conditions
 from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.news.arrivals import last_arrival_seq

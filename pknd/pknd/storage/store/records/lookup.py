@@ -13,9 +13,7 @@ from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS, REFUSED_AHEAD_MS
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Item, Record
-from pkn_protocol.search.filter_types import (
-    Condition,
-)
+from pkn_protocol.search.filter_types import Condition
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.item_facts import (
     TAGGINGS,

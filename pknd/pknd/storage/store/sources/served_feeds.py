@@ -17,9 +17,11 @@ class StoredServedFeed:
     created_at: int
     first_filters_only: bool
     """Whether the query is from the time when only `tag:`, `author:`, `kind:` and `since:` were filters."""
+    label_json: str | None
+    """The label for the feed's id and title, if it hides names."""
 
 
-_COLUMNS = "number, secret, choice, made, first_filters_only"
+_COLUMNS = "number, secret, choice, made, first_filters_only, label"
 
 
 def served_feeds(db: sqlite3.Connection) -> list[StoredServedFeed]:
@@ -46,6 +48,10 @@ def serve_feed(db: sqlite3.Connection, secret: str, filter_json: str, *, now: in
             (secret, filter_json, now),
         ).fetchone()
     return StoredServedFeed(*row)
+
+
+def keep_label(db: sqlite3.Connection, number: int, label_json: str) -> None:
+    db.execute("UPDATE served_feed SET label = ? WHERE number = ?", (label_json, number))
 
 
 def stop_serving(db: sqlite3.Connection, number: int) -> None:
