@@ -193,7 +193,7 @@ class Hit(ItemSummary):
     signals: Mapping[str, float] | None = None
     """With `explain`, the amount that each ranking signal has added. Their sum is the factor `text`."""
     scattered: bool | None = False
-    """Whether a long text has some of the words only far from the others. None if its summary cannot tell."""
+    """Whether the text is long, and no part of it has all the words. None if its summary cannot tell."""
     span: Mark | None = None
     """The position of the passage's best sentence or line in the item's text, without its hidden comments."""
     further_passages: tuple[FurtherPassage, ...] = ()

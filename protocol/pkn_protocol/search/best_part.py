@@ -13,8 +13,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pkn_protocol.search.names import naming_terms
-from pkn_protocol.search.query import Query
+from pkn_protocol.caches import word_cache
+from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import K1, Statistics, saturated
 from pkn_protocol.values import value_class
 
@@ -98,7 +98,7 @@ class Part(NamedTuple):
     @classmethod
     def from_wire(cls, gains: Sequence[int], query: Query, sent_query: Query) -> Part | None:
         """Read a peer's gains for the terms of `query`. Return None if they do not fit the sent terms."""
-        if len(gains) != len(sent_query.terms):
+        if len(gains) != len(sent_query.terms) or not any(gains):
             return None
         gain_by_key = dict(zip(_term_keys(term.word for term in sent_query.terms), gains, strict=True))
         keys = _term_keys(term.word for term in query.terms)
@@ -141,7 +141,7 @@ def judge_coverage(
     The text has the terms `in_part` in one part or in its names. Without `is_best_part`, that is only the
     part that can be seen, such as an excerpt.
     """
-    weights = {term: statistics.weights()[term] for term in naming_terms(query.terms)}
+    weights = {term: statistics.weights()[term] for term in query.subject_positions}
     total_weight = sum(weights.values()) or 1.0
     is_long = length > LONG_TEXT_STEMS and 1 < len(weights) <= len(query.terms) <= MAX_TERMS
     present = [term for term in weights if term in anywhere or term in in_part]
@@ -172,13 +172,12 @@ def find_best_part(
     """
     base_counts = np.array([term in everywhere for term in range(len(query.terms))], np.float64)
     weights = np.array(statistics.weights())
-    row_by_stem = {stem: row for row, stem in enumerate(set(stems))}
-    is_term = np.array([[stem in term.stems for term in query.terms] for stem in row_by_stem], np.float64)
+    sorted_stems, is_term = _term_table(query.terms)
     best_merit = 0.0
     best_gains = base_counts
     for start in range(0, len(stems), _OCCURRENCES_PER_CHUNK):
         chunk = slice(start, start + _OCCURRENCES_PER_CHUNK + PART_STEMS)
-        occurrences = is_term.take([*map(row_by_stem.__getitem__, stems[chunk])], axis=0)
+        occurrences = is_term.take(sorted_stems.searchsorted(stems[chunk]), axis=0)
         merit, gains = _best_in_chunk(positions[chunk], occurrences, base_counts, weights)
         if merit > best_merit:
             best_merit = merit
@@ -186,10 +185,11 @@ def find_best_part(
     return Part(tuple(best_gains.tolist()))
 
 
-def average_part(frequencies: Sequence[float], length: int) -> Part:
-    """Estimate a part of a text that is not long, from the frequencies of the terms in its summary."""
-    counts = (frequency and max(1.0, frequency * PART_STEMS / length) for frequency in frequencies)
-    return Part(tuple(saturated(count, K1) for count in counts))
+@word_cache(maxsize=2)
+def _term_table(terms: Sequence[Term]) -> tuple[NDArray[np.int64], NDArray[np.float64]]:
+    """Return the terms' stems in order, and for each a row that has a 1 for the terms that it belongs to."""
+    stems = sorted({stem for term in terms for stem in term.stems})
+    return np.array(stems), np.array([[stem in term.stems for term in terms] for stem in stems], np.float64)
 
 
 def _term_keys(words: Iterable[str]) -> Iterator[tuple[str, int]]:
@@ -210,11 +210,11 @@ def _best_in_chunk(
     totals = occurrences.cumsum(axis=0)
     totals_before = totals - occurrences - base_counts
     ends = positions.searchsorted(positions + PART_STEMS)
-    part_gains = saturated(totals[ends - 1] - totals_before, K1)
+    part_gains = saturated(totals.take(ends - 1, axis=0) - totals_before, K1)
     merits = (np.sign(part_gains) + _TIE_BREAK * part_gains) @ weights
     first = int(merits.argmax())
     part = slice(first, ends[first])
     sentence_ends = first + positions[part].searchsorted(positions[part] + _SENTENCE_STEMS)
-    sentence_gains = saturated(totals[sentence_ends - 1] - totals_before[part], K1)
+    sentence_gains = saturated(totals.take(sentence_ends - 1, axis=0) - totals_before[part], K1)
     best_sentence = (sentence_gains @ weights).argmax()
     return float(merits[first]), (part_gains[first] + sentence_gains[best_sentence]) / 2

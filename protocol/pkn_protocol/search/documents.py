@@ -8,7 +8,7 @@ from dataclasses import field, replace
 
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import analysed_as, counted_sketch
-from pkn_protocol.search.names import Name, best_name, name_score, names_of, naming_terms
+from pkn_protocol.search.names import Name, best_name, name_score, names_of
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics, bm25, bm25_of
 from pkn_protocol.text.analysis import analyse
@@ -183,7 +183,7 @@ def title_and_tag_bonus(names: Mapping[int, int], query: Query, statistics: Stat
     if query.stems.isdisjoint(names):
         return 0.0
     weights = statistics.weights()
-    positions = naming_terms(query.terms)
+    positions = query.subject_positions
     terms = [query.terms[position] for position in positions]
     name_roles = [best_name(term.stems, names) for term in terms]
     # A word in a script without spaces has several terms. All must match, as one bigram says little.

@@ -103,12 +103,9 @@ def experts(hits: Iterable[tuple[AuthorId, Cid, float]]) -> list[RankedExpert]:
     return sorted(ranked_experts, key=lambda expert: (-expert.score, expert.author))
 
 
-def find_full_matches(coverages: Sequence[Coverage], *, by_meaning: bool) -> list[bool]:
-    """Tell for each match whether it has all the words together, or else nearly as many as any has.
-
-    With a search `by_meaning`, a match with fewer words may well be the better one, so only all will do.
-    """
-    if by_meaning or any(coverage.has_all for coverage in coverages):
+def find_full_matches(coverages: Sequence[Coverage], *, needs_all: bool) -> list[bool]:
+    """Tell for each match whether it has all the words together, or else nearly as many as any has."""
+    if needs_all or any(coverage.has_all for coverage in coverages):
         return [coverage.has_all for coverage in coverages]
     min_share = _FULL_MATCH_SHARE * max((coverage.share for coverage in coverages), default=0.0)
     return [coverage.has_most and coverage.share >= min_share for coverage in coverages]

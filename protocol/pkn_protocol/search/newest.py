@@ -22,6 +22,7 @@ def good_hits(hits: Sequence[Hit]) -> list[Hit]:
         for hit in hits
         if len(hit.missing_words) <= len(best.missing_words)
         and not hit.weak
+        and (bool(best.scattered or best.missing_words) or not hit.scattered)
         and (best.by_meaning or not hit.by_meaning)
     ]
     return sorted(good, key=lambda hit: -shown_time(hit))

@@ -124,6 +124,12 @@ class Query:
         return tuple(term for term in self.terms if not term.is_stop_word)
 
     @cached_property
+    def subject_positions(self) -> tuple[int, ...]:
+        """The positions of the `content_terms`, or of all terms if there are none."""
+        subjects = set(self.content_terms or self.terms)
+        return tuple(position for position, term in enumerate(self.terms) if term in subjects)
+
+    @cached_property
     def stems(self) -> frozenset[int]:
         """The stems of all scored terms."""
         return frozenset(stem for term in self.terms for stem in term.stems)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from functools import cached_property
 from math import ceil, log1p
 from typing import TYPE_CHECKING, TypeVar
@@ -96,14 +96,10 @@ def rounded(number: int) -> int:
 
 def bm25(classes: Sequence[int | None], length: int, statistics: Statistics) -> float:
     """Score a document from each term's frequency class (0 to 3, or None)."""
-    return bm25_of(class_frequencies(classes), length, statistics)
-
-
-def class_frequencies(classes: Iterable[int | None]) -> list[float]:
-    """Return the frequency that each class stands for, and 0 for None."""
-    return [
+    frequencies = [
         0.0 if frequency_class is None else CLASS_FREQUENCY[frequency_class] for frequency_class in classes
     ]
+    return bm25_of(frequencies, length, statistics)
 
 
 def bm25_of(frequencies: Sequence[float], length: int, statistics: Statistics) -> float:

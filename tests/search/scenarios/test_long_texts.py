@@ -7,7 +7,8 @@ from tests.support.chain import link, publish, run, without_leads
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.keep_looking import keep_looking, news, wake
-from tests.support.long_texts import book, filler, import_files, jottings
+from tests.support.long_texts import book, filler, import_files, jottings, paragraphs
+from tests.support.media_files import pdf
 from tests.support.released import ReleasedNode
 
 pytestmark = pytest.mark.slow
@@ -88,20 +89,18 @@ def test_who_puts_one_full_match_above_many_partial_ones(three):
     assert experts(carla, "laptop") == ["Anna", "Bea"]
 
 
-def test_a_long_summary_is_listed_below_texts_with_most_words_together(three):
+@pytest.mark.parametrize(("gap", "times"), [(1, 2), (2, 8)], ids=["short word list", "long word list"])
+def test_a_long_summary_is_listed_below_texts_with_most_words_together(three, gap, times):
     anna, carla, bea = three
     import_files(anna, {**jottings(*MENTIONS), "journeys.md": JOURNEYS})
     publish(bea, HANDBOOK)
-    publish(bea, book("Offers", *[f"{word} " * 8 for word in REFUND.split()], gap=2))
+    publish(bea, book("Offers", *[f"{word} " * times for word in REFUND.split()], gap=gap))
     settle(10)
     bea.stop()
     carla.stop()
     settle()
-    assert [(hit["title"], hit["scattered"]) for hit in anna.query(REFUND)] == [
-        ("Journeys", False),
-        ("Offers", None),
-    ]
-    assert "Handbook" in anna.titles(PUMP)
+    assert anna.titles(REFUND) == ["Journeys", "Offers"]
+    assert ("Handbook", None) in [(hit["title"], hit["scattered"]) for hit in anna.query(PUMP)]
 
 
 @pytest.mark.parametrize("way", ["friend", "lead", "late answer"])
@@ -119,6 +118,29 @@ def test_keep_looking_announces_a_book_only_if_it_has_the_words_together(three, 
         wake(carla, bea, anna)
     settle(30)
     assert news(anna) == ["Handbook"]
+
+
+def test_keep_looking_fetches_a_leads_document_to_judge_it(three):
+    anna, _, bea = three
+    keep_looking(anna, REFUND)
+    keep_looking(anna, PUMP)
+    pages = paragraphs(*REFUND.split(), "The pump has a filter. Clean it each month.", gap=3)
+    manual = pdf(*(page.replace(". ", ".\n") for page in pages), title="House manual")
+    import_files(bea, {"manual.pdf": manual}, "public")
+    settle(30)
+    assert news(anna) == ["House manual"]
+
+
+def test_a_book_is_found_by_a_word_inside_a_compound(anna):
+    prose = "Der Korb steht neben der Leiter, und die Lampe ist auf dem Tisch.\n\n"
+    notes = {
+        f"{n}.md": f"# Zettel {n}\n\n{prose}Die Dichtung Nummer {n} ist im Fach {n * 7}." for n in range(25)
+    }
+    manual = f"# Anleitung\n\n{prose * 300}Die Wasserpumpe hat eine Dichtung.\n\n{prose * 300}"
+    import_files(anna, {**notes, **jottings("Nothing.", each=40), "anleitung.md": manual})
+    settle()
+    [first, *_] = anna.query("Dichtung Pumpe")
+    assert (first["title"], first["missing_words"]) == ("Anleitung", [])
 
 
 def test_a_holder_of_two_books_is_not_buried_by_the_askers_short_notes(three):

@@ -59,7 +59,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import is_complete, put_payloads
-from pknd.storage.store.news.ongoing_searches import is_text_wanted
+from pknd.storage.store.news.ongoing_searches import ResultState, has_result
 from pknd.storage.store.news.unread import report_text_arrived
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import get_wire_record
@@ -82,6 +82,8 @@ _RECORD_TIMEOUT_SECONDS = 1.0
 """Timeout for each hop of a relayed request for records."""
 _NEXT_TEXT_SECONDS = 5.0
 """Time to wait for the text of a copy's next version. The go-between goes on fetching it afterwards."""
+_MAX_UNDECIDED_BYTES = 8 * 1024 * 1024
+"""Size of the largest book or document that is fetched to judge a late result. A search has at most ten."""
 _MAX_RESERVED_TEXT_BYTES = 256 * 1024
 """Size of the longest text that is fetched for a late result, which the user may never open."""
 _PASSING_FAILURES = ("away", "limit", "room", "slow")
@@ -246,12 +248,19 @@ class Copies:
             )
             await self._env.store.write(reserve)
 
-    async def fetch_short_text(self, item: Cid) -> None:
-        """Fetch an item's text if it is short, from the peers that are connected. The item stays unopened."""
+    async def fetch_result_text(self, item: Cid) -> None:
+        """Fetch a late result's text from the connected peers, if it is short or needed to judge the result.
+
+        The item stays unopened.
+        """
         store = self._env.store
         version = await store.read(partial(current_version, item=item))
-        payload = body_of(version.record).payload if version and has_text(version.record) else None
-        if version is None or payload is None or payload.size > _MAX_RESERVED_TEXT_BYTES:
+        payload = body_of(version.record).payload if version else None
+        if version is None or payload is None:
+            return
+        is_short_text = has_text(version.record) and payload.size <= _MAX_RESERVED_TEXT_BYTES
+        is_undecided = await store.read(partial(has_result, item=item, states={ResultState.UNDECIDED}))
+        if not (is_short_text or (is_undecided and payload.size <= _MAX_UNDECIDED_BYTES)):
             return
         if await store.read(lambda db: is_complete(db, version.rowid)):
             return
@@ -438,8 +447,9 @@ class Copies:
         is_awaited = copy is not None and copy.awaited
         was_readable = had_content and (copy is None or copy.opened)
         await self.refresh_copy(item)
-        if not was_readable and await store.read(partial(is_text_wanted, item=item)):
-            await self.fetch_short_text(item)
+        wanting_text = {ResultState.REPORTED, ResultState.UNDECIDED}
+        if not was_readable and await store.read(partial(has_result, item=item, states=wanting_text)):
+            await self.fetch_result_text(item)
         version = await self._fetch_current_contents(item) if is_awaited or was_readable else None
         if is_awaited and version:
             await store.write(partial(_end_waiting, version=version, is_news=not had_content))

@@ -111,6 +111,7 @@ class LateResults:
     async def run(self) -> None:
         """Fetch the short texts of good results, and then report them. A missing text delays news briefly."""
         store = self._env.store
+        tried = set[tuple[int, Cid]]()
         while True:
             async with self.lock:
                 unreported = await store.read(partial(_list_results, wanted=ResultState.FETCHING))
@@ -119,11 +120,13 @@ class LateResults:
             if unreported:
                 await store.write(partial(_report_results, results=unreported))
             # The index reads each text that arrives, which brings its result back to `admit`.
-            await self._fetch_texts(undecided)
+            # A failed fetch is repeated when the copy is confirmed.
+            await self._fetch_texts([result for result in undecided if result not in tried])
+            tried = set(undecided)
             await self._wakeup.wait()
 
     async def _fetch_texts(self, results: Sequence[tuple[int, Cid]]) -> None:
-        await asyncio.gather(*map(self._copies.fetch_short_text, {item for _, item in results}))
+        await asyncio.gather(*map(self._copies.fetch_result_text, {item for _, item in results}))
 
 
 def _first_state(result: RankedResult) -> ResultState:

@@ -195,8 +195,9 @@ class ExpertSearch:
         item_filter = replace(item_filter, private=request.private)
         result = matcher.match(parsed_query, item_filter, MAX_RANKED_MATCHES, embedding=embedding)
         # An open question has all the words of its subject, and counts for nobody.
-        counted_hits = [hit for hit in result.hits if _credit_version(db, hit.stored, view, hit.rank)]
-        hits = weigh_as_evidence(db, result.scoring, counted_hits)
+        hits = [hit for hit in result.hits if _credit_version(db, hit.stored, view, hit.rank)]
+        scoring = result.scoring
+        full_answers = []
         solution_docs = self._solution_documents(db)
         if solution_docs and item_filter.kind in (None, "question"):
             # Comments count for nobody, except for the answers that solved a question.
@@ -204,8 +205,12 @@ class ExpertSearch:
             result = matcher.match(parsed_query, question_filter, MAX_RANKED_MATCHES, in_comments=True)
             for hit in result.hits:
                 comments = result.comments.get(hit.stored.record.item_id, ())
-                if any(comment.rowid in solution_docs for comment in comments):
+                answers = [comment for comment in comments if comment.rowid in solution_docs]
+                if any(answer.has_all_words for answer in answers):
+                    full_answers.append(hit)
+                elif answers:
                     hits.append(hit)
+        hits = weigh_as_evidence(db, scoring, hits, full_answers)
         return _credit_hits(db, hits, view), parsed_query.corrections
 
     def _match_leads(

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Container, Mapping, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from pkn_protocol.caches import word_cache
@@ -20,7 +21,6 @@ from pkn_protocol.search.best_part import (
     MAX_TERMS,
     Coverage,
     Part,
-    average_part,
     find_best_part,
     judge_coverage,
     outsized_length,
@@ -28,7 +28,6 @@ from pkn_protocol.search.best_part import (
 )
 from pkn_protocol.search.bookmarks import has_page, page_words
 from pkn_protocol.search.documents import (
-    best_class,
     item_stems,
     length_of,
     terms_of,
@@ -38,10 +37,11 @@ from pkn_protocol.search.documents import (
 from pkn_protocol.search.folders import folder_stems
 from pkn_protocol.search.names import Name, names_of
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.scoring import Statistics, class_frequencies
+from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.sketch import stated_length
 from pkn_protocol.text.term_vector import TermVector, term_vector
 from pkn_protocol.text.whole import whole_stems
+from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.compound_parts import IN_COMPOUND_SCORE_FACTOR
 from pknd.finding.search.matching.compounds import SplitCompound
 from pknd.finding.search.matching.full_texts import MAX_ANALYSED_TEXT_BYTES, MAX_SCANNED_STEMS, indexed_vector
@@ -51,6 +51,7 @@ from pknd.storage.store.records.lookup import StoredRecord
 
 _SHEET_TYPE_ENDINGS = ("/csv", "/tab-separated-values", ".sheet", ".spreadsheet")
 _MAX_HEADER_CHARS = 400
+_COMPUTED_VECTORS = Memo(8 * MAX_ANALYSED_TEXT_BYTES)
 
 
 class Finding(NamedTuple):
@@ -59,6 +60,10 @@ class Finding(NamedTuple):
     coverage: Coverage
     part: Part | None = None
     part_score: float = 0.0
+    is_in_compound: bool = False
+    """Whether the part has a word only inside a longer one."""
+    visible: Coverage | None = None
+    """For the summary of an outsized text, the coverage that its names, excerpt or passage show."""
 
 
 class HolderReport(NamedTuple):
@@ -66,10 +71,6 @@ class HolderReport(NamedTuple):
 
     part: Part | None
     passage: str
-
-    @property
-    def term_count(self) -> int:
-        return len(self.part.terms) if self.part else 0
 
 
 class CoverageCheck:
@@ -99,12 +100,14 @@ class CoverageCheck:
         self.received_query = query
         """The query for hits that are not stored here, which may be in further languages."""
 
-    def add_report(self, cid: Cid, report: HolderReport) -> None:
-        """Note a report, unless an earlier one has seen more. No peer may hide what another has found."""
-        earlier = self._reports.get(cid)
-        if earlier is None or report.term_count > earlier.term_count:
+    def swap_report(self, cid: Cid, report: HolderReport | None) -> HolderReport | None:
+        """Replace or remove the report on an item, and return the earlier one."""
+        earlier = self._reports.pop(cid, None)
+        if report is not None:
             self._reports[cid] = report
+        if report != earlier:
             self._findings.pop(cid, None)
+        return earlier
 
     def has_report(self, cid: Cid) -> bool:
         return cid in self._reports
@@ -121,7 +124,13 @@ class CoverageCheck:
         return stated_length(item.sketch) > self._outsized_length
 
     def is_scattered(self, db: sqlite3.Connection, stored: StoredRecord) -> bool | None:
-        return self.may_be_outsized(stored) and self.of(db, stored).is_scattered
+        """Tell whether an item is long, and no part has all the words. None if that is unknown."""
+        if not self.may_be_outsized(stored):
+            return False
+        coverage = self.of(db, stored)
+        if coverage.has_all or not coverage.is_long:
+            return False
+        return coverage.is_known or None
 
     def of(self, db: sqlite3.Connection, stored: StoredRecord) -> Coverage:
         return self.examine(db, stored).coverage
@@ -149,7 +158,8 @@ class CoverageCheck:
         if text is None or isinstance(text, PartialText):
             return None
         self._chars_left -= len(text)
-        return term_vector(item_stems(body_of(stored.record), text))
+        slot: Slot[TermVector] = _COMPUTED_VECTORS.slot(stored.record.id, stamp=hash(text))
+        return slot.value or slot.store(term_vector(item_stems(body_of(stored.record), text)), len(text))
 
     def _examine_text(
         self, db: sqlite3.Connection, stored: StoredRecord, vector: TermVector, names: Mapping[int, int]
@@ -169,7 +179,7 @@ class CoverageCheck:
         widened = self._scan(vector, self._widened_query, names, everywhere)
         part_score = max(finding.part_score, IN_COMPOUND_SCORE_FACTOR * widened.part_score)
         return (
-            widened._replace(part_score=part_score)
+            widened._replace(part_score=part_score, is_in_compound=True)
             if widened.coverage.share > finding.coverage.share
             else finding
         )
@@ -205,17 +215,19 @@ class CoverageCheck:
             terms_among(query, (*names, *whole_stems(text, analysed_as(item))))
             for text in (passage, "" if is_doubted else item.excerpt)
         )
-        coverage = judge_coverage(
+        judge = partial(
+            judge_coverage,
             query,
             self._statistics,
-            length=terms.length,
             anywhere=terms_among(query, terms.classes),
             in_part=part.terms if part else max(visible_parts, key=len),
             is_best_part=part is not None,
         )
-        if part is None and self._outsized_length < terms.length <= LONG_TEXT_STEMS:
-            classes = (best_class(term, terms.classes) for term in query.terms)
-            part = average_part(class_frequencies(classes), terms.length)
+        coverage = judge(length=terms.length)
+        if part is None and terms.length > self._outsized_length:
+            # Among very short items, even a list of a few hundred words must not rank as if it were one part.
+            visible = judge(length=LONG_TEXT_STEMS + 1)
+            return Finding(coverage, visible=visible if visible.is_long else None)
         return self._with_part(coverage, part, names)
 
     def _with_part(self, coverage: Coverage, part: Part | None, names: Mapping[int, int]) -> Finding:

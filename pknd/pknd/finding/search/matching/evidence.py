@@ -12,10 +12,15 @@ from pknd.finding.search.matching.ranking_context import Scoring
 from pknd.finding.search.matching.signals import BestPart
 
 
-def weigh_as_evidence(db: sqlite3.Connection, scoring: Scoring, hits: Sequence[LocalHit]) -> list[LocalHit]:
-    """Lower the partial matches below the full ones, and drop the long texts whose words are scattered."""
+def weigh_as_evidence(
+    db: sqlite3.Connection, scoring: Scoring, hits: Sequence[LocalHit], full_answers: Sequence[LocalHit] = ()
+) -> list[LocalHit]:
+    """Lower the partial matches below the full ones, and drop the long texts whose words are scattered.
+
+    `full_answers` are further hits: solved questions whose answers have all the words.
+    """
     if len(scoring.query.terms) < 2:
-        return list(hits)
+        return [*hits, *full_answers]
     by_meaning = scoring.embedding is not None
     evidence = []
     for hit in hits:
@@ -25,7 +30,11 @@ def weigh_as_evidence(db: sqlite3.Connection, scoring: Scoring, hits: Sequence[L
         elif by_meaning or not coverage.is_scattered:
             evidence.append(_scored_whole(hit))
     coverages = [scoring.coverage.of(db, hit.stored) for hit in evidence]
-    judged = [*zip(evidence, find_full_matches(coverages, by_meaning=by_meaning), strict=True)]
+    # In a search by meaning, a match with fewer words may well be the better one.
+    judged = [
+        *zip(evidence, find_full_matches(coverages, needs_all=by_meaning or bool(full_answers)), strict=True)
+    ]
+    judged += [(hit, True) for hit in full_answers]
     # A passer-by stays behind all known people, whatever he has written.
     full_scores = [
         hit.rank.score for hit, is_full in judged if is_full and hit.rank.claim == 1.0 and hit.rank.score

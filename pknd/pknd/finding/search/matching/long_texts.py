@@ -15,11 +15,11 @@ from itertools import islice
 from math import inf
 
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.search.best_part import MAX_TERMS, outsized_length
+from pkn_protocol.search.best_part import MAX_TERMS, Coverage, outsized_length
 from pknd.finding.search.matching.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.ranking_context import IndexSearch, Scoring
-from pknd.storage.store.index.scores import LongMatch
+from pknd.storage.store.index.scores import LongMatch, RankedMatches
 from pknd.storage.store.index.term_vectors import documents_with_vectors
 
 _MIN_CANDIDATES = 10
@@ -53,18 +53,23 @@ def score_without_scattered(db: sqlite3.Connection, scoring: Scoring, hit: Local
 def find_buried_hits(search: IndexSearch, hits: Sequence[LocalHit]) -> list[LocalHit]:
     """Find the long texts that their length has kept out of `hits`, scored by their best parts."""
     scoring = search.scoring
-    if len(hits) < search.limit or len(scoring.query.terms) > MAX_TERMS:
+    widened_query = scoring.parsed_query.widened_query
+    is_full = len(hits) >= search.limit
+    if not (is_full or widened_query) or len(scoring.query.terms) > MAX_TERMS:
         return []
     best_hits = nlargest(search.limit, hits, key=lambda hit: hit.rank.score)
-    min_score = best_hits[-1].rank.score
+    min_score = best_hits[-1].rank.score if is_full else 0.0
+    all_matches = search.matches
+    if widened_query:
+        all_matches = RankedMatches(search.db, widened_query, scoring.statistics, search.index)
     known_docs = {hit.stored.rowid for hit in hits}
-    long_matches = search.matches.long_matches(outsized_length(scoring.statistics), min_score)
+    long_matches = all_matches.long_matches(outsized_length(scoring.statistics), min_score)
     matches = [match for match in long_matches if match.doc not in known_docs]
     if not matches:
         return []
     docs_with_text = documents_with_vectors(search.db, [match.doc for match in matches])
     texts = [match for match in matches if match.doc in docs_with_text]
-    summaries = [match for match in matches if match.doc not in docs_with_text]
+    summaries = [match for match in matches if match.has_all and match.doc not in docs_with_text]
     count = max(_MIN_CANDIDATES, search.limit // 2)
     candidates = _load_candidates(search, texts, count)
     known_docs.update(hit.stored.rowid for hit in candidates)
@@ -73,6 +78,15 @@ def find_buried_hits(search: IndexSearch, hits: Sequence[LocalHit]) -> list[Loca
         candidates += _load_candidates(search, further_texts, _MAX_CANDIDATES)
     candidates += _load_candidates(search, summaries, count)
     return _score_candidates(search, candidates, min_score)
+
+
+def documents_with_compound_parts(search: IndexSearch, hits: Iterable[LocalHit]) -> set[int]:
+    """Return the hits whose best part has a word only inside a longer one."""
+    if not search.scoring.parsed_query.widened_query:
+        return set()
+    check = search.scoring.coverage
+    outsized = (hit.stored for hit in hits if check.may_be_outsized(hit.stored))
+    return {stored.rowid for stored in outsized if check.examine(search.db, stored).is_in_compound}
 
 
 def _load_candidates(search: IndexSearch, matches: Sequence[LongMatch], count: int) -> list[LocalHit]:
@@ -93,12 +107,13 @@ def _score_candidates(
 ) -> list[LocalHit]:
     """Keep the candidates whose best part reaches `min_score`, and the summaries with all the words."""
     scoring = search.scoring
-    collision_check = CollisionCheck(scoring.query)
+    collision_check = CollisionCheck(scoring.parsed_query.widened_query or scoring.query)
     hits = []
     for candidate in candidates:
         doc = candidate.stored.rowid
-        coverage, _, part_score = scoring.coverage.examine(search.db, candidate.stored)
-        if not coverage.is_known and coverage.share_anywhere == 1.0:
+        finding = scoring.coverage.examine(search.db, candidate.stored)
+        part_score = finding.part_score
+        if finding.visible and finding.visible.share_anywhere == 1.0:
             hits.append(candidate.with_score(search.matches.scores_of([doc])[doc]))
         elif part_score > min_score and collision_check.is_real_match(
             search.db, candidate.stored, scoring.text_of
@@ -117,34 +132,38 @@ def place_long_summaries(
     check = scoring.coverage
     hits = sorted((_with_factor(hit, 1.0) for hit in hits), key=lambda hit: -hit.rank.score)
     summaries = [
-        (position, hit)
+        (position, hit, visible)
         for position, hit in enumerate(hits)
-        if hit.rank.score and check.may_be_outsized(hit.stored) and not check.of(db, hit.stored).is_known
+        if hit.rank.score and (visible := _visible_coverage(db, scoring, hit))
     ]
     if not summaries:
         return hits
     total_weight = sum(scoring.statistics.weights())
     unproven = []
-    for position, hit in summaries:
-        coverage = check.of(db, hit.stored)
+    for position, hit, coverage in summaries:
         if coverage.has_most:
             hits[position] = _with_factor(hit, max(1.0, coverage.share * total_weight / hit.rank.text))
         else:
-            unproven.append((position, hit))
+            unproven.append((position, hit, coverage))
     ceiling = _lowest_score_with_most_words(db, scoring, hits)
     raised_counts = Counter[AuthorId]()
-    for position, hit in unproven:
+    for position, hit, coverage in unproven:
         record = hit.stored.record
         factor = 1.0
-        if check.of(db, hit.stored).is_undecided and raised_counts[record.author] < _MAX_LISTED_PER_AUTHOR:
+        if coverage.is_undecided and raised_counts[record.author] < _MAX_LISTED_PER_AUTHOR:
             raised_counts[record.author] += 1
             factor = max(1.0, 1 + _LISTED_RELEVANCE * (total_weight / hit.rank.text - 1))
         factor = _squeezed(factor, ceiling / hit.rank.score)
         # A word in the title or excerpt shows the subject. A holder or a model may have seen more, too.
-        is_on_subject = check.of(db, hit.stored).share > 0
+        is_on_subject = coverage.share > 0 or not check.of(db, hit.stored).is_long
         has_other_evidence = is_on_subject or check.has_report(record.id) or scoring.embedding is not None
         hits[position] = _with_factor(hit, max(factor, 1.0) if has_other_evidence else factor)
     return hits
+
+
+def _visible_coverage(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> Coverage | None:
+    check = scoring.coverage
+    return check.examine(db, hit.stored).visible if check.may_be_outsized(hit.stored) else None
 
 
 def _lowest_score_with_most_words(
@@ -152,7 +171,10 @@ def _lowest_score_with_most_words(
 ) -> float:
     for hit in sorted(hits, key=lambda hit: hit.rank.score):
         # A passer-by must not drag a friend's summary down with it.
-        if hit.rank.score and hit.rank.claim == 1.0 and scoring.coverage.of(db, hit.stored).has_most:
+        if not hit.rank.score or hit.rank.claim < 1.0:
+            continue
+        finding = scoring.coverage.examine(db, hit.stored)
+        if (finding.visible or finding.coverage).has_most:
             return hit.rank.score
     return inf
 

@@ -20,6 +20,7 @@ from pknd.finding.search.matching.compounds import add_split_compound_hits
 from pknd.finding.search.matching.full_texts import rescore_by_full_texts
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.long_texts import (
+    documents_with_compound_parts,
     find_buried_hits,
     place_long_summaries,
     score_by_best_part,
@@ -153,7 +154,9 @@ class BestPart(Signal):
         if not search.rescore:
             return hits
         hits = super().rank(search, hits)
-        return hits + find_buried_hits(search, hits)
+        hits += find_buried_hits(search, hits)
+        search.compound_docs |= documents_with_compound_parts(search, hits)
+        return hits
 
 
 class Compounds(Signal):

@@ -175,20 +175,29 @@ class _AnswerRanker:
             if self._was_searched_locally(stored):
                 self._state.locally_searched.add(cid)
             claim = self._claimed_score_if_usable(hit)
-            if claim:
-                self._add_holder_report(hit, claim)
-            match = self._improve_rank(stored, claim)
+            match = self._rank_claim(hit, stored, claim) if claim else self._improve_rank(stored, None)
             if match is not None:
                 matches[cid] = match
         return matches
 
-    def _add_holder_report(self, hit: PeerHit, claim: HitDetail) -> None:
-        """Note what a peer says of a text. A peer with only the summary quotes the excerpt, or nothing."""
-        state = self._state
-        part = Part.from_wire(claim.part, state.query, state.sent_query)
+    def _rank_claim(self, hit: PeerHit, stored: StoredRecord, claim: HitDetail) -> LocalHit | None:
+        """Rank a hit by a claim. The peer's report on the text stays if the claim wins."""
+        record = hit.record
+        coverage = self._state.scoring.coverage
+        earlier_report = coverage.swap_report(record.id, self._report_in(hit, claim))
+        match = self._improve_rank(stored, claim)
+        # A report on a known person's item would count by the trust in her, and not in the peer.
+        may_speak_for_author = record.author == self._peer or record.author not in self._view.search_distances
+        if match is None and (earlier_report or not may_speak_for_author):
+            coverage.swap_report(record.id, earlier_report)
+        return match
+
+    def _report_in(self, hit: PeerHit, claim: HitDetail) -> HolderReport | None:
+        """Return what a peer says of a text. A peer with only the summary quotes the excerpt, or nothing."""
+        part = Part.from_wire(claim.part, self._state.query, self._state.sent_query)
         passage = hit.passage.text if hit.passage else ""
-        if part or passage.strip("… ") not in body_of(hit.record).excerpt:
-            state.scoring.coverage.add_report(hit.record.id, HolderReport(part, passage))
+        has_text = part is not None or passage.strip("… ") not in body_of(hit.record).excerpt
+        return HolderReport(part, passage) if has_text else None
 
     def _was_searched_locally(self, stored: StoredRecord) -> bool:
         """Tell whether the local search has seen an item's text, so that a peer's score adds nothing."""

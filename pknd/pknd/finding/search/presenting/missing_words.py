@@ -10,7 +10,7 @@ from contextlib import suppress
 from pkn_protocol.control.query import MAX_FOUND_COMMENTS, FoundComment
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.believed import analysed_as, counted_sketch
+from pkn_protocol.search.believed import analysed_as, counted_sketch, is_text
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.comments import comment_terms
 from pkn_protocol.search.folders import folder_stems
@@ -21,8 +21,9 @@ from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.normal import normal_form
 from pkn_protocol.text.sketch import MAX_STEMS, BadSketch, decode_sketch
 from pkn_protocol.text.whole import whole_stems
-from pknd.finding.search.matching.texts import PartialText
+from pknd.finding.search.matching.texts import PartialText, TextPrefix
 from pknd.finding.search.query_state import QueryState
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.storage.store.index.term_vectors import vector_of
 from pknd.storage.store.records.lookup import StoredRecord
 
@@ -94,7 +95,15 @@ def _stems_in_text(
 ) -> Collection[int] | None:
     """Return the query's stems that an item's text has, or None unless the index has read all of it."""
     text = state.text_of(db, stored) if stored.rowid else None
-    if not text or isinstance(text, PartialText):
+    payload = body_of(stored.record).payload
+    # A query reads only the start of a large text, but the index has read on.
+    is_indexed_whole = (
+        isinstance(text, TextPrefix)
+        and payload is not None
+        and is_text(payload)
+        and payload.size <= MAX_ANALYSED_BYTES
+    )
+    if not text or (isinstance(text, PartialText) and not is_indexed_whole):
         return None
     vector = vector_of(db, stored)
     return None if vector is None else set(vector.find(query.stems)[1])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import asdict
 from enum import StrEnum
 from typing import NamedTuple
@@ -208,10 +208,10 @@ def report_result(db: sqlite3.Connection, number: int, item: Cid) -> None:
         db.execute("INSERT INTO ongoing_news (search, item) VALUES (?, ?)", (number, item))
 
 
-def is_text_wanted(db: sqlite3.Connection, item: Cid) -> bool:
-    """Tell whether a search has reported an item, or needs the item's text to judge it."""
-    query = "SELECT 1 FROM ongoing_result WHERE item = ? AND state IN (?, ?)"
-    return db.execute(query, (item, ResultState.REPORTED, ResultState.UNDECIDED)).fetchone() is not None
+def has_result(db: sqlite3.Connection, item: Cid, states: Container[ResultState]) -> bool:
+    """Tell whether any search has an item as a result in one of the `states`."""
+    rows = db.execute("SELECT state FROM ongoing_result WHERE item = ?", (item,)).fetchall()
+    return any(ResultState(state) in states for (state,) in rows)
 
 
 def unread_of(db: sqlite3.Connection, number: int) -> dict[Cid | None, int]:
