@@ -108,7 +108,9 @@ class Meeting:
             }
             lines = [line for writer, line in self._life.story.logged if writer is computer]
             in_log = dict.fromkeys(self._ledger.find(lines), "the log")
-            for word, place in (in_log | on_disk | view.mentioned).items():
+            heard = self._life.wire.take_words(computer)
+            on_wire = {words[text]: "a message from a peer" for text in heard if text in words}
+            for word, place in (on_wire | in_log | on_disk | view.mentioned).items():
                 if not self._ledger.may_hold(computer, word):
                     yield f"leak: {computer} has {word.text}", f"in {place}; it is for {word.groups}"
         for text, path in markers_on_disk(self._life.world.network.drive).items():

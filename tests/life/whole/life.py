@@ -15,6 +15,7 @@ from tests.life.whole.computer import PATIENT_MS, Computer, Refused
 from tests.life.whole.ledger import PUBLIC, Group, Ledger, Role, Word, friends_of, only, team
 from tests.life.whole.story import Story
 from tests.life.whole.view import audience_of, shown_text, whole_text
+from tests.life.whole.wire import Wire
 from tests.life.whole.world import World
 from tests.life.wiki.tabs import Tab
 
@@ -49,6 +50,7 @@ class Life:
         self.chance = random.Random(seed)
         self.world = World(folder)
         self.ledger = Ledger()
+        self.wire = Wire()
         self.story = Story(str(folder), self.world.people)
         self.requests: set[tuple[str, str]] = set()
         """The method and path of each request that an act has sent with success."""

@@ -50,6 +50,7 @@ def living(folder: Path, seed: int) -> Iterator[Life]:
     logging.getLogger().addHandler(life.story)
     try:
         with (
+            life.wire.tapped(),
             patch("pknd.faces.web.face.Renderer", _renderer),
             patch.object(ReaderPool, "read", _read_in_loop),
             patch.object(Items, "_find_similar_items", _find_nothing_similar),

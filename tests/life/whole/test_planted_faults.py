@@ -1,19 +1,24 @@
-"""Each of three faults is planted in the daemon, and a meeting has to find it."""
+"""Each fault is planted in the daemon, and a meeting has to find it."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from pknd.library.deleting.kept_words import ErasedWorkSaver
 from pknd.storage.store.engine.erasure import Eraser
+from tests.life.whole import crossings
 from tests.life.whole.acts.deleting import erase_item
+from tests.life.whole.acts.writing import publish_for
 from tests.life.whole.checks import meet
+from tests.life.whole.computer import PATIENT_QUERY
 from tests.life.whole.ledger import Role, team
 from tests.life.whole.life import Life
 from tests.life.whole.living import living
+from tests.support.inside_node import settle
 
 pytestmark = pytest.mark.slow
 
@@ -68,3 +73,26 @@ def test_traces_of_an_erasure_are_found_on_disk(tmp_path: Path, monkeypatch: pyt
         line, _ = write_page(life)
         erase_page(life)
     assert list(life.story.findings) == [f"remains: Bea has the erased {line}"]
+
+
+def test_a_private_passage_in_an_answer_is_a_leak(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with living(tmp_path, seed=1) as life:
+        bea = life.world.computers["Bea"]
+        monkeypatch.setattr(
+            bea.inside.daemon.finding._responder, "_sync", SimpleNamespace(may_see=lambda *_: True)
+        )
+        publish_for(life, bea, life.audience(bea, "private"))
+        settle()
+        life.send(life.world.computers["Carla"], "POST", "query", query="pump inside", **PATIENT_QUERY)
+        meet(life, patience=())
+    assert life.story.findings
+    assert all("in a message from a peer" in finding for finding in life.story.findings.values())
+
+
+def test_a_draft_that_goes_with_its_page_is_a_loss(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with living(tmp_path, seed=1) as life:
+        drafts = life.world.computers["Carla"].inside.daemon.library.drafts
+        monkeypatch.setattr(drafts, "keep_own_words", lambda draft, _: drafts.delete_while_locked(draft))
+        crossings.cross(life, crossings.erase, online=[crossings.draft])
+    [finding] = life.story.findings
+    assert finding.startswith("loss: Carla cannot reach")

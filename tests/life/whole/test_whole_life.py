@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.life.common import long_seeds
+from tests.life.whole.crossings import comment, cross, draft, edit, erase, move, removal, retract, suggestion
 from tests.life.whole.living import living, tour, wander
 from tests.life.whole.routes import EXEMPT, routes_of, writing_routes
 
@@ -26,6 +27,13 @@ def test_a_short_life_takes_every_act_and_every_writing_route(tmp_path: Path) ->
     assert writing_routes() - routes_of(life.requests) == set(EXEMPT), (
         "add an act, or an exemption with its reason"
     )
+
+
+def test_unfinished_work_outlasts_each_ending(tmp_path: Path) -> None:
+    with living(tmp_path, seed=1) as life:
+        for ending in (erase, move, retract, removal):
+            cross(life, ending, online=(draft, comment, suggestion), offline=(edit, comment, suggestion))
+    assert list(life.story.findings) == []
 
 
 @pytest.mark.long

@@ -61,7 +61,11 @@ def open_editor(life: Life, at: Computer) -> None:
     item = life.pick_item(
         at, lambda item: item["kind"] == "page" or (item["kind"] == "note" and is_by(at)(item))
     )
-    _type(life, at, _open(life, at, f"/items/{item['item']}/edit?draft=new"))
+    begin_draft(life, at, item["item"])
+
+
+def begin_draft(life: Life, at: Computer, item: str) -> None:
+    _type(life, at, _open(life, at, f"/items/{item}/edit?draft=new"))
 
 
 @act(1)
