@@ -11,6 +11,7 @@ NPM_STAMP := node_modules/.package-lock.json
 WORKERS ?= $(if $(filter 1,$(PKN_JITTER)),6,3)
 PYTEST := $(BIN)/python -m pytest
 IN_PARALLEL := -n $(WORKERS) --dist worksteal
+CPU_TIMES = --cpu-times=build/cpu-times/$@.tsv
 # Otherwise each worker of each run rewrites the asserts of all tests, which doubles the time to collect them.
 unexport PYTHONDONTWRITEBYTECODE
 # uv and npm fail where they cannot write their caches.
@@ -65,7 +66,7 @@ test: bytecode
 	$(PYTEST) $(IN_PARALLEL) -m "not slow and not long" $(ARGS)
 
 test-slow: bytecode $(SITE_STAMP)
-	$(PYTEST) $(IN_PARALLEL) -m "slow and not long"
+	$(PYTEST) $(IN_PARALLEL) -m "slow and not long" $(CPU_TIMES)
 
 test-all:
 	$(MAKE) --keep-going --jobs=1 test test-slow
@@ -75,7 +76,7 @@ test-long:
 	$(MAKE) --keep-going --jobs=1 $(LONG_STAGES)
 
 test-long-sizes: bytecode
-	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m "long and not hypothesis and not timed" $(addprefix --ignore=,$(ALONE) tests/packaging tests/windows)
+	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m "long and not hypothesis and not timed" $(CPU_TIMES) $(addprefix --ignore=,$(ALONE) tests/packaging tests/windows)
 
 test-long-alone: bytecode
 	PKN_NO_FORKS=1 $(PYTEST) --timeout=1800 -m timed

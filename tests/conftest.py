@@ -19,6 +19,7 @@ from hypothesis import HealthCheck, settings
 
 from pkn_protocol.control.references import PAGE_PORT
 from tests.support import compiled_templates, one_core, settling, stand_in_tor
+from tests.support.cpu_times import CpuTimes
 from tests.support.forking import ForkingPopen, Forks
 from tests.support.leftovers import end_daemons
 from tests.support.needs import require
@@ -71,6 +72,8 @@ def pytest_configure(config: pytest.Config) -> None:
     os.environ[f"GIT_CONFIG_VALUE_{setting_count}"] = str(REPOSITORY / "tests" / "no-such-file")
     os.environ["GIT_CONFIG_COUNT"] = str(setting_count + 1)
     _put_stand_in_tor_first(config)
+    if file := config.getoption("--cpu-times"):
+        config.pluginmanager.register(CpuTimes(Path(file)))
     # As in the daemon.
     gc.set_threshold(10_000, 20, 20)
     settling.install()
@@ -176,6 +179,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--list-skipped", metavar="FILE", help="write the ids of the skipped tests to a file")
+    parser.addoption("--cpu-times", metavar="FILE", help="write each test's CPU time to a file")
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
