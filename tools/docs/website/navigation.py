@@ -1,4 +1,4 @@
-"""The site's navigation: README's table under "Manual", with the tables of SPEC.md below that page."""
+"""The site's navigation: README's table under "Manual", with the tables of each index below that page."""
 
 from __future__ import annotations
 
@@ -10,7 +10,8 @@ from markdown_it.token import Token
 
 from tools.docs.website.pages import START_PAGE, Page
 
-SPECIFICATION = "SPEC.md"
+_INDEX_TITLES = {"SPEC.md": "Contents and conventions", "docs/reference/README.md": "Contents"}
+"""The pages whose tables list further pages."""
 
 
 @dataclass(frozen=True)
@@ -45,16 +46,16 @@ def unreached_pages(pages: Mapping[str, Page]) -> Iterator[str]:
     reached = set(targets(navigation(pages)))
     for path in pages:
         if path not in reached:
-            yield f'{path}: the navigation lacks this page; add it to "Manual" in README.md, or to SPEC.md'
+            yield f'{path}: the navigation lacks this page; add it to "Manual" in README.md, or to an index'
 
 
 def _with_chapters(entry: Entry, pages: Mapping[str, Page]) -> Entry:
-    if entry.target != SPECIFICATION:
+    if entry.target not in _INDEX_TITLES:
         return entry
-    specification = pages[SPECIFICATION]
-    children = [Entry("Contents and conventions", SPECIFICATION)]
-    for header, *rows in _tables(specification.tokens):
-        chapters = [chapter for row in rows for chapter in _entries(specification, row[0])]
+    index = pages[entry.target]
+    children = [Entry(_INDEX_TITLES[entry.target], entry.target)]
+    for header, *rows in _tables(index.tokens):
+        chapters = [chapter for row in rows for chapter in _entries(index, row[0])]
         if chapters:
             children.append(Entry(header[0].content, children=chapters))
     return Entry(entry.title, children=children)

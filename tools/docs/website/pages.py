@@ -13,7 +13,7 @@ from markdown_it import MarkdownIt
 from markdown_it.token import Token
 
 START_PAGE = "README.md"
-PATTERNS = ("*.md", "docs/**/*.md", "bench/*.md", "tests/vectors/*.md")
+PATTERNS = ("*.md", "docs/**/*.md", "bench/*.md", "tests/*.md", "tests/vectors/*.md")
 ADDRESS_ATTRIBUTES = {"link_open": "href", "image": "src"}
 
 
