@@ -34,6 +34,7 @@ DEFAULT = (
 BY_NAME = (
     "releases",
     "organisations",
+    "shelves",
     "far_search",
     "asleep",
     "leads",

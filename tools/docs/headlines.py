@@ -25,17 +25,21 @@ _ASLEEP = Headline(
 _LOOKING = Headline(
     "The same after the search has kept looking for three days", "asleep", "found after three days"
 )
+_SHELF = Headline(
+    "The right text comes first, among a book, papers and short notes", "shelves", "the right text", "FTS5"
+)
 _QUERY = Headline("`pkn query` among 10,000 notes", "answers", "`pkn query`", "recollq")
 _PAGE = Headline("Showing a page again, in a wiki of 1,000 pages", "wiki", "text of 3 kB", "MediaWiki")
 _SAVING = Headline("Saving and showing a page of 18 kB", "wiki", "saving and viewing 18 kB", "MediaWiki")
 
 TABLES = {
-    "headlines": (_QUALITY, _ASLEEP, _LOOKING, _QUERY, _PAGE, _SAVING),
+    "headlines": (_QUALITY, _SHELF, _ASLEEP, _LOOKING, _QUERY, _PAGE, _SAVING),
     "finding": (
         _QUALITY,
         Headline(
             "The same while two thirds of them are off", "organisations", "cran, nDCG@10 while", "a central"
         ),
+        _SHELF,
         _ASLEEP,
         _LOOKING,
         Headline(
