@@ -324,9 +324,9 @@ class _Tools:
         return {"may_answer": [{"id": note.id, "title": note.title} for note in passing.notes]}
 
     def _query(self, request: QueryRequest) -> QueryResult:
-        """Run a query. Once private hits are removed, any other may be strong and need further passages."""
+        """Run a query, and tell the daemon if private hits will be dropped."""
         try:
-            return self._client.call(QUERY, replace(request, all_passages=not self._permissions.private))
+            return self._client.call(QUERY, replace(request, hides_private=not self._permissions.private))
         except Error as error:
             # An older daemon does not know the field.
             if error.code != "bad-request":

@@ -91,12 +91,12 @@ def test_show_keeps_its_warnings(daemon: FakeDaemon, screen: Screen) -> None:
 
 
 @pytest.mark.parametrize(
-    ("missing", "silent", "ending"),
+    ("good", "silent", "ending"),
     [
-        ((), (), ["results may be missing: Emil was not reached"]),
-        ((), ("Carla",), ["not complete: Carla did not answer; Emil was not reached"]),
+        (True, (), ["results may be missing: Emil was not reached"]),
+        (True, ("Carla",), ["not complete: Carla did not answer; Emil was not reached"]),
         (
-            ("drag",),
+            False,
             (),
             [
                 "results may be missing: Emil was not reached",
@@ -104,19 +104,18 @@ def test_show_keeps_its_warnings(daemon: FakeDaemon, screen: Screen) -> None:
             ],
         ),
         (
-            ("drag",),
+            False,
             ("Carla",),
             ["not complete: Carla did not answer; Emil was not reached; --timeout 20 waits longer"],
         ),
     ],
 )
 def test_query_gives_every_warning_and_one_advice_unless_a_result_is_good(
-    missing: tuple[str, ...], silent: tuple[str, ...], ending: list[str], daemon: FakeDaemon, screen: Screen
+    good: bool, silent: tuple[str, ...], ending: list[str], daemon: FakeDaemon, screen: Screen
 ) -> None:
     hit = replace(HIT, trust=Trust.TRUSTED, distance=1, time=time.time_ns() // 1_000_000)
-    hit = replace(hit, missing_words=missing)
     result = QueryResult("drag", not silent, 2, 1, 1, 2.5, (hit,), asked=("Carla",), silent=silent)
-    result = replace(result, offline=("Emil",), askable=("trusted", "aero"))
+    result = replace(result, offline=("Emil",), askable=("trusted", "aero"), good=good)
     daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})
     lines = screen("query", "drag", "--timeout", "10")
     assert "· friend · just now" in lines[1]

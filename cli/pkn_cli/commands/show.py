@@ -131,8 +131,8 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
         all_links=bool(page),
         notes=_read_answer_notes(app, detail),
     )
-    is_whole = _print_at_passage(app, printable_detail, lines)
-    if is_whole and detail.audience not in _BUILT_IN_AUDIENCES and not _is_text_missing(detail):
+    _print_at_passage(app, printable_detail, lines)
+    if detail.audience not in _BUILT_IN_AUDIENCES and not _is_text_missing(detail):
         record_shown_text(app, detail.item, detail.shown or (detail.id,))
     if detail.formatting_problem:
         app.note(sanitized(detail.formatting_problem))
@@ -176,13 +176,13 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
         app.note(f"the content is not a text; to open it: {typed('open {}', shown_version_ref(detail))}")
 
 
-def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str]) -> bool:
-    """Print an item's lines, at its passage if a search found it. Return whether all are within reach."""
+def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str]) -> None:
+    """Print an item's lines, at its passage if a search found it."""
     is_listed = TYPED_LINE_NUMBER in click.get_current_context().meta
     positions = positions_in(app.home, detail.id) if is_listed else []
     if not positions:
         print_paged(lines)
-        return True
+        return
     from pkn_cli.output.landing import find_rows, marked_rows
 
     rows = [row for line in lines for row in line.split("\n")]
@@ -192,18 +192,16 @@ def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str]) -> boo
         searched = app.client.call(ITEM.of(detail.id), ShowOptions(fetch=False, hidden=False, page=1))
     runs = [run for position in positions if (run := find_rows(searched, position, rows))]
     if not runs:
-        print_paged(rows)
         if detail.document_cut or detail.text_state is TextState.CUT:
-            app.note("the passage lies beyond the part that is shown")
-        return True
+            command = typed("open {}", shown_version_ref(detail))
+            rows.insert(0, f"The passage lies beyond the part that a terminal shows; to read it: {command}")
+        print_paged(rows)
+        return
     blocks = [
         marked_rows(row) if any(number in run for run in runs) else [row] for number, row in enumerate(rows)
     ]
     target = range(sum(map(len, blocks[: runs[0].start])), sum(map(len, blocks[: runs[0].stop])))
-    is_whole = print_paged_at([row for block in blocks for row in block], target)
-    if not is_whole:
-        app.note(f"for the whole text: {typed('show {}', shown_version_ref(detail))}")
-    return is_whole
+    print_paged_at([row for block in blocks for row in block], target)
 
 
 def _with_org_as_markdown(app: App, item: str, detail: ItemDetail, show_options: ShowOptions) -> ItemDetail:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
 
@@ -43,6 +44,7 @@ from pkn_protocol.control.news import (
     WatchMatch,
     WatchRequest,
 )
+from pkn_protocol.control.query import Hit
 from pkn_protocol.search.typed_query import read_query
 
 _TYPED_FILTERS = ("tag", "author", "kind", "since")
@@ -288,18 +290,20 @@ def _list_results(app: App, name: str, *, every: bool) -> None:
         # The news have sent the user here for the late results, so these must be in sight.
         late_hits = [replace(hit, weak=False) for hit in hits if hit.item in results.late]
         hits = late_hits + [hit for hit in hits if hit.item not in results.late]
-    late_ranks = [str(rank) for rank, hit in enumerate(hits, 1) if hit.item in results.late]
-    late_note = f"; found later: {', '.join(late_ranks)}" if late_ranks else ""
-    notes = [
-        f"{count(len(hits), 'result')}{late_note}" if hits else "nothing found",
-        sanitized(results.result.hint),
-        describe_state(results.search),
-    ]
-    screen = all_hits(hits) if every else first_screen(hits, notes, "--all")
+
+    def summarise(shown: Sequence[Hit]) -> str:
+        late_ranks = [str(rank) for rank, hit in enumerate(shown, 1) if hit.item in results.late]
+        unshown_count = sum(hit.item in results.late for hit in hits) - len(late_ranks)
+        late_note = f"; found later: {', '.join(late_ranks)}" if late_ranks else ""
+        more_note = f" and {unshown_count} more" if unshown_count else ""
+        return f"{count(len(hits), 'result')}{late_note}{more_note}" if hits else "nothing found"
+
+    notes = [sanitized(results.result.hint), describe_state(results.search)]
+    screen = all_hits(hits) if every else first_screen(hits, [summarise(hits), *notes], "--all")
     remember_hits(app.home, screen.hits)
     for row in screen.rows:
         app.say(row)
-    for note in filter(None, notes):
+    for note in filter(None, (summarise(screen.hits), *notes)):
         app.note(note)
 
 

@@ -9,8 +9,8 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from pkn_cli.output.amounts import count
-from pkn_cli.output.hits import further_rows, hit_rows
-from pkn_cli.output.terminal import dim, is_piped, terminal_height
+from pkn_cli.output.hits import head_rows, hit_rows, quoted_rows, tail_rows
+from pkn_cli.output.terminal import dim, terminal_height
 from pkn_cli.output.wrapping import wrap_for_stream
 from pkn_protocol.control.query import Hit
 
@@ -52,8 +52,7 @@ def all_hits(hits: Sequence[Hit]) -> Screen:
     """Show every hit. A pipe gets one passage of each."""
     rows = []
     for rank, hit in enumerate(hits, 1):
-        further = () if is_piped() else hit.further_passages
-        rows += ["", *hit_rows(rank, hit, further=[row for more in further for row in further_rows(more)])]
+        rows += ["", *hit_rows(rank, hit)]
     return Screen(hits, rows[1:])
 
 
@@ -69,16 +68,20 @@ def first_screen(hits: Sequence[Hit], notes: Sequence[str], option_for_all: str)
     free_rows = height - note_rows - _RESERVED_ROWS
     painter = _Painter(hits, option_for_all)
     limits = {_Slot(number, 0): 1 for number, _ in enumerate(painter.hits[:_MIN_HITS])}
-    refused = set[_Slot]()
+    screen = painter.paint(limits)
+    closed = set[_Slot]()
     for _, slot, rows in sorted(_list_bids(painter.hits), key=lambda bid: -bid.worth):
         predecessor = _Slot(slot.hit, slot.passage - 1) if slot.passage else _Slot(max(0, slot.hit - 1), 0)
-        if slot in refused or predecessor not in limits:
+        if slot in closed or predecessor not in limits:
             continue
-        if len(painter.paint(limits | {slot: rows}).rows) <= free_rows:
+        larger_screen = painter.paint(limits | {slot: rows})
+        is_too_high = len(larger_screen.rows) > free_rows
+        if is_too_high or painter.is_whole(slot, rows):
+            closed.add(slot)
+        if not is_too_high:
             limits[slot] = rows
-        else:
-            refused.add(slot)
-    return painter.paint(limits)
+            screen = larger_screen
+    return screen
 
 
 def _list_bids(hits: Sequence[Hit]) -> Iterator[_Bid]:
@@ -100,16 +103,18 @@ class _Painter:
         self.hits = [hit for hit in hits if not hit.weak]
         self._weak_count = len(hits) - len(self.hits)
         self._option_for_all = option_for_all
-        self._block = cache(self._paint_block)
+        self._head = cache(lambda number: head_rows(number + 1, self.hits[number]))
+        self._tail = cache(lambda number, limit: tail_rows(self.hits[number], limit))
+        self._rows = cache(self._paint_slot)
 
     def paint(self, limits: dict[_Slot, int]) -> Screen:
         shown = self.hits[: len({slot.hit for slot in limits})]
         rows = []
         for number in range(len(shown)):
-            rows += [
-                "",
-                *self._block(number, *(limit for slot, limit in limits.items() if slot.hit == number)),
-            ]
+            limit = limits[_Slot(number, 0)]
+            rows += ["", *self._head(number)]
+            rows += [row for slot in limits if slot.hit == number for row in self._rows(slot, limits[slot])]
+            rows += self._tail(number, limit)
         rest = []
         if more_count := len(self.hits) - len(shown):
             rest.append(count(more_count, "more result"))
@@ -119,11 +124,12 @@ class _Painter:
             rows += ["", dim(f"{' and '.join(rest)}; {self._option_for_all} shows all")]
         return Screen(shown, rows[1:])
 
-    def _paint_block(self, number: int, limit: int, *further_limits: int) -> list[str]:
-        hit = self.hits[number]
-        further = [
-            row
-            for passage, max_rows in zip(hit.further_passages, further_limits, strict=False)
-            for row in further_rows(passage, max_rows)
-        ]
-        return hit_rows(number + 1, hit, limit, further)
+    def is_whole(self, slot: _Slot, limit: int) -> bool:
+        """Tell whether a higher limit would add no row, neither to a passage nor to its hit's comment."""
+        is_comment_cut = not slot.passage and self._tail(slot.hit, limit) != self._tail(slot.hit, None)
+        return self._rows(slot, limit) == self._rows(slot, None) and not is_comment_cut
+
+    def _paint_slot(self, slot: _Slot, limit: int | None) -> list[str]:
+        if limit is not None and len(whole := self._rows(slot, None)) <= limit:
+            return whole
+        return quoted_rows(self.hits[slot.hit], slot.passage, limit)

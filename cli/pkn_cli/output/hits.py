@@ -69,17 +69,32 @@ def _headline(rank: int, hit: Hit) -> str:
     return f"{rank:2}  {accent(reference)}  {bold(title)}"
 
 
-def hit_rows(
-    rank: int, hit: Hit, max_passage_rows: int | None = None, further: Sequence[str] = ()
-) -> list[str]:
-    """Return the rows of one search result.
+def hit_rows(rank: int, hit: Hit) -> list[str]:
+    """Return all rows of one search result. A pipe gets only its first passage."""
+    passage_count = 1 if is_piped() else 1 + len(hit.further_passages)
+    passages = [row for number in range(passage_count) for row in quoted_rows(hit, number)]
+    return [*head_rows(rank, hit), *passages, *tail_rows(hit)]
 
-    The first has its rank, reference and title. The second has its author, the author's relation to the user,
-    its age and its tags. The matching passage follows, and then the rows of `further` passages.
-    """
-    rows = _dim_rows(_SEPARATOR.join(_list_hit_details(hit)))
-    rows += _passage_rows(hit if hit.passage else replace(hit, passage=hit.excerpt), "", max_passage_rows)
-    rows += further
+
+def head_rows(rank: int, hit: Hit) -> list[str]:
+    """Return a row with a result's rank, reference and title, and those with its author, age and tags."""
+    return [_headline(rank, hit), *_indented(_dim_rows(_SEPARATOR.join(_list_hit_details(hit))))]
+
+
+def quoted_rows(hit: Hit, number: int, max_rows: int | None = None) -> list[str]:
+    """Return the rows of a result's passage, from 0. A further one begins with its section or page."""
+    if number == 0:
+        return _indented(
+            _passage_rows(hit if hit.passage else replace(hit, passage=hit.excerpt), "", max_rows)
+        )
+    passage = hit.further_passages[number - 1]
+    section = clip(sanitized(passage.section), _MAX_SECTION_COLUMNS)
+    return _indented(_passage_rows(passage, f"› {section}: " if section else "› ", max_rows))
+
+
+def tail_rows(hit: Hit, max_passage_rows: int | None = None) -> list[str]:
+    """Return the rows below a result's passages: its matching comment, its copies and its score."""
+    rows = []
     for comment in hit.remarks[:1]:
         rows += _passage_rows(comment, f"└ {worded(name_commenter(comment))}: ", max_passage_rows)
     if hit.variants:
@@ -93,13 +108,11 @@ def hit_rows(
         if hit.signals:
             shares = ", ".join(f"{sanitized(name)} {value:+.3g}" for name, value in hit.signals.items())
             rows += _dim_rows(f"signals of text: {shares}")
-    return [_headline(rank, hit), *(INDENT + row for row in rows)]
+    return _indented(rows)
 
 
-def further_rows(passage: FurtherPassage, max_rows: int | None = None) -> list[str]:
-    """Return the rows of a further passage, which begin with its section or page."""
-    section = clip(sanitized(passage.section), _MAX_SECTION_COLUMNS)
-    return _passage_rows(passage, f"› {section}: " if section else "› ", max_rows)
+def _indented(rows: Sequence[str]) -> list[str]:
+    return [INDENT + row for row in rows]
 
 
 def _dim_rows(text: str) -> list[str]:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
-import re
+import shlex
 import shutil
 import sys
 from collections.abc import Iterable, Sequence
 from itertools import chain
+from pathlib import Path
 
 import click
 
@@ -17,9 +18,8 @@ from pkn_system import system
 _PROMPT_ROWS = 2
 _ROWS_ABOVE_TARGET = 4
 """The rows that stay in sight above the row at which a text opens."""
-_FRAME_ROWS = 5
-"""The rows around a part of a text: its title, the two signs of omission, and the notes below."""
-_LESS = re.compile(r"(\S*/)?less(?!\S)")
+_FRAME_ROWS = 4
+"""The rows around a part of a text: its label, and the notes below it."""
 
 
 def print_paged(lines: Iterable[str]) -> None:
@@ -43,36 +43,39 @@ def print_paged(lines: Iterable[str]) -> None:
         click.echo(line)
 
 
-def print_paged_at(lines: Sequence[str], target: range) -> bool:
-    """Print lines so that those of `target` are in sight. Return whether the user can reach all the others.
+def print_paged_at(lines: Sequence[str], target: range) -> None:
+    """Print all lines, so that those of `target` are in sight.
 
-    Only less can be told where to open. Without it, one screen around the target is printed.
+    Only less can be told where to open. Another pager gets the screen around the target before the whole.
+    Without a pager that screen comes last, since the end of the output stays in sight.
     """
     width, height = terminal_size()
     free_rows = height - _PROMPT_ROWS
-    is_near_top = target.stop < free_rows
+    pager = _find_pager()
     first = max(0, target.start - _ROWS_ABOVE_TARGET)
-    if sum(_count_rows(line, width) for line in lines) <= free_rows or (is_near_top and _is_pager_less()):
+    part = lines[first : max(target.stop, first + free_rows - _FRAME_ROWS)]
+    if sum(_count_rows(line, width) for line in lines) <= free_rows or (pager and target.stop < free_rows):
         print_paged(lines)
-    elif _is_pager_less():
+    elif pager == "less":
         _open_less_at(lines, min(first, max(0, len(lines) - height + 1)))
+    elif pager:
+        print_paged([dim("The passage that was found:"), *part, "", dim("The whole text:"), *lines])
     else:
-        stop = max(target.stop, first + free_rows - _FRAME_ROWS)
-        above = [lines[0], dim("…")] if first else []
-        below = [dim("…")] if stop < len(lines) else []
-        click.echo("\n".join([*above, *lines[first:stop], *below]))
-        return False
-    return True
+        click.echo("\n".join([*lines, "", dim("The passage that was found, in the text above:"), *part]))
 
 
 def _count_rows(line: str, width: int) -> int:
     return max(-(-len(click.unstyle(line)) // width), 1)
 
 
-def _is_pager_less() -> bool:
+def _find_pager() -> str:
+    """Return the name of the program that click will page with, or "" if the output will not stop."""
     has_default_pager = system.has_pager and os.environ.get("TERM") not in ("dumb", "emacs")
-    less = _LESS.match(os.environ.get("PAGER") or ("less" if has_default_pager else ""))
-    return less is not None and shutil.which(less[0]) is not None and is_terminal(sys.stdin)
+    command = shlex.split(os.environ.get("PAGER") or ("less" if has_default_pager else ""))
+    if not (command and shutil.which(command[0]) and is_terminal(sys.stdin)):
+        return ""
+    name = Path(command[0]).stem
+    return "" if name == "cat" else name
 
 
 def _open_less_at(lines: Sequence[str], first: int) -> None:

@@ -75,7 +75,9 @@ def _shorten_run(run: list[_LineRows], width: int) -> None:
     longest_rows = max((rows for _, rows in run), key=len)
     is_table = " · " in run[matching].line.text
     if matching > 1:
-        del run[0 if is_table or run[0].line.is_code else 1]
+        # An introduction goes before a table's header does, and the lines between before either.
+        is_first_needed = " · " in run[0].line.text if is_table else not run[0].line.is_code
+        del run[int(is_first_needed)]
     elif len(run) > matching + 1 and len(run[-1].rows) > 1:
         _drop_row(run[-1].rows, width)
     elif len(run) > matching + 1:
@@ -88,12 +90,12 @@ def _shorten_run(run: list[_LineRows], width: int) -> None:
 
 
 def _find_matching_line(lines: Sequence[ShownLine]) -> int:
-    """Return the number of the last line that has a matching word which the lines before it lack."""
-    first_lines: dict[str, int] = {}
-    for number, line in enumerate(lines):
-        for mark in line.marks:
-            first_lines.setdefault(line.text[mark.start : mark.end].casefold(), number)
-    return max(first_lines.values(), default=0)
+    """Return the number of the line that adds most matching words to the introduction and the header."""
+    words = [{line.text[mark.start : mark.end].casefold() for mark in line.marks} for line in lines]
+    header = next((number for number, line in enumerate(lines[:2]) if " · " in line.text), 0)
+    lead_words = words[0] | words[header]
+    gains = [len(line_words - lead_words) for line_words in words]
+    return gains.index(max(gains), header)
 
 
 def _drop_row(rows: list[str], width: int) -> None:

@@ -81,8 +81,8 @@ class QueryRequest:
     """Further filters, each as it is typed in a query, such as `-tag:sold` or `ext:pdf OR ext:odt`."""
     newest_first: bool = False
     """Sort the good hits by the date that they show, as `sort:newest` among the words does."""
-    all_passages: bool = False
-    """Give further passages to all hits, for a client that shows only some of the hits."""
+    hides_private: bool = False
+    """The client will drop private hits, so these move no repeated line. All hits get further passages."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -292,12 +292,12 @@ class QueryResult:
     """The names of the people who did not answer, and whom the search would ask if it kept looking."""
     advice: tuple[str, ...] = ()
     """For each operator or filter in the query that was not obeyed, a clause that says what to type."""
+    good: bool = False
+    """Whether one of the first hits is known to have all the words together, or probably answers."""
 
     def has_good_hit(self) -> bool:
-        """Tell whether a hit has all that the query asks for, as far as that is known."""
-        return not self.unquoted and any(
-            hit.scattered is False and not (hit.missing_words or hit.by_meaning) for hit in self.hits
-        )
+        """Tell whether the user has probably found the answer, so that advice would only take room."""
+        return self.good and bool(self.hits) and not (self.unquoted or self.missing_words)
 
     def looking_offer(self) -> str:
         """Return a clause that names who could still be asked, or "" if there is nobody or a good result."""

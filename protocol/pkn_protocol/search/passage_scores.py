@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from itertools import repeat
+from math import log, sqrt
 
 import numpy as np
 from numpy.typing import NDArray
@@ -25,6 +27,11 @@ _WHOLE_HEADING_BONUS = 0.5
 """The bonus of a heading that consists of query words."""
 _MAX_TERMS = 32
 """Of a pasted text only the rarest terms count, since each needs a row with an entry for every passage."""
+_DIGITS = 12
+"""Scores are rounded, so that of equal passages the first wins in whatever order the CPU adds."""
+
+_Numbers = NDArray[np.intp]
+_Floats = NDArray[np.float64]
 
 
 class PassageScores:
@@ -41,42 +48,35 @@ class PassageScores:
         starts: PassageStarts,
         weights: Sequence[float],
     ) -> None:
-        self._starts = starts
-        self._query_weights = weights
         title_size = int(positions.searchsorted(starts.stems.item(0)))
+        title_terms = set(terms[:title_size])
         self.terms = sorted(set(terms[title_size:]), key=weights.__getitem__)[-_MAX_TERMS:]
         """The terms that the passages have. Each has a row in the arrays, and each passage a column."""
-        row_by_term = np.full(len(weights), -1)
-        row_by_term[self.terms] = range(len(self.terms))
-        rows = row_by_term[terms[title_size:]]
-        self._rows = rows[rows >= 0]
-        self._positions = positions[title_size:][rows >= 0]
-        self._passages = starts.stems.searchsorted(self._positions, "right") - 1
-        self._is_heading = starts.headings[:-1] > 0
+        rows, positions = _to_rows(terms[title_size:], positions[title_size:], self.terms)
+        passages = starts.stems[1:].searchsorted(positions, "right")
+        is_heading = starts.headings[:-1] > 0
+        self._has_term = np.zeros((len(self.terms), len(is_heading)))
+        self._has_term[rows, passages] = 1.0
+        self._query_weights = weights
+        self._weights = np.array(self._weigh_terms(title_terms))
+        self._heading_shares = _heading_shares(self._has_term, is_heading)
+        self._shares = _with_neighbours(self._has_term, is_heading)
+        np.maximum(self._shares, self._heading_shares, out=self._shares)
 
-        passage_count = len(self._is_heading)
-        self._has_term = np.zeros((len(self.terms), passage_count), np.bool_)
-        self._has_term[self._rows, self._passages] = True
-        self.is_matching: NDArray[np.bool_] = np.logical_or.reduce(self._has_term)
-        rarity_in_text = np.log((passage_count + 1) / (self._has_term.sum(1) + 0.5))
-        self._weights = np.sqrt(rarity_in_text) * [weights[term] for term in self.terms]
-        self._is_in_title = np.array([term in terms[:title_size] for term in self.terms], np.bool_)
-        if title_size and self._is_in_title.any():
-            self._lower_title_weights()
-        self._is_above = self._terms_of_headings()
-        self._shares = np.maximum(self._has_term, self._is_above * _HEADING_SHARE)
-        np.maximum(self._shares, self._terms_of_neighbours() * NEIGHBOUR_SHARE, out=self._shares)
+        is_not_in_title = np.array([term not in title_terms for term in self.terms], np.float64)
+        factors = _place_factors(is_not_in_title.dot(self._has_term), is_heading, starts)
+        self._factors = np.zeros(len(is_heading))
+        self._factors[passages] = factors[passages]
+        sums = self._weights.dot(self._shares) + self._pair_bonuses(rows, positions, passages)
+        self.scores: NDArray[np.float64] = (sums * self._factors).round(_DIGITS)
+        """The score of each passage, which is 0 if it has no term itself."""
 
     def add_lead(self, terms: Collection[int], passages: slice) -> None:
         """Count the terms of a list's introduction, or of a table's header, for the lines shown with it."""
-        self._shares[[row for row, term in enumerate(self.terms) if term in terms], passages] = 1.0
-
-    def compute(self) -> NDArray[np.float64]:
-        """Return the score of each passage, which is 0 if it has no term itself."""
-        scores: NDArray[np.float64] = (self._shares * self._weights[:, None]).sum(0)
-        if len(self.terms) > 1:
-            scores += self._pair_bonuses()
-        return scores * self._place_factors() * self.is_matching
+        rows = [row for row, term in enumerate(self.terms) if term in terms]
+        gains = self._weights[rows].dot(1 - self._shares[rows, passages])
+        self.scores[passages] += (gains * self._factors[passages]).round(_DIGITS)
+        self._shares[rows, passages] = 1.0
 
     def terms_in(self, first: int, last: int) -> set[int]:
         """Return the terms of the passages from number `first` to number `last`."""
@@ -85,44 +85,61 @@ class PassageScores:
     def weights_in(self, passage: int) -> list[float]:
         """Return what each of the query's terms adds to a sentence of a passage, beyond its heading."""
         weights = list(self._query_weights)
-        gains = self._weights * (1 - _HEADING_SHARE * self._is_above[:, passage])
-        for term, gain in zip(self.terms, gains.tolist(), strict=True):
-            weights[term] = gain
+        heading_shares = self._heading_shares[:, passage].tolist()
+        for term, weight, share in zip(self.terms, self._weights.tolist(), heading_shares, strict=True):
+            weights[term] = weight * (1 - share)
         return weights
 
-    def _lower_title_weights(self) -> None:
-        heaviest_other = self._weights[~self._is_in_title].max(initial=0.0)
-        if heaviest_other:
-            max_share = _MAX_TITLE_TOTAL * heaviest_other / self._weights[self._is_in_title].sum()
-            self._weights[self._is_in_title] *= min(_TITLE_SHARE, max_share)
+    def _weigh_terms(self, title_terms: Collection[int]) -> list[float]:
+        """Weigh each term by its rarity among all texts and within this one. The title's count little."""
+        passage_count = self._has_term.shape[1]
+        weights = {
+            term: self._query_weights[term] * sqrt(log((passage_count + 1) / (count + 0.5)))
+            for term, count in zip(self.terms, self._has_term.sum(1).tolist(), strict=True)
+        }
+        title_total = sum(weights.get(term, 0.0) for term in title_terms)
+        heaviest_other = max((weights[term] for term in weights if term not in title_terms), default=0.0)
+        share = 1.0
+        if title_total and heaviest_other:
+            share = min(_TITLE_SHARE, _MAX_TITLE_TOTAL * heaviest_other / title_total)
+        return [weight * share if term in title_terms else weight for term, weight in weights.items()]
 
-    def _terms_of_headings(self) -> NDArray[np.bool_]:
-        headings = np.maximum.accumulate(np.arange(len(self._is_heading)) * self._is_heading)
-        has_term: NDArray[np.bool_] = (self._has_term & self._is_heading)[:, headings]
-        return has_term
-
-    def _terms_of_neighbours(self) -> NDArray[np.bool_]:
-        is_same_section = ~self._is_heading[1:]
-        is_near = np.zeros(self._has_term.shape, np.bool_)
-        is_near[:, 1:] = self._has_term[:, :-1] & is_same_section
-        is_near[:, :-1] |= self._has_term[:, 1:] & is_same_section
-        return is_near
-
-    def _pair_bonuses(self) -> NDArray[np.float64]:
-        rows = self._rows
-        is_pair = (self._positions[1:] - self._positions[:-1] == 1) & (rows[1:] != rows[:-1])
-        left = rows[:-1][is_pair]
-        right = rows[1:][is_pair]
+    def _pair_bonuses(self, rows: _Numbers, positions: _Numbers, passages: _Numbers) -> _Floats | float:
+        # Adding the passage's number keeps a pair within one passage.
+        places = positions + passages
+        [pairs] = ((places[1:] - places[:-1] == 1) & (rows[1:] != rows[:-1])).nonzero()
+        if not len(pairs):
+            return 0.0
+        weights = self._weights[rows]
         # A term counts once in a passage, however often its pair is repeated.
         bonuses = np.zeros(self._has_term.shape)
-        bonuses[left, self._passages[1:][is_pair]] = np.minimum(self._weights[left], self._weights[right])
-        sums: NDArray[np.float64] = bonuses.sum(0)
+        bonuses[rows[pairs], passages[pairs]] = np.minimum(weights[pairs], weights[1:][pairs])
+        sums: _Floats = bonuses.sum(0)
         return PAIR_SHARE * sums
 
-    def _place_factors(self) -> NDArray[np.float64]:
-        sizes = np.maximum(self._starts.stems[1:] - self._starts.stems[:-1], 1)
-        matching_shares = self._has_term[~self._is_in_title].sum(0) / sizes
-        factors: NDArray[np.float64] = 1 + _WHOLE_HEADING_BONUS * self._is_heading * matching_shares**2
-        is_opening = ~self._is_heading
-        is_opening[1:] &= self._is_heading[:-1]
-        return factors + _OPENING_BONUS * is_opening
+
+def _to_rows(terms: Sequence[int], positions: _Numbers, kept: Sequence[int]) -> tuple[_Numbers, _Numbers]:
+    """Return the row and the position of each occurrence of a `kept` term."""
+    row_by_term = {term: row for row, term in enumerate(kept)}
+    rows = np.fromiter(map(row_by_term.get, terms, repeat(-1)), np.intp, len(terms))
+    return (rows, positions) if len(kept) < _MAX_TERMS else (rows[rows >= 0], positions[rows >= 0])
+
+
+def _heading_shares(has_term: _Floats, is_heading: NDArray[np.bool_]) -> _Floats:
+    headings = np.maximum.accumulate(np.arange(len(is_heading)) * is_heading)
+    return (has_term * (is_heading * _HEADING_SHARE)).take(headings, 1)
+
+
+def _with_neighbours(has_term: _Floats, is_heading: NDArray[np.bool_]) -> _Floats:
+    share_across = ~is_heading[1:] * NEIGHBOUR_SHARE
+    shares = has_term.copy()
+    np.maximum(shares[:, 1:], has_term[:, :-1] * share_across, out=shares[:, 1:])
+    np.maximum(shares[:, :-1], has_term[:, 1:] * share_across, out=shares[:, :-1])
+    return shares
+
+
+def _place_factors(term_counts: _Floats, is_heading: NDArray[np.bool_], starts: PassageStarts) -> _Floats:
+    matching_shares = term_counts / np.maximum(starts.stems[1:] - starts.stems[:-1], 1)
+    opening_bonuses = np.full(len(is_heading), _OPENING_BONUS)
+    opening_bonuses[1:] *= is_heading[:-1]
+    return 1.0 + np.where(is_heading, _WHOLE_HEADING_BONUS * matching_shares**2, opening_bonuses)

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import accumulate, pairwise
 from math import fsum
 from typing import NamedTuple, TypeAlias
 
-from pkn_protocol.caches import word_cache
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.search.phrases import has_phrases as has_phrases
 from pkn_protocol.search.query import Query
-from pkn_protocol.text.analysis import Word
 from pkn_protocol.text.whole import tokens_with, whole_words
 from pkn_protocol.values import value_class
 
@@ -32,8 +30,6 @@ _MAX_TOKENS_SEARCHED_SINGLY = 64
 
 For more tokens, a single pass over the whole text is quicker.
 """
-_MAX_CACHED_TOKEN_CHARS = 32
-"""The analysis of tokens up to this length is cached, since the hits of one search share many tokens."""
 _SPACE = re.compile(r"\s")
 _WHITESPACE_EXCEPT_SPACE = lazy_pattern(r"[^\S ]")
 _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
@@ -96,7 +92,9 @@ def best_passage(
             matching = {*matching, *tokens_with(text.rsplit(maxsplit=1)[-1:], lang, query.stems)}
     if matching is None:
         matching = tokens_with(set(text.split()), lang, query.stems)
-    hits = find_matches(text, lang, query, matching)
+    finder = WordFinder(query, lang)
+    finder.add(matching)
+    hits = finder.locate(text, set(matching))
     if not hits:
         return None
     begin = _passage_start(text, best_window_start(hits, weights))
@@ -105,30 +103,43 @@ def best_passage(
     return Passage(to_one_line(text[begin:end]), begin, merged_spans(marks))
 
 
-def find_matches(text: str, lang: str, query: Query, matching_tokens: Collection[str]) -> list[WordMatch]:
-    """List the query's words in a text, in order. `matching_tokens` are the tokens that have any."""
-    term_by_stem = query.term_index_by_stem
-    # Texts repeat themselves: each distinct token is read once.
-    hits_by_token = {
-        token: [
-            (word.start, word.end, term_numbers[0])
-            for word in (_cached_token_words if len(token) <= _MAX_CACHED_TOKEN_CHARS else whole_words)(
-                token, lang, query.stems
-            )
-            if (term_numbers := [term_by_stem[stem] for stem in word.stems if stem in term_by_stem])
+class WordFinder:
+    """Finder of one query's words in texts of one language. Each distinct token is analysed only once."""
+
+    def __init__(self, query: Query, lang: str) -> None:
+        self.query = query
+        self.lang = lang
+        self._known_tokens = set[str]()
+        self._matches_by_token: dict[str, list[WordMatch]] = {}
+
+    def skip(self, tokens: Iterable[str]) -> None:
+        """Note tokens in which the index has found no query word, since stemming them is slow."""
+        self._known_tokens.update(tokens)
+
+    def find(self, text: str) -> list[WordMatch]:
+        """List the query's words in a text, in order."""
+        tokens = set(text.split())
+        if new_tokens := tokens - self._known_tokens:
+            self._known_tokens |= new_tokens
+            self.add(tokens_with(new_tokens, self.lang, self.query.stems))
+        return self.locate(text, self._matches_by_token.keys() & tokens)
+
+    def add(self, matching_tokens: Iterable[str]) -> None:
+        """Analyse tokens that have a query word."""
+        term_by_stem = self.query.term_index_by_stem
+        for token in matching_tokens:
+            self._matches_by_token[token] = [
+                (word.start, word.end, term_numbers[0])
+                for word in whole_words(token, self.lang, self.query.stems)
+                if (term_numbers := [term_by_stem[stem] for stem in word.stems if stem in term_by_stem])
+            ]
+
+    def locate(self, text: str, added_tokens: Collection[str]) -> list[WordMatch]:
+        return [
+            (offset + start, offset + end, term_number)
+            for offset, token in sorted(_find_token_offsets(text, added_tokens))
+            for start, end, term_number in self._matches_by_token[token]
         ]
-        for token in matching_tokens
-    }
-    return [
-        (offset + start, offset + end, term_number)
-        for offset, token in sorted(_find_token_offsets(text, hits_by_token))
-        for start, end, term_number in hits_by_token[token]
-    ]
-
-
-@word_cache(maxsize=512)
-def _cached_token_words(token: str, lang: str, stems: frozenset[int]) -> tuple[Word, ...]:
-    return tuple(whole_words(token, lang, stems))
 
 
 def _find_token_offsets(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:

@@ -18,7 +18,7 @@ from pkn_protocol.text.forms import LOCALLY_UNSPACED
 from pkn_protocol.text.headings import heading_keys
 from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer
 from pkn_protocol.text.languages import STEMMERS, STOP_WORDS, guess_language, primary
-from pkn_protocol.text.question_words import question_word_positions
+from pkn_protocol.text.question_words import idle_positions
 from pkn_protocol.values import dataclass, value_class
 
 MAX_QUERY_TERMS = 1024
@@ -256,7 +256,7 @@ def parse_query(
     ] or included_words
     if len(included_words) - len(content_words) < _STOP_WORD_DROP_THRESHOLD:
         content_words = included_words
-    if not phrases and (positions := question_word_positions([word.word for word in included_words])):
+    if not phrases and (positions := idle_positions([word.word for word in included_words])):
         subjects = [word for position, word in enumerate(included_words) if position not in positions]
         if not stop_words.issuperset(word.word for word in subjects):
             content_words = [word for word in subjects if word in content_words]

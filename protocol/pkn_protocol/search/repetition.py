@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from itertools import islice, pairwise
@@ -21,8 +22,8 @@ _MIN_REPEATS = 3
 """The number of results from which the same matching line crowds a list."""
 _SENTENCE_END = lazy_pattern(r"[.!](?<!\b\w.)\s+(?![a-z\d])|[。！]")
 """A question does not end here, since the sentence after it is its answer."""
-_ITEM_MARK = lazy_pattern(r"\A\d+[.)] ")
-_WORD = lazy_pattern(r"\w+")
+_ITEM_MARK = lazy_pattern(r"\A(?:\d+[.)]|•) ")
+_PUNCTUATION = '.,;:!?…"“”„«»()。！'
 
 
 def matching_sentences(passage: Passage) -> frozenset[str]:
@@ -39,11 +40,21 @@ def _own_sentences(passage: Passage) -> frozenset[str]:
     line_starts = [line.start for line in passage.lines]
     bounds = sorted({0, *line_starts, *(end.end() for end in _SENTENCE_END.finditer(text)), len(text)})
     spans = [*pairwise(bounds)]
-    marked = [(start, end) for start, end in spans if any(start <= mark < end for mark, _ in passage.marks)]
-    if marked and marked[-1][1] in line_starts[1:2] and not (text[0] == "•" or _ITEM_MARK.match(text)):
+    marked = sorted({spans[bisect_right(bounds, start) - 1] for start, _ in passage.marks})
+    if marked and marked[-1][1] in line_starts[1:2] and not _ITEM_MARK.match(text):
         marked += [span for span in spans if span > marked[-1]]
-    sentences = (_WORD.findall(_ITEM_MARK.sub("", text[start:end]).casefold()) for start, end in marked)
-    return frozenset(map(" ".join, sentences))
+    return frozenset(_normalise(text[start:end]) for start, end in marked)
+
+
+def all_sentences(plain_text: str) -> set[str]:
+    """Return the sentences of a text in the form that `matching_sentences` has."""
+    return set(map(_normalise, _SENTENCE_END.split(plain_text)))
+
+
+def _normalise(sentence: str) -> str:
+    """Drop case, and the punctuation around words. Signs and currencies stay."""
+    words = (word.strip(_PUNCTUATION) for word in _ITEM_MARK.sub("", sentence).casefold().split())
+    return " ".join(filter(None, words))
 
 
 def marked_words(passage: Passage) -> set[str]:
@@ -59,7 +70,17 @@ def count_terms(record: Record, sentences: Iterable[str], query: Query) -> int:
 
 def has_repeats(passages: Iterable[Passage | None]) -> bool:
     """Tell whether many of the passages match by the same sentences. Further passages do not count."""
-    counts = Counter(_own_sentences(passage) for passage in passages if passage and passage.marks)
+    marked = [passage for passage in passages if passage and passage.marks]
+    # Equal sentences have equal marked words, which are much quicker to compare.
+    words = [
+        " ".join([passage.text[start:end] for start, end in passage.marks]).casefold() for passage in marked
+    ]
+    word_counts = Counter(words)
+    counts = Counter(
+        _own_sentences(passage)
+        for passage, key in zip(marked, words, strict=True)
+        if word_counts[key] >= _MIN_REPEATS
+    )
     return max(counts.values(), default=0) >= _MIN_REPEATS
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 MAX_STRONG_HITS = 3
-_MIN_SHARE_OF_BEST = 0.7
+_MIN_SHARE_OF_BEST = 0.8
 
 
 def are_strong(scores: Sequence[float]) -> list[bool]:

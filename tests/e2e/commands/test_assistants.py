@@ -65,6 +65,18 @@ async def test_it_learns_of_code_and_missing_words_but_not_from_private_notes(an
     assert reply["missing_words"] == ["bastion"] and "weak" not in note
 
 
+async def test_it_gets_further_passages_also_behind_a_better_private_note(anna: InsideNode) -> None:
+    anna.publish(
+        "# Rules\n\n## Flats\n\nThe deposit is 900.\n\n## Garages\n\nThe deposit is 50.", "--to", "public"
+    )
+    anna.publish("# Deposit\n\nMy deposit is late.", "--to", "private")
+    settle()
+    async with assistant(anna) as client:
+        [note] = (await call(client, "search", question="deposit"))["notes"]
+    assert note["section"] == "Flats"
+    assert note["further_passages"] == [{"passage": "The deposit is 50.", "section": "Garages"}]
+
+
 async def test_it_learns_who_wrote_a_comment_and_whose_name_is_unverified(tmp_path: Path) -> None:
     anna, carla, bea = people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea")]
     with running(*people):

@@ -276,3 +276,20 @@ def test_a_beginning_stands_for_the_words_that_begin_so_and_only_here() -> None:
     (term,) = parse_query("Postg*", {"en"}, lambda word: known[word]).terms
     assert term.stems == {11, 12, *analyse("postg", "")} and term.local == {11, 12}
     assert [one.word for one in parse_query("2 * 3*", {"en"}, known.__getitem__).terms] == ["2", "3"]
+
+
+@pytest.mark.parametrize(
+    ("typed", "subjects"),
+    [
+        ("how long to bake rye", "bake rye"),
+        ("how many eggs", "eggs"),
+        ("when will I need receipts", "receipts"),
+        ("wie oft Filter wechseln", "filter wechseln"),
+        ("how long polling works", "long polling works"),
+        ("which sort is stable", "sort stable"),
+        ("how long", "long"),
+        ('"how long" to wait', "long wait"),
+    ],
+)
+def test_words_that_only_open_a_question_are_no_subjects(typed: str, subjects: str) -> None:
+    assert [term.word for term in parse_query(typed, {"en"}).content_terms] == subjects.split()

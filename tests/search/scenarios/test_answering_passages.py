@@ -106,12 +106,11 @@ def test_a_results_number_opens_it_at_the_passage(anna) -> None:
     settle()
     terminal_rows(anna, "query", "garage notice")
     rows = terminal_rows(anna, "show", "1")
-    assert "» The notice period for a garage is two weeks." in rows
-    assert len(rows) < 24 and rows[-1].startswith("for the whole text: pkn show ")
+    assert "» The notice period for a garage is two weeks." in rows[-20:] and rows[0] == "House rules"
     assert not any(b"garage" in path.read_bytes().lower() for path in (anna.home / "lists").iterdir())
-    assert len(terminal_rows(anna, "show", item)) > 100
+    assert "»" not in str(terminal_rows(anna, "show", item))
     terminal_rows(anna, "list")
-    assert len(terminal_rows(anna, "show", "1")) > 100
+    assert "»" not in str(terminal_rows(anna, "show", "1"))
 
 
 @pytest.mark.slow
@@ -137,6 +136,21 @@ def test_texts_of_one_template_are_duplicates_only_where_they_say_the_same(anna)
         ("55 euros.", 0),
     ]
     assert len(anna.query("fire extinguisher")) == 1
+
+
+@pytest.mark.parametrize(
+    "sentences",
+    [
+        ("Dogs are allowed.", "No dogs are allowed."),
+        ("Dogs pay 40 €.", "Dogs pay 40 $."),
+        ("Dogs: 5", "Dogs: -5"),
+    ],
+)
+def test_a_word_or_a_sign_keeps_two_texts_apart(anna, sentences: tuple[str, str]) -> None:
+    for sentence in sentences:
+        anna.publish(MINUTES.format(sentence, "club"))
+    settle()
+    assert len(anna.query("dogs")) == len(anna.query("membership fee")) == 2
 
 
 @pytest.mark.slow

@@ -10,12 +10,9 @@ from typing import NamedTuple
 
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.query import QueryRequest, Scope
-from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import Cid, did_key
-from pkn_protocol.search.documents import text_score as summary_score
-from pkn_protocol.search.names import names_of
-from pkn_protocol.search.ongoing import FIRST_RESULTS, is_good_result
+from pkn_protocol.search.ongoing import FIRST_RESULTS
 from pkn_protocol.search.typed_query import as_text
 from pknd.finding.search.presenting.arrangement import arrange
 from pknd.finding.search.query_state import QueryState
@@ -63,13 +60,5 @@ async def judge_first_results(
 
 def _judge(db: sqlite3.Connection, state: QueryState, cid: Cid, items: frozenset[Cid]) -> RankedResult:
     stored = state.records[cid]
-    query = state.multilingual_query or state.query
     coverage = state.scoring.coverage.of(db, stored)
-    text_score = state.ranks[cid].text
-    if coverage.is_long:
-        # The rule takes the score of the whole text, which neither a best part nor a peer's claim is.
-        text_score = min(text_score, summary_score(stored.record, query, state.statistics) or 0.0)
-    has_phrases = not query.phrases or cid in state.confirmed
-    names = names_of(body_of(stored.record))
-    is_good = has_phrases and is_good_result(query, state.statistics, coverage, names, text_score)
-    return RankedResult(stored, is_good, items, coverage.is_undecided)
+    return RankedResult(stored, state.is_good(db, cid), items, coverage.is_undecided)

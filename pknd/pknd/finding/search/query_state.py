@@ -12,8 +12,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from pkn_protocol.control.query import (
     Suggestion,
 )
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.documents import terms_of
+from pkn_protocol.search.documents import text_score as summary_score
+from pkn_protocol.search.names import names_of
+from pkn_protocol.search.ongoing import is_good_result
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import Query
@@ -105,7 +109,9 @@ class QueryState:
         cid = stored.record.id
         if stored.record.item_id in self.solved:
             rank = replace(rank, solved=SOLVED_FACTOR)
-        if self.ranks.get(cid) != rank or (passage and cid not in self.locally_searched):
+        if self.ranks.get(cid) != rank or (
+            passage and cid not in self.peer_passages and cid not in self.locally_searched
+        ):
             self.arrangement = None
         self.records[cid] = stored
         if confirmed:
@@ -136,14 +142,27 @@ class QueryState:
         best = nsmallest(limit, self.ranks, key=lambda cid: (-self.ranks[cid].score, cid))
         return {self.records[cid].record.author for cid in best if cid not in self.confirmed}
 
+    def is_good(self, db: sqlite3.Connection, cid: Cid) -> bool:
+        """Tell whether a hit has all the words together, or may answer as a note may answer a question."""
+        stored = self.records[cid]
+        query = self.multilingual_query or self.query
+        coverage = self.scoring.coverage.of(db, stored)
+        text_score = self.ranks[cid].text
+        if coverage.is_long:
+            # The rule takes the score of the whole text, which neither a best part nor a peer's claim is.
+            text_score = min(text_score, summary_score(stored.record, query, self.statistics) or 0.0)
+        has_phrases = not query.phrases or cid in self.confirmed
+        names = names_of(body_of(stored.record))
+        return has_phrases and is_good_result(query, self.statistics, coverage, names, text_score)
+
     def passage_of(self, db: sqlite3.Connection, cid: Cid, *, further: bool) -> Passage | None:
         """Return a hit's passage. It may have further ones even if they are not asked for."""
         if self._is_quoted_by_peer(db, cid):
             return self.peer_passages[cid]
         return self._quoter.quote(db, self.records[cid], further=further) or self.peer_passages.get(cid)
 
-    def sentences_of(self, db: sqlite3.Connection, cid: Cid) -> frozenset[str]:
-        """Return a hit's best matching sentences, as far as they are known."""
+    def sentences_of(self, db: sqlite3.Connection, cid: Cid) -> frozenset[str] | None:
+        """Return a hit's best matching sentences, or None if too many texts have been compared."""
         if self._is_quoted_by_peer(db, cid):
             return matching_sentences(self.peer_passages[cid])
         return self._quoter.sentences_of(db, self.records[cid])

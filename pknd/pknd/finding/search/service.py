@@ -378,6 +378,7 @@ class Queries:
             peers_answered=planner.answers,
             elapsed_ms=(self._env.monotonic() - run.started_at) * 1000,
             hits=shown.hits,
+            good=shown.has_good_hit,
             missing_words=words_missing_in_all(shown.hits),
             hint=hint_for(state.query, has_results=has_hits, is_sent_to_peers=planner.asked > 0),
             advice=tuple(map(str, run.typed.advice)),

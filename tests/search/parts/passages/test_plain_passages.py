@@ -159,6 +159,40 @@ def test_a_step_of_a_list_has_its_command_and_shows_where_it_was_cut() -> None:
     assert second == "• Delete it."
 
 
+def test_a_nested_item_follows_its_parent() -> None:
+    items = "".join(f"  - Step {number}\n" for number in range(9))
+    assert lines_of(f"Plans:\n\n- North\n{items}- South\n{items}  - Dig the tunnel", "tunnel") == [
+        "• South",
+        "• Dig the tunnel",
+    ]
+
+
+def test_a_wide_table_keeps_the_column_that_was_asked_for() -> None:
+    header = ",".join(["City", *(f"Column{number}" for number in range(40)), "Tolls"])
+    text = f'{header}\nOslo{",1" * 41}\n"Lisbon, north"{",2" * 40},77\n'
+    header, row = lines_of(text, "Lisbon tolls", "text/csv", "costs.csv")
+    assert header.endswith("· … · Tolls") and row.startswith("Lisbon, north · 2") and row.endswith("· … · 77")
+
+
+def test_a_sheet_shows_its_name_and_header_also_below_a_row_with_one_cell() -> None:
+    rows = [
+        "Staff",
+        "Name | Room",
+        "Ada | 4",
+        "Stock",
+        "Part | Count",
+        "nut | 151",
+        "Rubber",
+        "grommet | 150",
+    ]
+    sheet = "application/vnd.oasis.opendocument.spreadsheet"
+    assert lines_of("\n\n".join(rows), "grommet", sheet, "shop.ods") == [
+        "Stock",
+        "Part · Count",
+        "grommet · 150",
+    ]
+
+
 def test_a_passage_of_wide_characters_keeps_its_match_within_a_peers_limit() -> None:
     code = f"{'界' * 110}:\n\n```\n{'界' * 118}\n{'界' * 118}\ntunnel\n```"
     for text in (code, "tunnel " + "😀" * 400):
@@ -184,10 +218,13 @@ def test_a_match_late_in_an_endless_sentence_is_shown() -> None:
 def test_any_text_gives_a_passage_that_peers_accept() -> None:
     signs = ["tunnel", "Word", "界" * 90, "x" * 150, "\n", "\n\n", "\r\n", "\f", "\t", " ", " ", ". ", "    "]
     signs += ["```", "~~~", "- ", "1. ", "> ", "# ", "|", "---", "[", "](", ")", "`", "**", "<b>", "。"]
+    signs += [",", '"', " | ", "\n|-|-|\n", "\n- ", "\n  - ", "\r"]
     chance = random.Random(7)
     for _ in range(400):
         text = "".join(chance.choices(signs, k=chance.randrange(1, 120)))
-        found = passage(text, "tunnel", chance.choice(["text/markdown", "text/plain", "text/html"]))
+        found = passage(
+            text, "tunnel", chance.choice(["text/markdown", "text/plain", "text/html", "text/csv"])
+        )
         if found is not None:
             starts = [line.start for line in found.lines]
             assert found.text.isprintable(), text

@@ -8,6 +8,7 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 from pkn_protocol.channel.messages import MAX_FURTHER_PASSAGES
+from pkn_protocol.file_formats import PAGE_BREAK
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.repetition import matching_sentences
@@ -19,19 +20,21 @@ from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.finding.search.passages.item_passages import PassageSelector
-from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
+from pknd.storage.store.index.term_vectors import vector_of
 from pknd.storage.store.records.lookup import StoredRecord
 
-_MAX_COMPARED_TEXTS = 100
-"""Number of texts that one query quotes in order to compare their matching sentences."""
+_MAX_COMPARED_TEXTS = 300
+"""Number of texts that are quoted in order to compare their matching sentences: more than a list shows."""
+_NEAR_CHARS = 600
+_MAX_COMPARED_CHARS = 8 * 1024 * 1024
+"""Total length of the texts that are read for that."""
 
 
 class _KnownSentences(NamedTuple):
-    """The matching sentences of a text, with the means to recognise them in another without quoting it."""
+    """The matching sentences of a text, and their source, by which they are recognised in other texts."""
 
     sentences: frozenset[str]
     sources: tuple[str, ...]
-    hashes: tuple[bytes, ...]
 
 
 class HitQuoter:
@@ -53,9 +56,10 @@ class HitQuoter:
         self._selectors: dict[tuple[bool, tuple[SplitCompound, ...]], PassageSelector] = {}
         self._passages: dict[Cid, Passage | None] = {}
         self._ids_with_further = set[Cid]()
-        self._sentences: dict[Cid, frozenset[str]] = {}
+        self._sentences: dict[Cid, frozenset[str] | None] = {}
         self._known_by_stems = defaultdict[tuple[int, ...], list[_KnownSentences]](list)
         self._comparisons_left = _MAX_COMPARED_TEXTS
+        self._chars_left = _MAX_COMPARED_CHARS
 
     def quote(self, db: sqlite3.Connection, stored: StoredRecord, *, further: bool = False) -> Passage | None:
         """Return an item's passage. It has further ones if any call has asked for them."""
@@ -70,33 +74,43 @@ class HitQuoter:
             self._ids_with_further.add(cid)
         return self._passages[cid]
 
-    def sentences_of(self, db: sqlite3.Connection, stored: StoredRecord) -> frozenset[str]:
-        """Return an item's best matching sentences, or none if too many texts have been compared."""
+    def sentences_of(self, db: sqlite3.Connection, stored: StoredRecord) -> frozenset[str] | None:
+        """Return an item's best matching sentences, or None if too many texts have been compared."""
         cid = stored.record.id
         if cid not in self._sentences:
             self._sentences[cid] = self._find_sentences(db, stored)
         return self._sentences[cid]
 
-    def _find_sentences(self, db: sqlite3.Connection, stored: StoredRecord) -> frozenset[str]:
-        text = self._text_of(db, stored) or ""
-        index_data = vector_and_passages(db, stored) if text else None
+    def _find_sentences(self, db: sqlite3.Connection, stored: StoredRecord) -> frozenset[str] | None:
+        if self._comparisons_left <= 0 or self._chars_left <= 0:
+            return None
+        text = (self._text_of(db, stored) or "").replace(PAGE_BREAK, "")
+        self._chars_left -= len(text)
+        vector = vector_of(db, stored) if text else None
         known_sentences = []
-        if index_data:
+        if vector:
             # A journal may repeat one line a thousand times, and quoting takes ten times as long as this.
-            vector, index = index_data
             _, stems = vector.find(self._selector_for(stored).query.stems)
             known_sentences = self._known_by_stems[tuple(stems)]
-            for sentences, sources, hashes in known_sentences:
-                if all(source in text for source in sources) and all(part in index.words for part in hashes):
+            for sentences, sources in known_sentences:
+                if all(source in text for source in sources):
                     return sentences
-        self._comparisons_left -= 1
-        passage = self.quote(db, stored, further=True) if self._comparisons_left >= 0 else None
+        self._comparisons_left -= bool(text)
+        passage = self.quote(db, stored, further=True)
         if passage is None:
             return frozenset()
         sentences = matching_sentences(passage)
         spans = [part.span for part in (passage, *passage.further) if part.span]
-        sources = tuple(_with_edges(text, *span) for span in spans)
-        known_sentences.append(_KnownSentences(sentences, sources, tuple(map(word_hashes, sentences))))
+        sources = [_with_edges(text, *span) for span in spans]
+        # A lead, or the lines below a heading, lie outside the spans.
+        span_words = word_hashes(" ".join(sources))
+        other_lines = [
+            _line_with(text, sentence, passage.start)
+            for sentence in sentences
+            if word_hashes(sentence) not in span_words
+        ]
+        if spans and all(other_lines):
+            known_sentences.append(_KnownSentences(sentences, (*sources, *other_lines)))
         return sentences
 
     def _selector_for(self, stored: StoredRecord) -> PassageSelector:
@@ -112,10 +126,11 @@ class HitQuoter:
         return self._selectors[form]
 
 
-def has_sentences(db: sqlite3.Connection, stored: StoredRecord, sentences: Collection[str]) -> bool:
-    """Tell whether the index shows all the `sentences` in an item's text."""
-    index = passages_of(db, stored) if stored.rowid else None
-    return index is not None and all(word_hashes(sentence) in index.words for sentence in sentences)
+def _line_with(text: str, sentence: str, position: int) -> str:
+    """Return the line near a position that has a sentence's words, or "" if there is none."""
+    hashes = word_hashes(sentence)
+    lines = text[max(0, position - _NEAR_CHARS) : position + _NEAR_CHARS].splitlines(keepends=True)
+    return next((f"\n{line}" for line in lines if hashes in word_hashes(line)), "")
 
 
 def _with_edges(text: str, start: int, end: int) -> str:

@@ -4,23 +4,27 @@ from __future__ import annotations
 
 import sqlite3
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from itertools import accumulate, islice, pairwise
+from functools import cache, partial
+from heapq import nlargest
+from itertools import islice, pairwise
 from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
 
 from pkn_protocol.channel.messages import MAX_FURTHER_PASSAGES
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passage_scores import PassageScores
-from pkn_protocol.search.passages import Passage
+from pkn_protocol.search.passages import Passage, WordFinder
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.repetition import matching_sentences
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.passage_index import PassageIndex, PassageStarts
 from pkn_protocol.text.term_vector import TermVector
 from pkn_protocol.text.titles import without_title_heading
-from pkn_protocol.text.whole import whole_stems
 from pkn_protocol.text.word_hashes import word_hashes
 from pknd.finding.search.matching.exact_matches import (
     ExactPattern,
@@ -33,7 +37,7 @@ from pknd.finding.search.matching.exact_matches import (
 )
 from pknd.finding.search.matching.texts import TextLoader, indexed_item, load_full_text
 from pknd.finding.search.passages.listings import Listings
-from pknd.finding.search.passages.plain_passages import TextPart, plain_passage
+from pknd.finding.search.passages.plain_passages import TextPart, plain_passage, sentences_around
 from pknd.finding.search.passages.plain_text import syntax_of
 from pknd.finding.search.passages.sections import with_section
 from pknd.library.contents.document_excerpts import local_excerpt
@@ -44,7 +48,7 @@ _MAX_WINDOWS = 6
 """Number of places in one text that are quoted to find passages that differ."""
 _MAX_EXACT_OCCURRENCES = 32
 """Number of places with a phrase, or with a word as typed, among which the best is chosen."""
-_MAX_LEADS = 64
+_MAX_LEADS = 3
 """Number of lists and tables in one text whose leads are read."""
 _MIN_SHARE_OF_BEST = 0.6
 """The least score of a further passage, as a share of the first one's. One word of two does not reach it."""
@@ -64,6 +68,7 @@ class PassageSelector:
         self.query = query
         self._weights = statistics.weights()
         self._text_of = text_of
+        self._finder_for = cache(partial(WordFinder, query))
         self._patterns = [
             *map(phrase_pattern, query.phrases[:1]),
             *code_patterns(query),
@@ -77,16 +82,9 @@ class PassageSelector:
     def select(self, db: sqlite3.Connection, stored: StoredRecord, max_further: int = 0) -> Passage | None:
         """Return the best passage of an item's text, or of its excerpt if the text is missing."""
         text = self._text_of(db, stored)
-        index_data = vector_and_passages(db, stored) if text else None
-        if text and index_data:
-            starts = index_data[1].unpack()
-            if text.startswith("\ufeff"):
-                text = load_full_text(db, text)
-                # An import indexes a text without its byte order mark.
-                starts = starts._replace(chars=starts.chars + (len(text) == starts.chars.item(-1) + 1))
-            if is_indexed_text(text, starts):
-                indexed = _IndexedText(db, indexed_item(db, stored), text, *index_data, starts)
-                return self._select_by_index(_ScoredText(indexed, self.query, self._weights), max_further)
+        if indexed := _load_indexed_text(db, stored, text):
+            finder = self._finder_for(indexed.item.lang or "")
+            return self._select_by_index(_ScoredText(indexed, finder, self._weights), max_further)
         item = body_of(stored.record)
         if text is None:
             passage = plain_passage(TextPart(local_excerpt(db, stored), item), self.query, self._weights)
@@ -118,6 +116,35 @@ class PassageSelector:
         if exact_windows and self._is_exact:
             return exact_windows
         return [*dict.fromkeys([*exact_windows, *text.best_windows()])][:_MAX_WINDOWS]
+
+
+def has_sentences(
+    db: sqlite3.Connection, stored: StoredRecord, text: str | None, sentences: Iterable[str]
+) -> bool:
+    """Tell whether an item's text is known to have each of another's matching `sentences` as a whole."""
+    indexed = _load_indexed_text(db, stored, text)
+    if indexed is None:
+        return False
+    for sentence in sentences:
+        windows = islice(indexed.find(word_hashes(sentence)), _MAX_WINDOWS)
+        if not any(sentence in sentences_around(indexed.part(window)) for window in windows):
+            return False
+    return True
+
+
+def _load_indexed_text(db: sqlite3.Connection, stored: StoredRecord, text: str | None) -> _IndexedText | None:
+    index_data = vector_and_passages(db, stored) if text else None
+    if text is None or index_data is None:
+        return None
+    starts = index_data[1].unpack()
+    if text.startswith("\ufeff"):
+        text = load_full_text(db, text)
+        if len(text) == starts.chars.item(-1) + 1:
+            # An import indexes a text without its byte order mark.
+            starts = starts._replace(chars=starts.chars + 1)
+    if not is_indexed_text(text, starts):
+        return None
+    return _IndexedText(db, indexed_item(db, stored), text, *index_data, starts)
 
 
 def with_further(passage: Passage, other: Passage | None) -> Passage:
@@ -166,44 +193,45 @@ class _IndexedText:
         if hashes and hashes in self.passages.words:
             yield from map(_Window._make, self.passages.find(hashes, self.starts))
 
-    def part(self, window: _Window, positions: Sequence[int]) -> TextPart:
-        """Return a window's range, with its tokens at the `positions` of the query's stems."""
-        tokens = "".join(self.read(window)).split()
+    def part(self, window: _Window) -> TextPart:
+        self.read(window)
+        chars = self.starts.chars.item
+        [headings] = self.starts.headings[: window.first + 1].nonzero()
+        section_start = chars(headings.item(-1) if len(headings) else 0)
+        return TextPart(
+            self.text, self.item, chars(window.first), chars(window.last + 1), section_start, self.listings
+        )
+
+    def other_tokens(self, window: _Window, positions: NDArray[np.intp]) -> set[str]:
+        """Return the tokens in and around a window that are at no `positions` of the query's stems."""
         starts = self.starts
-        first = window.first
-        after = window.last + 1
-        [headings] = starts.headings[: first + 1].nonzero()
-        section_start = starts.chars.item(headings.item(-1) if len(headings) else 0)
-        begin = starts.chars.item(first)
-        part = TextPart(self.text, self.item, begin, starts.chars.item(after), section_start, self.listings)
+        first = max(0, window.first - 1)
+        after = min(window.last + 3, len(starts.chars) - 1)
+        tokens = self.text[starts.chars.item(first) : starts.chars.item(after)].split()
         sizes = self.vector.token_sizes()[starts.tokens.item(first) : starts.tokens.item(after)]
         if len(tokens) != len(sizes):
-            return part
-        bounds = list(accumulate(sizes.tolist(), initial=starts.stems.item(first)))
-        inner_positions = positions[bisect_left(positions, bounds[0]) : bisect_left(positions, bounds[-1])]
-        if not inner_positions:
-            # Only a language without stop words and stemming can mark this phrase.
-            return part._replace(item=replace(self.item, lang=""))
-        matching_tokens = {tokens[bisect_right(bounds, position) - 1] for position in inner_positions}
-        return part._replace(matching_tokens=matching_tokens)
+            return set()
+        begin = starts.stems.item(first)
+        inner_positions = positions[slice(*positions.searchsorted((begin, starts.stems.item(after))))]
+        numbers = sizes.cumsum(dtype=np.intp).searchsorted(inner_positions - begin, "right")
+        return set(tokens).difference(map(tokens.__getitem__, numbers.tolist()))
 
 
 class _ScoredText:
     """An indexed text with the scores of its passages for one query."""
 
-    def __init__(self, indexed: _IndexedText, query: Query, weights: Sequence[float]) -> None:
+    def __init__(self, indexed: _IndexedText, finder: WordFinder, weights: Sequence[float]) -> None:
         self._indexed = indexed
-        self._query = query
+        self._finder = finder
+        self._query = query = finder.query
         self._weights = weights
         positions, stems = indexed.vector.find(query.stems, 0, indexed.starts.stems.item(-1))
-        self._positions = positions.tolist()
+        self._positions = positions
         terms = [*map(query.term_index_by_stem.__getitem__, stems)]
         self._scorer = PassageScores(positions, terms, indexed.starts, weights)
-        if len(self._scorer.terms) > 1:
-            for lead, passages in islice(self._matching_leads(), _MAX_LEADS):
-                lead_stems = query.stems.intersection(whole_stems(lead, indexed.item.lang or ""))
-                self._scorer.add_lead({query.term_index_by_stem[stem] for stem in lead_stems}, passages)
-        self._scores = self._scorer.compute()
+        self._scores = self._scorer.scores
+        if len(self._scorer.terms) > 1 and len(self._scores) > 1:
+            self._add_leads()
 
     def score_of(self, window: _Window) -> float:
         return max(self._scores.item(window.first), self._scores.item(window.last))
@@ -229,26 +257,40 @@ class _ScoredText:
     def quote(self, window: _Window, earlier: Sequence[Passage]) -> Passage | None:
         """Make a window's passage, without the sentences that `earlier` passages show."""
         indexed = self._indexed
-        part = indexed.part(window, self._positions)
+        part = indexed.part(window)
+        if self._scores[window.first : window.last + 1].any():
+            self._finder.skip(indexed.other_tokens(window, self._positions))
+            part = part._replace(finder=self._finder)
+        else:
+            # Only a language without stop words and stemming can mark this phrase.
+            part = part._replace(item=replace(indexed.item, lang=""))
         shown_text = " ".join(passage.text for passage in earlier)
         passage = plain_passage(part, self._query, self._scorer.weights_in(window.first), shown_text)
         return passage and with_section(passage, indexed.text, indexed.item, indexed.starts, window.first)
 
-    def _matching_leads(self) -> Iterator[tuple[str, slice]]:
-        """Yield the lead and the passages of each listing that has matches both near its start and later."""
+    def _add_leads(self) -> None:
+        """Count the words of leads for their lines, in the listings that are likeliest to have the answer."""
         text = self._indexed.text
         listings = self._indexed.listings
         if not (listings.tables or listings.lists):
             return
         offsets = self._indexed.starts.chars.tolist()
-        is_matching = self._scorer.is_matching.tolist()
+        scores = self._scores.tolist()
+        best_score = max(scores)
+        candidates = []
         for listing in (*listings.tables, *listings.lists):
             first = max(0, bisect_right(offsets, listing.body) - 1)
             # A table may go on in the part of a very long text that has not been read.
-            is_last = text.find("\n", listing.end + 2) < 0 and len(text) < offsets[-1]
-            passages = slice(first, None if is_last else bisect_left(offsets, listing.end))
-            if any(is_matching[max(0, first - 1) : first + 1]) and any(is_matching[passages]):
-                yield " ".join(text[piece.start : piece.end] for piece in listings.lead_of(listing)), passages
+            is_cut = len(text) < offsets[-1] and text.find("\n", listing.end + 2) < 0
+            after = len(scores) if is_cut else bisect_left(offsets, listing.end)
+            lead_score = max(scores[max(0, first - 1) : first + 1], default=0.0)
+            line_score = max(scores[first:after], default=0.0)
+            if lead_score and line_score and lead_score + line_score > best_score:
+                candidates.append((lead_score + line_score, listing, first, after))
+        for _, listing, first, after in nlargest(_MAX_LEADS, candidates):
+            lead = " ".join(text[piece.start : piece.end] for piece in listings.lead_of(listing))
+            if terms := {term for *_, term in self._finder.find(lead)}:
+                self._scorer.add_lead(terms, slice(first, after))
 
     def _prefer_typed_form(self, best: _Window) -> _Window:
         """Return a window that has the terms of `best` with the rarest one as typed, or else `best`."""

@@ -28,7 +28,7 @@ _ROW = r"[^|\n]*+\|.*+"
 _MARKDOWN_ROWS = lazy_pattern(rf"(?P<header>.*+)(?P<body>\n[ \t>|:]*+-[-|:+ \t\r]*+(?>\n{_ROW})++)?")
 _DOCUMENT_ROWS = lazy_pattern(rf"(?P<header>.*+)(?P<body>(?>\n\n{_ROW})++)?")
 _FIRST_LINE = lazy_pattern(r"\s*+([^\r\n]*+)")
-_END_OF_OTHER_BLOCK = lazy_pattern(r"(?ms).*^[ \t>]*+(?:(?:#|\||```|~~~|---|===)[^\n]*+|\r?)$\n?")
+_END_OF_OTHER_BLOCK = lazy_pattern(r"(?ms)(?:.*\n|^)[ \t>]*+(?:(?:#|\||```|~~~|---|===)[^\n]*+|\r?)$\n?")
 _AMOUNT = lazy_pattern(r"\W*+(?!(?:19|20)\d\d\s*+\Z)\d")
 """Matches a cell that begins with a number. A year may well name a column."""
 
@@ -47,6 +47,7 @@ class Listings:
     def __init__(self, text: str, syntax: Syntax) -> None:
         self._text = text
         self.syntax = syntax
+        self._leads: dict[Listing, list[Piece]] = {}
 
     @cached_property
     def lists(self) -> list[Listing]:
@@ -69,8 +70,10 @@ class Listings:
 
     def lead_of(self, listing: Listing) -> list[Piece]:
         """Return the sentence before a listing, if there is one, and a table's header."""
-        header = [Piece(listing.start, listing.body, Kind.ROW)] if listing.start < listing.body else []
-        return [*self._sentence_before(listing.start), *header]
+        if listing not in self._leads:
+            header = [Piece(listing.start, listing.body, Kind.ROW)] if listing.start < listing.body else []
+            self._leads[listing] = [*self._sentence_before(listing.start), *header]
+        return self._leads[listing]
 
     def lead_of_line(self, piece: Piece) -> list[Piece]:
         """Return the lead of an item or a row. A nested item is introduced by its parent."""

@@ -14,20 +14,20 @@ from pkn_protocol.search.passage_scores import NEIGHBOUR_SHARE, PAIR_SHARE
 from pkn_protocol.search.passages import (
     PASSAGE_CHARS,
     Passage,
+    WordFinder,
     WordMatch,
     adjacent_terms,
     best_passage,
     best_window_start,
-    find_matches,
     merged_spans,
 )
 from pkn_protocol.search.query import Query
+from pkn_protocol.search.repetition import all_sentences
 from pkn_protocol.text.titles import without_title_heading
-from pkn_protocol.text.whole import tokens_with
 from pknd.finding.search.passages.layout import Anchor, Layouter
 from pknd.finding.search.passages.listings import Listings
-from pknd.finding.search.passages.pieces import Piece, pieces_around
-from pknd.finding.search.passages.plain_text import PlainPieces, syntax_of
+from pknd.finding.search.passages.pieces import Kind, Piece, pieces_around
+from pknd.finding.search.passages.plain_text import CELL_SEPARATOR, PlainPieces, syntax_of
 from pknd.finding.search.passages.sections import link_target
 
 _MAX_FOCUS_CHARS = 720
@@ -45,8 +45,8 @@ class TextPart(NamedTuple):
     section_start: int = 0
     """An offset at or before `begin` that lies outside code. No passage begins before it."""
     listings: Listings | None = None
-    matching_tokens: Collection[str] | None = None
-    """The tokens of the range that contain a query word, or None if they are not known."""
+    finder: WordFinder | None = None
+    """The finder for the item's language, if it knows tokens from the index or from other texts."""
 
 
 def plain_passage(
@@ -70,11 +70,20 @@ def passage_at(text: str, offset: int, item: Item, query: Query) -> Passage | No
     return None if number is None else replace(quoter.quote(Anchor(number, 0, 1)), start=start)
 
 
+def sentences_around(part: TextPart) -> set[str]:
+    """Return the sentences and lines in and near a part, in the form that `matching_sentences` has."""
+    syntax = syntax_of(part.item, part.text)
+    plain = PlainPieces(part.text, part.item, syntax)
+    pieces = pieces_around(part.text, part.begin, part.end or len(part.text), syntax, part.section_start)
+    texts = [plain[piece] for piece in pieces]
+    return all_sentences(" ".join(texts)).union(*map(all_sentences, texts))
+
+
 def _narrowed(part: TextPart, query: Query, weights: Sequence[float]) -> TextPart:
     source = part.text[part.begin : part.end]
     if len(source) <= _MAX_FOCUS_CHARS:
         return part._replace(end=part.begin + len(source))
-    window = best_passage(source, part.item.lang or "", query, weights, part.matching_tokens)
+    window = best_passage(source, part.item.lang or "", query, weights)
     if window is None:
         return part._replace(end=part.begin)
     begin = part.begin + window.start
@@ -85,20 +94,15 @@ class _Quoter:
     """Maker of one passage."""
 
     def __init__(self, part: TextPart, query: Query, shown_text: str = "") -> None:
-        text, item, begin, end, section_start, listings, matching_tokens = part
+        text, item, begin, end, section_start, listings, finder = part
         end = len(text) if end is None else end
         self._text = text
-        self._query = query
-        self._lang = item.lang or ""
+        self._finder = finder or WordFinder(query, item.lang or "")
         self._shown_text = shown_text
         self._listings = listings or Listings(text, syntax_of(item, text))
         self._pieces = pieces_around(text, begin, end, self._listings.syntax, section_start)
         self._plain = PlainPieces(text, item, self._listings.syntax)
         self._matches_by_text: dict[str, list[WordMatch]] = {}
-        self._other_tokens = (
-            set() if matching_tokens is None else set(text[begin:end].split()).difference(matching_tokens)
-        )
-        self._matching_tokens = set(matching_tokens or ())
         self._link_text = ""
         self.focus = [
             number
@@ -114,6 +118,13 @@ class _Quoter:
             return self._find_anchor_in_markup()
         best = matching[0]
         if len(matching) > 1:
+            if self._pieces[best].kind is Kind.ROW:
+                # Of rows with the same words, the one with the shortest name is most about them.
+                matching.sort(
+                    key=lambda number: len(
+                        self._plain[self._pieces[number]].partition(CELL_SEPARATOR)[0].split()
+                    )
+                )
             best = max(matching, key=lambda number: self._score(number, matching, weights))
         matches = self._matches_in(best)
         start = best_window_start(matches, weights)
@@ -159,17 +170,8 @@ class _Quoter:
 
     def _find_matches(self, text: str) -> list[WordMatch]:
         if text not in self._matches_by_text:
-            self._matches_by_text[text] = self._read_matches(text)
+            self._matches_by_text[text] = self._finder.find(text)
         return self._matches_by_text[text]
-
-    def _read_matches(self, text: str) -> list[WordMatch]:
-        # Stemming is slow, and the index has told of most tokens that they do not match.
-        tokens = set(text.split()) - self._other_tokens
-        if unknown_tokens := tokens - self._matching_tokens:
-            self._matching_tokens.update(tokens_with(unknown_tokens, self._lang, self._query.stems))
-            self._other_tokens |= unknown_tokens - self._matching_tokens
-            tokens &= self._matching_tokens
-        return find_matches(text, self._lang, self._query, tokens) if tokens else []
 
     def _find_anchor_in_markup(self) -> Anchor | None:
         """Find the piece whose markup has a query word. Of a link's address, the link's text is marked."""

@@ -20,6 +20,8 @@ _HTML_TAG_PATTERN = lazy_pattern(r"<[^<>]*>")
 _ORG_LINK = lazy_pattern(r"\[\[[^\[\]]*+\]\[([^\[\]]*+)\]\]")
 _CELL_BORDER = lazy_pattern(r"(?<![\\|])\|(?![^\[\]]{0,200}+\]\])")
 _BULLET = lazy_pattern(r"\s*+[-*+•]\s++")
+_UNMARKED_LINE = lazy_pattern(r"\s*+(?:[-*+] )?([^\W_](?>[^\]`~<*_\\&={^#\0\r\n]++|\\[-.()_])*+)\s*+")
+"""Matches a sentence with no markup but a bullet and escapes, which needs none of Markdown's many rules."""
 _TAB_COLUMNS = 4
 _MAX_CSV_ROW_CHARS = 20_000
 CELL_SEPARATOR = " · "
@@ -45,6 +47,8 @@ class PlainPieces:
         return self._texts[span]
 
     def strip_markup(self, source: str) -> str:
+        if self._syntax is Syntax.MARKDOWN and (line := _UNMARKED_LINE.fullmatch(source)):
+            return " ".join(line[1].replace("\\", "").split())
         return " ".join(self._stripper(source).split())
 
     def _read(self, piece: Piece) -> str:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.repetition import MAX_EXAMINED_HITS, Match, count_terms, has_repeats, spread_repeats
@@ -17,10 +17,11 @@ from pknd.finding.search.passages.hit_passages import HitQuoter
 from pknd.storage.store.records.lookup import ItemFilter
 
 _GROWTH_PER_PASS = 8
+_LEAD_STANDING = 0.5
 
 
 def find_quoted_matches(
-    matcher: Matcher, parsed_query: ParsedQuery, filters: ItemFilter, limit: int
+    matcher: Matcher, parsed_query: ParsedQuery, filters: ItemFilter, limit: int, leads: Collection[AuthorId]
 ) -> tuple[MatchResult, dict[Cid, Passage | None]]:
     """Find the best matches. If many repeat one line, look further for those that differ."""
     match_count = limit + SPARE_MATCHES
@@ -31,7 +32,7 @@ def find_quoted_matches(
         wants_more = False
         if has_repeats(_quote(matcher, quoter, hits[:limit]).values()):
             hits, wants_more = spread_repeats(
-                hits, _describe(matcher, quoter, hits, parsed_query.query), limit
+                hits, _describe(matcher, quoter, hits, parsed_query.query, leads), limit
             )
         if not wants_more or len(hits) < match_count:
             return replace(result, hits=hits[:limit]), _quote(matcher, quoter, hits[:limit])
@@ -46,8 +47,11 @@ def _quote(matcher: Matcher, quoter: HitQuoter, hits: Sequence[LocalHit]) -> dic
     }
 
 
-def _describe(matcher: Matcher, quoter: HitQuoter, hits: Sequence[LocalHit], query: Query) -> Iterator[Match]:
-    """Describe each hit without its author's standing, which only the asker knows."""
+def _describe(
+    matcher: Matcher, quoter: HitQuoter, hits: Sequence[LocalHit], query: Query, leads: Collection[AuthorId]
+) -> Iterator[Match]:
+    """Describe each hit. Only the asker knows an author's standing, but a lead's is lower than others'."""
     for hit in hits:
-        sentences = quoter.sentences_of(matcher.db, hit.stored)
-        yield Match(sentences, count_terms(hit.stored.record, sentences, query))
+        sentences = quoter.sentences_of(matcher.db, hit.stored) or frozenset()
+        standing = _LEAD_STANDING if hit.stored.record.author in leads else 1.0
+        yield Match(sentences, count_terms(hit.stored.record, sentences, query), standing)

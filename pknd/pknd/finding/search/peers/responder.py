@@ -121,7 +121,7 @@ def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[Autho
         parsed_query = matcher.parse_query(query_text, filters, limit, as_typed=ask.as_typed, is_remote=True)
     except BadQuery:
         return LocalAnswer()
-    result, passages = find_quoted_matches(matcher, parsed_query, filters, limit)
+    result, passages = find_quoted_matches(matcher, parsed_query, filters, limit, leads)
     items = [hit.stored for hit in result.hits]
     ids_with_text = {
         stored.record.id for stored in items if is_searchable(matcher.text_of(matcher.db, stored))

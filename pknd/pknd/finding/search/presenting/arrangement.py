@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from pkn_protocol.control.query import QueryRequest
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.documents import without_sketch
@@ -15,8 +16,9 @@ from pkn_protocol.search.repetition import Match, Spread, count_terms, has_repea
 from pkn_protocol.search.strong_hits import are_strong
 from pkn_protocol.search.variants import Ranked, VariantGroup, outdated
 from pknd.finding.search.matching.outsiders import has_all_words
-from pknd.finding.search.passages.hit_passages import has_sentences
+from pknd.finding.search.passages.item_passages import has_sentences
 from pknd.finding.search.query_state import Arrangement, QueryState
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 
 _MIN_HITS_BEFORE_STRANGER = 5
@@ -28,7 +30,13 @@ def arrange(
 ) -> Arrangement:
     """Choose the hits to show, and cache them in the state. `request` must not change during a query."""
     if state.arrangement is None or state.arrangement.view is not view:
-        hits, wants_more = _spread(db, state, _list_current_hits(state, view), request.limit)
+        hits = _list_current_hits(state, view)
+        fixed = {hit.record.id for hit in hits if request.hides_private and hit.record.audience == PRIVATE}
+        spread, wants_more = _spread(
+            db, state, [hit for hit in hits if hit.record.id not in fixed], request.limit
+        )
+        moved = iter(spread)
+        hits = [hit if hit.record.id in fixed else next(moved) for hit in hits]
         if request.each or len(hits) < 2:
             groups = [VariantGroup(hit) for hit in hits[: request.limit]]
         else:
@@ -47,7 +55,7 @@ def _spread(db: sqlite3.Connection, state: QueryState, hits: list[Ranked], limit
         return Spread(hits)
 
     def describe(hit: Ranked) -> Match:
-        sentences = state.sentences_of(db, hit.record.id)
+        sentences = state.sentences_of(db, hit.record.id) or frozenset()
         term_count = count_terms(hit.record, sentences, state.multilingual_query or state.query)
         return Match(sentences, term_count, hit.standing * state.ranks[hit.record.id].claim)
 
@@ -56,9 +64,13 @@ def _spread(db: sqlite3.Connection, state: QueryState, hits: list[Ranked], limit
 
 def _says_more(db: sqlite3.Connection, state: QueryState, shown: Record, variant: Record) -> bool:
     """Tell whether a variant has a matching sentence that is not known to be in the shown item."""
-    shown_sentences = state.sentences_of(db, shown.id)
-    sentences = state.sentences_of(db, variant.id) - shown_sentences
-    return bool(sentences) and not has_sentences(db, state.records[shown.id], sentences)
+    sentences = state.sentences_of(db, variant.id)
+    if sentences is None:
+        # Only a text with the very same words may fold without a look at it.
+        return body_of(shown).sketch != body_of(variant).sketch
+    new_sentences = sentences.difference(state.sentences_of(db, shown.id) or ())
+    stored = state.records[shown.id]
+    return bool(new_sentences) and not has_sentences(db, stored, state.text_of(db, stored), new_sentences)
 
 
 def _list_current_hits(state: QueryState, view: PeopleView) -> list[Ranked]:

@@ -19,6 +19,7 @@ from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.normal import normal_form
+from pkn_protocol.text.question_words import question_words
 from pkn_protocol.text.sketch import MAX_STEMS, BadSketch, decode_sketch
 from pkn_protocol.text.whole import whole_stems
 from pknd.finding.search.matching.texts import PartialText, TextPrefix
@@ -70,6 +71,8 @@ def find_missing_words(
         other_stems.update(*(comment_terms(comment.text, item).stems for comment in comments))
         words = _words_without(query, {*stems, *other_stems})
     doubtful = {word.word for word in state.parsed_query.split_compounds if stored.rowid in word.docs}
+    if words:
+        doubtful |= question_words(state.query.words)
     if is_summary:
         doubtful.update(_words_that_a_summary_may_hide(state, stored, item, words))
     known_words = [word for word in words if word not in doubtful and any(map(str.isalpha, word))]

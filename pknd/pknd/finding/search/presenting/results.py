@@ -29,6 +29,9 @@ from pknd.library.reading.summaries import SourceDevices, summary_fields, summar
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.places import place_of
 
+_JUDGED_HITS = 3
+"""The number of first hits among which a good one spares the user advice. Later ones may be out of sight."""
+
 Sources = Mapping[Cid, Collection[DeviceId]]
 """For each record id, the devices that answered with that record."""
 
@@ -40,6 +43,7 @@ class DisplayedResults:
     hits: tuple[Hit, ...]
     suggestions: tuple[Suggestion, ...]
     corrections: tuple[Suggestion, ...]
+    has_good_hit: bool
 
 
 @value_class
@@ -60,12 +64,13 @@ class Presenter:
         strengths = are_strong([self.state.ranks[cid].score for cid in ids])
         summaries = [self._summary_fields(db, cid) for cid in ids]
         hits = tuple(
-            self._build_hit(db, group, summary, is_strong=is_strong or self.request.all_passages)
+            self._build_hit(db, group, summary, is_strong=is_strong or self.request.hides_private)
             for group, summary, is_strong in zip(groups, summaries, strengths, strict=True)
         )
         corrections = self.state.list_corrections(ids)
         suggestions = self.state.remaining_suggestions(corrections) if final else ()
-        return DisplayedResults(with_weak_marks(hits), suggestions, corrections)
+        has_good_hit = any(self.state.is_good(db, cid) for cid in ids[:_JUDGED_HITS])
+        return DisplayedResults(with_weak_marks(hits), suggestions, corrections, has_good_hit)
 
     def _build_hit(
         self, db: sqlite3.Connection, group: VariantGroup, summary: Mapping[str, Any], *, is_strong: bool
