@@ -15,12 +15,14 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.text.analysis import STEM_BITS
 from pkn_protocol.text.sketch import Sketch, sketch_of_counts
 from pkn_protocol.text.whole import TextStems
 
 _STEM_BYTES = STEM_BITS // 8
 _STEM_MASK = np.uint32((1 << STEM_BITS) - 1)
+_MAX_CACHED_BYTES = 32 * 1024
 _UINT32 = np.dtype("<u4")
 _UINT16 = np.dtype("<u2")
 
@@ -64,22 +66,35 @@ class TermVector(NamedTuple):
 
         Return the position of each occurrence, and the stem at each of these positions.
         """
-        packed = self.stems + b"\0"
-        count = len(self.stems) // _STEM_BYTES
-        low_bits: NDArray[np.uint16] = np.ndarray(count, _UINT16, packed, strides=_STEM_BYTES)
-        positions = _lookup_table(target_stems).take(low_bits[start:end]).nonzero()[0] + start
-        stems = (np.ndarray(count, _UINT32, packed, strides=_STEM_BYTES)[positions] & _STEM_MASK).tolist()
-        if target_stems.issuperset(stems):
-            return positions, stems
-        return positions[[stem in target_stems for stem in stems]], [
-            stem for stem in stems if stem in target_stems
-        ]
+        find = _find_cached if len(self.stems) <= _MAX_CACHED_BYTES else _find
+        positions, stems = find(self.stems, target_stems)
+        if not start and end is None:
+            return positions, stems.copy()
+        first, last = positions.searchsorted((start, len(self.stems) if end is None else end)).tolist()
+        return positions[first:last], stems[first:last]
 
     def _unpack_stems(self) -> NDArray[np.uint32]:
         values: NDArray[np.uint32] = np.ndarray(
             len(self.stems) // _STEM_BYTES, _UINT32, self.stems + b"\0", strides=_STEM_BYTES
         )
         return values & _STEM_MASK
+
+
+def _find(stems: bytes, target_stems: frozenset[int]) -> tuple[NDArray[np.intp], list[int]]:
+    packed = stems + b"\0"
+    count = len(stems) // _STEM_BYTES
+    low_bits: NDArray[np.uint16] = np.ndarray(count, _UINT16, packed, strides=_STEM_BYTES)
+    positions = _lookup_table(target_stems).take(low_bits).nonzero()[0]
+    found = (np.ndarray(count, _UINT32, packed, strides=_STEM_BYTES)[positions] & _STEM_MASK).tolist()
+    if not target_stems.issuperset(found):
+        positions = positions[[stem in target_stems for stem in found]]
+        found = [stem for stem in found if stem in target_stems]
+    positions.flags.writeable = False
+    return positions, found
+
+
+_find_cached = word_cache(maxsize=64)(_find)
+"""One query seeks the same stems in a text for its score, its passages and its missing words."""
 
 
 def packed_stems(stems: Sequence[int]) -> bytes:

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from heapq import nlargest
 from itertools import islice
-from math import inf
+from math import inf, sqrt
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.best_part import MAX_TERMS, Coverage, outsized_length
@@ -43,11 +43,12 @@ def score_by_best_part(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) 
 
 
 def score_without_scattered(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
-    """Return a hit's score without the words that lie far apart, unless most stand together."""
+    """Return a hit's score without the words that lie far apart. If most stand together, it loses less."""
     if not scoring.coverage.is_scattered(db, hit.stored):
         return hit.rank.text
     coverage = scoring.coverage.of(db, hit.stored)
-    return hit.rank.text if coverage.has_most else coverage.without_scattered(hit.rank.text)
+    factor = coverage.without_scattered(1.0)
+    return hit.rank.text * (sqrt(factor) if coverage.has_most else factor)
 
 
 def find_buried_hits(search: IndexSearch, hits: Sequence[LocalHit]) -> list[LocalHit]:

@@ -43,7 +43,7 @@ _FIXED_COST = 8192
 """Overhead of one round of lookups or checks. Adding one posting to the scores costs 1."""
 _ROUNDING_MARGIN = 1e-9
 """Share by which the upper bounds on scores are raised, to allow for rounding errors."""
-_PART_GAINS = saturated(np.array([1.0, 2.0, 3.0, 4.0]), K1)
+_PART_GAINS = saturated(np.array([1.0, 2.0, 2.5, 3.0]), K1)
 """For each frequency class, BM25's factor that one part of a long text rarely exceeds."""
 _FREQUENCY_PROMISE = 0.1
 """The weight of frequencies in `LongMatch.promise`. It is low, since a single mention may be the answer."""
