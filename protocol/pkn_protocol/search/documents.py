@@ -8,7 +8,7 @@ from dataclasses import field, replace
 
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import analysed_as, counted_sketch
-from pkn_protocol.search.names import Name, best_name, name_score, names_of
+from pkn_protocol.search.names import MAX_QUERY_WORDS, Name, best_name, name_score, names_of
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics, bm25, bm25_of
 from pkn_protocol.text.analysis import analyse
@@ -185,15 +185,16 @@ def title_and_tag_bonus(names: Mapping[int, int], query: Query, statistics: Stat
     weights = statistics.weights()
     positions = query.subject_positions
     terms = [query.terms[position] for position in positions]
+    word_count = len({term.stems for term in terms})
+    if word_count > MAX_QUERY_WORDS:
+        return 0.0
     name_roles = [best_name(term.stems, names) for term in terms]
     # A word in a script without spaces has several terms. All must match, as one bigram says little.
     missing_words = {term.word for term, role in zip(terms, name_roles, strict=True) if role is None}
     name_roles = [
         None if term.word in missing_words else role for term, role in zip(terms, name_roles, strict=True)
     ]
-    return name_score(
-        name_roles, [weights[position] for position in positions], len({term.stems for term in terms})
-    )
+    return name_score(name_roles, [weights[position] for position in positions], word_count)
 
 
 def text_vector(item: Item, content: str, seen: Callable[[str], str] | None = None) -> TermVector:

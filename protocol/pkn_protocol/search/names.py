@@ -96,7 +96,8 @@ def best_name(stems: frozenset[int], names: Mapping[int, int]) -> int | None:
 
     Return None if the word occurs in neither the title nor the tags.
     """
-    return max((names[stem] for stem in stems if stem in names), default=None)
+    found = names.keys() & stems
+    return max(map(names.__getitem__, found)) if found else None
 
 
 def name_score(names: Sequence[int | None], weights: Sequence[float], words: int) -> float:

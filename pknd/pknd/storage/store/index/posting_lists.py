@@ -117,12 +117,11 @@ class PostingList:
             )
         targets = lowest_entries(docs)
         for entries in parts:
-            positions = np.searchsorted(entries, targets)
-            in_range = positions < len(entries)
-            positions[~in_range] = 0
-            in_part = in_range & (clear_low_bits(entries[positions]) == targets) if len(entries) else in_range
-            has_stem |= in_part
-            found_entries[in_part] = entries[positions[in_part]]
+            if len(entries):
+                nearest = entries.take(entries.searchsorted(targets), mode="clip")
+                in_part = clear_low_bits(nearest) == targets
+                has_stem |= in_part
+                np.copyto(found_entries, nearest, where=in_part)
         return has_stem, found_entries
 
     def _read_span(self, span: PostingSpan) -> tuple[Uint32Array, LengthCodes]:
