@@ -88,11 +88,13 @@ class Match(NamedTuple):
     """The facts that decide whether a result yields its place to another."""
 
     sentences: frozenset[str]
-    """The matching sentences of its passages. The set is empty if they are not known."""
+    """The matching sentences of its passages. The set is empty if only its title or the like matches."""
     term_count: int
     """The number of the query's terms that the result has."""
     standing: float = 1.0
     """The factor of its author in the rank."""
+    is_summary: bool = False
+    """Whether no computer has quoted its text, so that it may or may not repeat another."""
 
 
 class Spread(NamedTuple, Generic[_Hit]):
@@ -112,7 +114,8 @@ def spread_repeats(hits: Sequence[_Hit], matches: Iterable[Match], limit: int) -
     distinct = set[object]()
     for index, match in enumerate(islice(matches, MAX_EXAMINED_HITS)):
         examined.append(match)
-        distinct.add(match[:2] if match.sentences else index)
+        if not match.is_summary:
+            distinct.add(match[:2] if match.sentences else index)
         if len(distinct) >= limit:
             break
     repeats = _find_repeats(examined)
@@ -139,7 +142,8 @@ def _differing_first(matches: Sequence[Match], repeats: Sequence[bool]) -> list[
     order: list[int] = []
     for index, match in enumerate(matches):
         place = len(order)
-        for earlier_place in () if repeats[index] else reversed(range(len(order))):
+        stays = repeats[index] or match.is_summary
+        for earlier_place in () if stays else reversed(range(len(order))):
             earlier = order[earlier_place]
             if not _may_pass(match, matches[earlier], is_repeat=repeats[earlier]):
                 break
@@ -152,7 +156,7 @@ def _differing_first(matches: Sequence[Match], repeats: Sequence[bool]) -> list[
 def _may_pass(match: Match, earlier: Match, *, is_repeat: bool) -> bool:
     if earlier.standing > match.standing:
         return False
-    if is_repeat:
+    if is_repeat or earlier.is_summary:
         return _has_most_terms(match, earlier)
     # A match that had to stay behind the repeats does not hold up others.
     return earlier.standing < match.standing or earlier.term_count < match.term_count

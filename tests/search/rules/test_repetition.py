@@ -42,6 +42,10 @@ def test_a_strangers_copies_do_not_make_a_friends_line_a_repeat() -> None:
     assert order(*[match("a", standing=0.6)] * 2, match("a"), match("b")) == [0, 2, 3, 1]
 
 
+def test_a_summary_that_may_be_a_repeat_neither_moves_nor_holds_up_others() -> None:
+    assert order(*[match("a")] * 3, match("")._replace(is_summary=True), match("b")) == [0, 4, 1, 2, 3]
+
+
 def test_no_hit_is_lost_or_passed_by_a_less_trusted_author() -> None:
     chance = random.Random(7)
     for _ in range(300):

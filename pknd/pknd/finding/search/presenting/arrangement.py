@@ -20,6 +20,7 @@ from pknd.finding.search.passages.item_passages import has_sentences
 from pknd.finding.search.query_state import Arrangement, QueryState
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.blocks import is_complete
 
 _MIN_HITS_BEFORE_STRANGER = 5
 """Minimum length of a result list whose last place may go to a passer-by (an unknown author)."""
@@ -57,7 +58,8 @@ def _spread(db: sqlite3.Connection, state: QueryState, hits: list[Ranked], limit
     def describe(hit: Ranked) -> Match:
         sentences = state.sentences_of(db, hit.record.id) or frozenset()
         term_count = count_terms(hit.record, sentences, state.multilingual_query or state.query)
-        return Match(sentences, term_count, hit.standing * state.ranks[hit.record.id].claim)
+        is_summary = not sentences and not is_complete(db, state.records[hit.record.id].rowid)
+        return Match(sentences, term_count, hit.standing * state.ranks[hit.record.id].claim, is_summary)
 
     return spread_repeats(hits, map(describe, hits), limit)
 
