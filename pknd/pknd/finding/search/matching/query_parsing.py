@@ -50,6 +50,7 @@ MAX_PEER_PREFIXES, MIN_PEER_PREFIX_CHARS = 3, 3
 Expanding two hundred prefixes would take seconds.
 """
 _MAX_FILTERED_DOCUMENTS = 200
+_MAX_RHYMING_CHARS = 5
 _MAX_CONTEXT_TERMS = 8
 _MAX_SCANNED_CHARS = 20_000
 _MIN_CHARS_WITHOUT_CONTEXT = 5
@@ -155,10 +156,12 @@ def _suggest_spelling(
                 continue
             is_one_edit = listed_form(spelling) in map(listed_form, variants_by_stem[stem])
             if is_real_word(lang):
-                # A slip seldom makes another word, and hardly ever by the first letter.
+                # A slip seldom makes another word, and any short word rhymes with others.
                 has_other_words = any(map(len, context))
-                is_near = is_one_edit and listed_form(spelling)[0] == listed_form(word)[0]
-                is_likely = is_near and (context_fit[stem] > 0 or not has_other_words)
+                is_rhyme = (
+                    len(word) <= _MAX_RHYMING_CHARS and listed_form(spelling)[0] != listed_form(word)[0]
+                )
+                is_likely = is_one_edit and not is_rhyme and (context_fit[stem] > 0 or not has_other_words)
             else:
                 is_likely = is_one_edit or has_dictionary_word(stem, lang)
             if is_likely:
