@@ -17,7 +17,9 @@ from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.invitations.message import InvitationMessage
 from pkn_protocol.news_words import Headline
 from pkn_protocol.readership_words import ReaderWords
+from pkn_protocol.search.filter_types import FilterType
 from pkn_protocol.search.passage_lines import ShownLine
+from pkn_protocol.search.typed_query import Advice, TypedQuery
 from pkn_protocol.text.conflicts import ConflictBlock
 from pknd.faces.notifications.service import Notifications
 from pknd.formats.html.outline import Heading
@@ -40,7 +42,7 @@ SHOWN_CLASSES = (
     *(Branch, Change, Folder, FolderEntry, FolderListing, ListsInUse, TeamTree, TrashPlan, TrashedFolder),
     *(ConflictBlock, DraftFile, Header, Heading, Headline, InvitationMessage, Notifications),
     ReaderWords,
-    ShownLine,
+    *(Advice, FilterType, ShownLine, TypedQuery),
 )
 """The classes that templates get from outside their own folder and the control API."""
 
