@@ -27,7 +27,7 @@ from tests.support.inside_node import settle
 pytestmark = [pytest.mark.slow, pytest.mark.needs("model")]
 
 LEAVE = "How many days off do employees get each year?"
-PAID = "How much paid vacation does the staff have?"
+PAID = "How much paid vacation does the staff usually have?"
 VACATION = "# Vacation\n\nEach employee has five weeks of paid leave."
 SEEDS = "# Seeds\n\nMany seeds of lettuce sprout within days."
 BY_WORDS, BY_MEANING = ["Seeds", "Vacation"], ["Vacation", "Seeds"]

@@ -92,8 +92,8 @@ class HitQuoter:
             # A journal may repeat one line a thousand times, and quoting takes ten times as long as this.
             _, stems = vector.find(self._selector_for(stored).query.stems)
             known_sentences = self._known_by_stems[tuple(stems)]
-            for sentences, sources in known_sentences:
-                if all(source in text for source in sources):
+            for sentences, known_sources in known_sentences:
+                if all(source in text for source in known_sources):
                     return sentences
         self._comparisons_left -= bool(text)
         passage = self.quote(db, stored, further=True)
