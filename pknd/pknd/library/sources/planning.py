@@ -74,7 +74,7 @@ class AudienceRules:
     keeps_existing: bool = False  # an existing item ignores `requested`
     saved_from: str | None = None  # upper limit: the audience of the items that pkn wrote the file from
     saved_reason: str = SAVED_FILE_NOTICE  # explains `saved_from` to the user
-    unshown_reason: str = ""  # if set, the file gets no new readers unless a note embeds it
+    unshown_reason: str = ""  # if set, the file gets no new readers
     may_widen: bool = False  # the user has agreed to add readers
     people: PeopleView | None = field(default=None, compare=False)
 
@@ -115,8 +115,7 @@ class AudienceRules:
             reason = (
                 f"only notes for {label} show it" if self.embedding_audiences else "no page shows or links it"
             )
-        is_unshown = self.unshown_reason and self.embedding_audiences is None
-        if is_unshown and widens_audience(previous or PRIVATE, audience, self.people):
+        if self.unshown_reason and widens_audience(previous or PRIVATE, audience, self.people):
             audience = previous or PRIVATE
             reason = self.unshown_reason
         if self.saved_from is not None and widens_audience(self.saved_from, audience, self.people):

@@ -272,7 +272,7 @@ class BatchWriter:
             return replace(draft, is_attached=team_file.attached and is_new)
         if not is_new or is_converted:
             return draft
-        if scan.files[number].rules.embedding_audiences or scan.sites.is_table_of_contents(path):
+        if scan.verdict(number).shown_by or scan.sites.is_table_of_contents(path):
             return replace(draft, is_attached=True)
         return draft
 

@@ -56,9 +56,10 @@ from pknd.storage.store.sources.standalone import is_standalone
 from pknd.storage.store.sources.uploads import withdrawn_items_outside
 from pknd.transfer.importing.job import ImportJob
 from pknd.transfer.importing.kept_back.merge_conflicts import find_merge_conflict
+from pknd.transfer.importing.limits import AtMost, Cause, Skip, keep_as_shared
 from pknd.transfer.importing.matching.bookmark_merges import UNMERGED_BOOKMARK, prepare_merge
 from pknd.transfer.importing.matching.source_matcher import SourceMatcher
-from pknd.transfer.importing.round_trip.own_exports import ListedFile, ReadFile, SeparateCopy
+from pknd.transfer.importing.round_trip.own_exports import DELETED_REASON, ListedFile, ReadFile, SeparateCopy
 from pknd.transfer.importing.round_trip.unpacked_exports import (
     SHARED_EARLY_NOTICE,
     UnconvertedNotionFiles,
@@ -67,6 +68,11 @@ from pknd.transfer.importing.round_trip.unpacked_exports import (
 )
 from pknd.transfer.importing.scan import MAY_BE_RENAMED, ImportScan, ScannedFile, describe_failure
 
+RETRACTED = Skip(Cause.RETRACTED, DELETED_REASON)
+_WITHDRAWN = Skip(
+    Cause.WITHDRAWN,
+    "a page with its name and title was moved to other readers; share that one to undo the move",
+)
 _NEW_MARKS_REASON = "it was shared with parts that pkn now keeps back"
 
 
@@ -136,7 +142,7 @@ class FileScanner:
             if not scanned.is_own_export:
                 requested, keeps_existing = self._request_for(db, scanned.source, self._scan.path(number))
                 rules = replace(scanned.rules, requested=requested, keeps_existing=keeps_existing)
-                scanned.rules = self._interned_rules.setdefault(rules, rules)
+                self._scan.put(replace(scanned, rules=self._interned_rules.setdefault(rules, rules)))
 
     def _read_files(
         self, db: sqlite3.Connection, files: BlockFiles, paths: Iterable[Path], numbers: Mapping[Path, int]
@@ -201,6 +207,20 @@ class FileScanner:
             if source is None:
                 scan.converted.omissions.add(UNMERGED_BOOKMARK, parsed.title)
                 return
+        old_audience = None if source is None else audience_of_source(db, source)
+        predates_rules = _predates_rules(db, read, source, old_audience)
+        needs_link = (
+            parsed.audience is None
+            and read.path not in scan.named_paths
+            and scan.converted.needs_link(read.path)
+        )
+        is_attachment = needs_link or self._may_be_attachment(read)
+        if is_attachment and source is not None:
+            is_attachment = not export_match and not is_standalone(db, source.item)
+        notices = content_warnings(parsed)
+        if source is None and scan.keeps_audience:
+            # A followed folder shows no report of its later imports.
+            notices += dropped_property_notices(parsed)
         scanned = ScannedFile(
             number,
             read.file,
@@ -208,7 +228,11 @@ class FileScanner:
             rules if copy is None else _limit_to_copy(rules, copy),
             source,
             read.stored_source,
-            notices=content_warnings(parsed),
+            old_audience,
+            notices=notices,
+            is_attachment=is_attachment,
+            needs_link=needs_link,
+            predates_rules=predates_rules,
             stays_file=parsed.kind == "file",
             is_drawing=parsed.is_drawing or is_canvas(read.path.name),
             has_location=retains_location(parsed),
@@ -220,15 +244,19 @@ class FileScanner:
             unshown=() if export_match or scan.converted.is_converted_entry(read.path) else parsed.unshown,
             credentials=parsed.credentials,
         )
-        scan.files[number] = scanned
-        self._mark_if_retracted(db, scanned, read)
-        self._mark_if_attachment(scanned, read)
         for kind, name in parsed.omissions:
             scan.converted.omissions.add(kind, name or read.path.name)
         if source is None:
-            old_audience = self._prepare_new_file(scanned, parsed)
+            limit = self._check_maybe_renamed(read)
+            old_audience = None if limit is None else limit.audience
         else:
-            old_audience = self._prepare_known_file(db, scanned, read, source)
+            self.matcher.matched_paths.add(source.path)
+            scan.items[number] = source.item
+            scanned, limit = self._check_earlier_rules(db, scanned, read, source)
+        scan.put(scanned)
+        scan.add_limits(
+            (number, found) for found in (limit, self._check_retracted(db, scanned, read)) if found
+        )
         if shown_hrefs := shown_files(read.path, parsed.text or "", is_drawing=parsed.is_drawing):
             scan.written_links.shown[number] = shown_hrefs
         if hidden_hrefs := private_hrefs(parsed, old_audience):
@@ -237,84 +265,59 @@ class FileScanner:
             scan.content_cache.put(number, parsed)
             self.new_chars += len(parsed.text or "")
 
-    def _mark_if_retracted(self, db: sqlite3.Connection, scanned: ScannedFile, read: ReadFile) -> None:
+    def _check_retracted(self, db: sqlite3.Connection, scanned: ScannedFile, read: ReadFile) -> Skip | None:
         parsed = read.parsed
-        if scanned.source is None and self._retracted is not None:
-            scanned.is_retracted = _was_retracted(db, read.file, parsed) or any(
-                self._retracted.find_matches(parsed.text)
-            )
         if scanned.export_match:
-            scanned.is_retracted = scanned.source is None
-        elif (parsed.name, parsed.title) in self._withdrawn and (
+            return RETRACTED if scanned.source is None else None
+        if (parsed.name, parsed.title) in self._withdrawn and (
             is_uploaded(read.file.path) or read.path in self._scan.team_files.by_path
         ):
-            scanned.is_retracted = scanned.is_withdrawn = True
+            return _WITHDRAWN
+        if scanned.source is not None or self._retracted is None:
+            return None
+        is_retracted = _was_retracted(db, read.file, parsed) or any(self._retracted.find_matches(parsed.text))
+        return RETRACTED if is_retracted else None
 
-    def _mark_if_attachment(self, scanned: ScannedFile, read: ReadFile) -> None:
-        scan = self._scan
+    def _may_be_attachment(self, read: ReadFile) -> bool:
         parsed = read.parsed
-        is_note = _is_markup(parsed) and not scan.converted.conversions.is_document(read.path)
-        scanned.is_attachment = (parsed.audience is None or is_kept_private(parsed)) and not is_note
-        if (
-            parsed.audience is None
-            and read.path not in scan.named_paths
-            and scan.converted.needs_link(read.path)
-        ):
-            scanned.is_attachment = scanned.needs_link = True
+        is_note = _is_markup(parsed) and not self._scan.converted.conversions.is_document(read.path)
+        return (parsed.audience is None or is_kept_private(parsed)) and not is_note
 
-    def _prepare_new_file(self, scanned: ScannedFile, parsed: ParsedContent) -> str | None:
-        """Complete the entry of a file without an item. Return the audience that it may have had before."""
+    def _check_maybe_renamed(self, read: ReadFile) -> AtMost | None:
         selection = self._job.selection
-        if self._scan.keeps_audience:
-            # A followed folder shows no report of its later imports.
-            scanned.notices += dropped_property_notices(parsed)
-        if parsed.audience is None and selection is not None and scanned.file.path in selection.maybe_renamed:
-            scanned.rules = replace(scanned.rules, stated_in_file=PRIVATE, reason=MAY_BE_RENAMED)
-            return PRIVATE
+        if (
+            read.parsed.audience is None
+            and selection is not None
+            and read.file.path in selection.maybe_renamed
+        ):
+            return AtMost(Cause.HISTORY, MAY_BE_RENAMED, PRIVATE)
         return None
 
-    def _prepare_known_file(
+    def _check_earlier_rules(
         self, db: sqlite3.Connection, scanned: ScannedFile, read: ReadFile, source: Source
-    ) -> str | None:
-        """Complete the entry of a file that has an item. Return the audience of that item."""
-        scan = self._scan
-        self.matcher.matched_paths.add(source.path)
-        scan.items[scanned.number] = source.item
-        scanned.old_audience = audience_of_source(db, source)
-        scanned.is_attachment = (
-            scanned.is_attachment and not scanned.export_match and not is_standalone(db, source.item)
-        )
+    ) -> tuple[ScannedFile, AtMost | None]:
+        """Leave an unchanged file as it is if it was shared against today's rules. It is named once."""
+        parsed = read.parsed
+        audience = scanned.old_audience
         if read.path in self._shared_early:
-            scan.notes.append(FileNote(format_path(read.path), SHARED_EARLY_NOTICE))
-        elif is_kept_private(read.parsed) and not scanned.is_changed and scanned.old_audience:
+            self._scan.notes.append(FileNote(format_path(read.path), SHARED_EARLY_NOTICE))
+        elif audience and is_kept_private(parsed) and not scanned.is_changed:
             # The user may have shared this very archive. It keeps its readers, and gets no others.
-            scanned.rules = replace(scanned.rules, stated_in_file=scanned.old_audience)
-            is_chosen = read.path not in scan.named_paths and is_standalone(db, source.item)
-            if scanned.old_audience != PRIVATE and not is_chosen:
-                scanned.new_rule = f"{scanned.rules.reason}; publish the file by itself to keep it shared"
-        elif read.parsed.has_new_marks or read.parsed.credentials:
-            self._check_new_rules(db, scanned, read.parsed, source)
-        return scanned.old_audience
-
-    def _check_new_rules(
-        self, db: sqlite3.Connection, scanned: ScannedFile, parsed: ParsedContent, source: Source
-    ) -> None:
-        """Leave an unchanged file as it is if a release with fewer rules shared it. It is named once."""
-        version = get_record(db, source.record)
-        is_same_file = not scanned.is_changed or (source.file.content == scanned.file.content is not None)
-        if scanned.old_audience in (None, PRIVATE) or version is None or not is_same_file:
-            return
-        scanned.predates_rules = version.record.time <= (OLD_RULES_UNTIL.get(db) or 0)
-        if not (scanned.predates_rules and parsed.has_new_marks):
-            return
-        # Only pkn has changed, and a new version would not take the old one back.
-        scanned.source = replace(source, file=replace(source.file, digest=scanned.file.digest))
-        reason = _NEW_MARKS_REASON
-        if parsed.audience is not None and widens_audience(parsed.audience, scanned.old_audience):
-            reason = parsed.audience_reason or f"its text says {parsed.audience}"
-        scanned.rules = replace(scanned.rules, stated_in_file=scanned.old_audience, reason=reason)
-        if scanned.audience == scanned.old_audience:
-            scanned.new_rule = scanned.rules.reason
+            notice = None
+            is_chosen = read.path not in self._scan.named_paths and is_standalone(db, source.item)
+            if audience != PRIVATE and not is_chosen:
+                notice = f"{scanned.rules.reason}; publish the file by itself to keep it shared"
+            return scanned, AtMost(Cause.HISTORY, scanned.rules.reason, audience, notice)
+        elif audience and scanned.predates_rules and parsed.has_new_marks:
+            reason = _NEW_MARKS_REASON
+            if parsed.audience is not None and widens_audience(parsed.audience, audience):
+                reason = parsed.audience_reason or f"its text says {parsed.audience}"
+            # Only pkn has changed, and a new version would not take the old one back.
+            source = replace(source, file=replace(source.file, digest=scanned.file.digest))
+            return replace(scanned, source=source), keep_as_shared(
+                scanned.rules, audience, Cause.HISTORY, reason
+            )
+        return scanned, None
 
     def _recognise_exported(
         self, db: sqlite3.Connection, files: BlockFiles, read: ReadFile
@@ -343,7 +346,6 @@ class FileScanner:
             notices=content_warnings(read.parsed),
             stays_file=read.parsed.kind == "file",
             has_location=retains_location(read.parsed),
-            is_retracted=source is None,
             export_match=listed.match,
             is_own_export=True,
             stated_audience=read.parsed.audience,
@@ -356,6 +358,8 @@ class FileScanner:
         if source is not None:
             self.matcher.matched_paths.add(source.path)
             self._scan.items[number] = source.item
+        else:
+            self._scan.add_limits([(number, RETRACTED)])
 
     def _find_conflict(self, db: sqlite3.Connection, files: BlockFiles, read: ReadFile) -> Notice | None:
         if not self._job.is_followed or read.path in self._may_have_conflicts:
@@ -403,6 +407,21 @@ class FileScanner:
         # The usual command for a whole folder must not undo a move to fewer readers.
         is_widened = widens_audience(old_audience, requested or PRIVATE, scan.people)
         return requested, scan.keeps_audience or is_widened
+
+
+def _predates_rules(
+    db: sqlite3.Connection, read: ReadFile, source: Source | None, audience: str | None
+) -> bool:
+    """Tell whether a release up to 0.9 shared this very file, although a later rule applies to it."""
+    parsed = read.parsed
+    if source is None or audience in (None, PRIVATE) or not (parsed.has_new_marks or parsed.credentials):
+        return False
+    is_unchanged = source.digest == read.file.digest
+    if is_unchanged and is_kept_private(parsed):
+        return False
+    version = get_record(db, source.record)
+    is_same_file = is_unchanged or (source.file.content == read.file.content is not None)
+    return version is not None and is_same_file and version.record.time <= (OLD_RULES_UNTIL.get(db) or 0)
 
 
 def _limit_to_copy(rules: AudienceRules, copy: SeparateCopy) -> AudienceRules:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import field
 from pathlib import Path
 
@@ -15,7 +15,7 @@ from pkn_protocol.control.steps import joined
 from pkn_protocol.control.work import FailedFile, FileNote, ImportRequest
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.values import dataclass
+from pkn_protocol.values import dataclass, value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.archive_privacy import is_kept_private
 from pknd.formats.capture.files.reading import format_path
@@ -43,6 +43,7 @@ from pknd.storage.store.sources.source_files import (
 )
 from pknd.transfer.importing.content_cache import ContentCache
 from pknd.transfer.importing.folder_choices import FolderChoice, FolderChoices
+from pknd.transfer.importing.limits import Cause, Limit, Verdict, combine
 from pknd.transfer.importing.other_programs.converted_exports import ConvertedExports
 from pknd.transfer.importing.other_programs.former_addresses import FormerAddresses
 from pknd.transfer.importing.other_programs.sites import SiteFinder
@@ -53,14 +54,15 @@ from pknd.transfer.importing.round_trip.team_files import TeamFiles
 MAY_BE_RENAMED = "it is much like a missing note that had other readers"
 
 
-@dataclass(slots=True)
+@value_class
 class ScannedFile:
-    """One file of an import, after its first reading."""
+    """The facts about one file of an import. `ImportScan.verdict` says who may read it."""
 
     number: int
     file: SourceFile
     size: int
     rules: AudienceRules
+    """What the request and the file itself say about its readers, before any check."""
     source: Source | None = None
     """The item and version that the file was published as before, if any."""
     stored_source: Source | None = None  # as in `plan_file`
@@ -83,8 +85,6 @@ class ScannedFile:
     """Whether the file may reveal where it was taken, even after its metadata is removed."""
     needs_link: bool = False
     """Whether the file is part of an export, and stays private unless a page embeds it or links to it."""
-    new_rule: str | None = None
-    """Why pkn would now keep back this unchanged file, which an earlier release has shared."""
     predates_rules: bool = False
     """Whether a release up to 0.9 published the file's version. It is set only where that matters."""
     is_document: bool = False
@@ -93,17 +93,6 @@ class ScannedFile:
     unshown: tuple[HiddenContent, ...] = ()
     """The kinds of content that readers get with the file, although pkn does not show them."""
     credentials: tuple[Credential, ...] = ()
-    is_doubted: bool = False
-    """Whether the user may have retracted the file or kept it private before.
-
-    Such a file is shared only on request.
-    """
-    is_retracted: bool = False
-    """Whether the user has retracted the file's item. Such a file is imported again only on request."""
-    is_withdrawn: bool = False
-    """Whether the file is an upload of an item that was moved to another audience. It counts as retracted."""
-    wait_reason: str | None = None
-    """Why the file waits for the user's consent, for example because it was ignored before."""
     is_blank: bool = False
     export_match: ExportMatch | None = None
     """The item that the file belongs to, if the file returns to the team or home that exported it."""
@@ -113,15 +102,6 @@ class ScannedFile:
     """Whether the file is a copy of an exported file. No item is matched to it by its name."""
     stated_audience: str | None = None
     """The audience that the file itself stated when it was read."""
-
-    @property
-    def audience(self) -> str:
-        """The audience that the file gets, by what is known so far."""
-        return self.rules.decide(self.old_audience)[0]
-
-    @property
-    def is_kept_back(self) -> bool:
-        return self.wait_reason is not None
 
     @property
     def is_changed(self) -> bool:
@@ -184,6 +164,8 @@ class ImportScan:
 
     When a file is published, its new item is added to `items` only if the file is in this set.
     """
+    _limits: dict[int, tuple[Limit, ...]] = field(default_factory=dict)
+    _consents: dict[int, tuple[Cause, ...]] = field(default_factory=dict)
     _reread_errors: dict[int, DomainError] = field(default_factory=dict)
     """Errors from reading a file a second time, by file number.
 
@@ -194,6 +176,28 @@ class ImportScan:
     def is_upload(self) -> bool:
         """Whether a browser has uploaded the files."""
         return any(is_uploaded(path / "-") for path in self.named_paths)
+
+    def put(self, file: ScannedFile) -> None:
+        """Add a file, or replace it by a copy with further facts."""
+        self.files[file.number] = file
+
+    def add_limits(self, limits: Iterable[tuple[int, Limit]]) -> None:
+        """Record the result of a check, by file number. The check ends before its first limit counts."""
+        for number, limit in list(limits):
+            self._limits[number] = (*self._limits.get(number, ()), limit)
+
+    def add_consents(self, cause: Cause, numbers: Iterable[int]) -> None:
+        """Record that the user has agreed to share these files in spite of one check."""
+        for number in numbers:
+            self._consents[number] = (*self._consents.get(number, ()), cause)
+
+    def verdict(self, number: int, *limits: Limit, assuming: Collection[Cause] = ()) -> Verdict:
+        """Combine a file's limits so far. Further `limits` and consents (`assuming`) count for this call."""
+        file = self.files[number]
+        all_limits = (*self._limits.get(number, ()), *limits)
+        return combine(
+            file.rules, file.old_audience, all_limits, (*self._consents.get(number, ()), *assuming)
+        )
 
     def chosen_audience(self, path: Path) -> str | None:
         """Return the audience that a new file gets from a choice about its folder, if that choice counts."""
@@ -231,6 +235,7 @@ class ImportScan:
     def postpone(self, number: int) -> None:
         """Remove a file from this scan, and leave it for a later import."""
         scanned = self.files.pop(number)
+        self._limits.pop(number, None)
         self.written_links.visible.pop(number, None)
         self.written_links.shown.pop(number, None)
         self.content_cache.take(number)

@@ -16,33 +16,32 @@ from pknd.storage.store.pause import RECOVERY, Rollback, last_rollback
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.sources.source_files import Source, SourceFile, is_maybe_retracted, source_paths_below
+from pknd.transfer.importing.limits import Cause, Skip, Verdict
 from pknd.transfer.importing.scan import ImportScan
 
-DOUBTED_REASON = "it may have been deleted or private before (this computer cannot tell)"
+_DOUBTED = Skip(Cause.DOUBTED, "it may have been deleted or private before (this computer cannot tell)")
 _END_OF_TIME = 2**63 - 1
 
 
-def mark_doubted_files(
+def check_doubted_files(
     db: sqlite3.Connection, scan: ImportScan, matched_sources: Sequence[Source], me: AuthorId
-) -> list[SourceFile]:
-    """Set `is_doubted` on new files that the user may have retracted or kept private before. Blocking.
+) -> tuple[dict[int, Skip], list[SourceFile]]:
+    """Find the new files that the user may have retracted or kept private before. Blocking.
 
-    Only files that would be shared are considered. Return the files that must stay marked in later imports
-    too.
+    Only files that would be shared are considered. Return their limits, and the files that stay in doubt in
+    later imports too.
     """
+    rollback = last_rollback(db)
+    if rollback is None and not has_met_other_device(db):
+        return {}, []
     new_files = [
         scanned
-        for scanned in scan.files.values()
-        if scanned.source is None
-        and not scanned.is_retracted
-        and PRIVATE
-        not in (
-            scanned.rules.requested or scanned.rules.stated_in_file or scan.default_audience,
-            scanned.rules.stated_in_file,
-        )
+        for number, scanned in scan.files.items()
+        if scanned.source is None and _may_be_shared(scan.verdict(number), scan.default_audience)
     ]
-    if not new_files or ((rollback := last_rollback(db)) is None and not has_met_other_device(db)):
-        return []
+    if not new_files:
+        return {}, []
+    limits = {}
     lossy_rollback = (
         rollback if rollback is not None and _may_have_lost_privacy_choices(db, rollback, me) else None
     )
@@ -55,15 +54,20 @@ def mark_doubted_files(
         is_old = is_in_old_root or (
             lossy_rollback is not None and _was_modified_before(path, lossy_rollback.time)
         )
-        scanned.is_doubted = is_old or is_maybe_retracted(db, scanned.file)
-    files_to_remember = [scanned.file for scanned in new_files if scanned.is_doubted]
+        if is_old or is_maybe_retracted(db, scanned.file):
+            limits[scanned.number] = _DOUBTED
+    files_to_remember = [scan.files[number].file for number in limits]
     # Until the review, lost retractions may be on their way from peers. A follower waits for it anyway.
     if rollback is not None and not scan.keeps_audience and not rollback.reviewed:
         for scanned in new_files:
-            scanned.is_doubted = scanned.is_doubted or _was_modified_before(
-                scan.path(scanned.number), rollback.time
-            )
-    return files_to_remember
+            if _was_modified_before(scan.path(scanned.number), rollback.time):
+                limits[scanned.number] = _DOUBTED
+    return limits, files_to_remember
+
+
+def _may_be_shared(verdict: Verdict, default_audience: str) -> bool:
+    stated = verdict.rules.stated_in_file
+    return not verdict.skip and PRIVATE not in (verdict.rules.requested or stated or default_audience, stated)
 
 
 def _may_have_lost_privacy_choices(db: sqlite3.Connection, rollback: Rollback, me: AuthorId) -> bool:

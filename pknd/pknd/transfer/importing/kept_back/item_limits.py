@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from pkn_protocol.records.ids import Cid
 from pknd.library.contents.secret_check import describe_credentials
+from pknd.library.sources.planning import AudienceRules
 from pknd.social.trust.audiences import AUDIENCES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.settings import ITEM_LIMIT
@@ -46,14 +47,17 @@ async def remember_limits(job: ImportJob, scan: ImportScan, published: Iterable[
 
     def find_limits() -> dict[Path, ItemLimit]:
         is_upload = scan.is_upload
-        files = (scan.files[number] for number in published)
         shown = {target for file in scan.files.values() for target in (*file.links, *file.shown)}
-        limits = (
-            (file.file.path, _upload_limit(file, file.number in shown) if is_upload else _stated_limit(file))
-            for file in files
-            if (is_upload or file.rules.stated_in_file) and file.audience in AUDIENCES
-        )
-        return {path: limit for path, limit in limits if limit is not None}
+        limits = {}
+        for number in published:
+            file = scan.files[number]
+            verdict = scan.verdict(number)
+            limit = _stated_limit(verdict.rules)
+            if limit is None and is_upload:
+                limit = _upload_limit(file, number in shown or verdict.shown_by is not None)
+            if limit is not None and verdict.audience in AUDIENCES:
+                limits[file.file.path] = limit
+        return limits
 
     def store_limits(db: sqlite3.Connection) -> None:
         for path, limit in limits.items():
@@ -67,23 +71,19 @@ async def remember_limits(job: ImportJob, scan: ImportScan, published: Iterable[
         await job.env.store.write(store_limits)
 
 
-def _stated_limit(file: ScannedFile) -> ItemLimit | None:
-    stated = file.rules.stated_in_file
+def _stated_limit(rules: AudienceRules) -> ItemLimit | None:
+    stated = rules.stated_in_file
     if stated is None or stated == PUBLIC:
         return None
-    return ItemLimit(
-        stated, f"it was kept back at its import: {file.rules.reason or f'its text says {stated}'}"
-    )
+    return ItemLimit(stated, f"it was kept back at its import: {rules.reason or f'its text says {stated}'}")
 
 
 def _upload_limit(file: ScannedFile, is_shown: bool) -> ItemLimit:
-    if limit := _stated_limit(file):
-        return limit
     if file.credentials:
         return ItemLimit(PRIVATE, f"it holds {describe_credentials(file.credentials)}")
     if file.rules.saved_from is not None:
         return ItemLimit(file.rules.saved_from, file.rules.saved_reason)
-    if file.is_attachment and (is_shown or file.rules.embedding_audiences is not None):
+    if file.is_attachment and is_shown:
         return ATTACHMENT_LIMIT
     if file.unshown:
         return ItemLimit(PRIVATE, f"pkn cannot show all of it: {', '.join(file.unshown)}")

@@ -55,6 +55,7 @@ from pknd.transfer.importing.kept_back.note_fingerprints import fingerprint_note
 from pknd.transfer.importing.kept_back.renamed_folders import RenamedFolders, RenamedFolderSearch
 from pknd.transfer.importing.kept_back.renamed_notes import find_renamed_notes
 from pknd.transfer.importing.kept_back.templates import TemplateFinder
+from pknd.transfer.importing.limits import Cause, Wait
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
 
 _COPY_OF_NARROWER_NOTE_MESSAGE = "it has the text or the name of a note for fewer readers"
@@ -147,25 +148,26 @@ class KeptBackCheck:
             if match.rows or match.folders or match.vanished_notes:
                 self._matching_rows_by_file[number] = match
 
-    def check_notes(self, db: sqlite3.Connection) -> None:
+    def check_notes(self, db: sqlite3.Connection) -> dict[int, Wait]:
         """Decide which notes must wait for the user's consent.
 
         When the audience of a picture is decided, such a note counts as a private note that embeds it.
         """
-        self._check_files(db, attachments=False)
+        return self._check_files(db, attachments=False)
 
-    def check_attachments(self, db: sqlite3.Connection) -> None:
+    def check_attachments(self, db: sqlite3.Connection) -> dict[int, Wait]:
         """Decide which attachments must wait for the user's consent.
 
         Call this after links are resolved, since only then are the attachments' audiences known.
         """
         for scanned in self._scan.files.values() if self._matching_rows_by_file else ():
             self._note_outgoing_picture(scanned)
-        self._check_files(db, attachments=True)
+        limits = self._check_files(db, attachments=True)
         self._new_texts = fingerprint_notes(db, self._waiting_files)
         for number, scanned in self._scan.files.items():
-            if not scanned.is_kept_back:
+            if number not in limits:
                 self._remember_if_fewer_readers(number, scanned)
+        return limits
 
     @property
     def has_changes(self) -> bool:
@@ -233,9 +235,10 @@ class KeptBackCheck:
         return [self._renamed.rows[path]] if path in self._renamed.rows else []
 
     def _note_outgoing_picture(self, scanned: ScannedFile) -> None:
-        audience = scanned.audience
+        verdict = self._scan.verdict(scanned.number)
+        audience = verdict.audience
         content = scanned.file.content
-        if not (content and scanned.rules.embedding_audiences) or scanned.is_retracted or scanned.is_doubted:
+        if not (content and verdict.shown_by) or verdict.skip:
             return
         match = self._matching_rows_by_file.get(scanned.number, _MatchingRows())
         if not match.folders and not any(
@@ -286,15 +289,17 @@ class KeptBackCheck:
             self._folder_rows[folder] = folder_rows
         return self._folder_rows[folder]
 
-    def _check_files(self, db: sqlite3.Connection, *, attachments: bool) -> None:
+    def _check_files(self, db: sqlite3.Connection, *, attachments: bool) -> dict[int, Wait]:
+        limits = {}
         for number, match in self._matching_rows_by_file.items():
             scanned = self._scan.files.get(number)
             hashes = self._hashes.get(number)
             if scanned is None or hashes is None or _is_checked_as_attachment(scanned) != attachments:
                 continue
-            if scanned.is_retracted or scanned.is_doubted or scanned.is_kept_back:
+            verdict = self._scan.verdict(number)
+            if verdict.skip or verdict.wait:
                 continue
-            audience = scanned.audience
+            audience = verdict.audience
             rows = [*match.rows, *(row for _, row in match.folders)]
             rows += [hashes.to_kept_back_row(Reason.SIMILAR, text.audience) for text in match.vanished_notes]
             causes = [row for row in rows if self._is_restricted_by(row, scanned, audience)]
@@ -306,11 +311,15 @@ class KeptBackCheck:
                 self._released_texts.update(text.place for text in match.vanished_notes)
             else:
                 self._keep_back(scanned, hashes, match, causes)
+                limits[number] = Wait(Cause.KEPT_BACK, REASON_MESSAGES[causes[0].reason])
+        return limits
 
     def _is_restricted_by(self, row: KeptBackFile, scanned: ScannedFile, audience: str) -> bool:
         is_widened = scanned.rules.may_widen and scanned.old_audience not in (None, audience)
         # The notes that show a picture decide on its readers, also if a private note shows its twin.
-        if row.reason in REASONS_FROM_EXISTING_ITEMS and (scanned.rules.embedding_audiences or is_widened):
+        if row.reason in REASONS_FROM_EXISTING_ITEMS and (
+            self._scan.verdict(scanned.number).shown_by or is_widened
+        ):
             return False
         return widens_audience(row.audience, audience, self._scan.people)
 
@@ -334,7 +343,7 @@ class KeptBackCheck:
             return True
         if self._allowed and not self._allowed.isdisjoint((path, *path.parents)):
             return True
-        file_states_audience = scanned.rules.stated_in_file not in (None, PRIVATE)
+        file_states_audience = self._scan.verdict(scanned.number).rules.stated_in_file not in (None, PRIVATE)
         return file_states_audience and bool(match.rows) and not any(row.names_readers for row in match.rows)
 
     def _allow_if_run_by_script(self, scanned: ScannedFile, causes: Sequence[KeptBackFile]) -> bool:
@@ -357,7 +366,6 @@ class KeptBackCheck:
     def _keep_back(
         self, scanned: ScannedFile, hashes: FileHashes, match: _MatchingRows, causes: Sequence[KeptBackFile]
     ) -> None:
-        scanned.wait_reason = REASON_MESSAGES[causes[0].reason]
         self._paths_awaiting_approval.append(scanned.file.path)
         self._waiting_count += 1
         # Beyond the limit, the rows that matched go on holding the files.
@@ -380,13 +388,10 @@ class KeptBackCheck:
         """Remember a file if it has fewer readers than the other files of the import get by default."""
         scan = self._scan
         path = scanned.file.path
-        audience = scanned.audience
+        verdict = scan.verdict(number)
+        audience = verdict.audience
         usual_audience = scan.default_audience if path in scan.named_paths else scan.usual_audience(path)
-        if (
-            scanned.is_retracted
-            or scanned.is_doubted
-            or not widens_audience(audience, usual_audience, scan.people)
-        ):
+        if verdict.skip or verdict.wait or not widens_audience(audience, usual_audience, scan.people):
             return
         if scan.is_on_disk(scanned) and (hashes := self._hashes.get(number) or hash_file(path)) is not None:
             self._new_rows.append(hashes.to_kept_back_row(Reason.NARROWER, audience))

@@ -13,21 +13,18 @@ from pkn_protocol.records.ids import cid_text
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.library.publishing.attachments import is_note_name
 from pknd.storage.store.settings import IGNORED_ITEM, NAMED_ONCE
-from pknd.transfer.importing.scan import ImportScan, ScannedFile
+from pknd.transfer.importing.scan import ImportScan
 from pknd.transfer.importing.structure.outside_notes import links_in_left_out_notes
 
 
-def skip_named_items(db: sqlite3.Connection, scan: ImportScan) -> list[str]:
-    """Drop the notice on each shared file that the user knows of. Return the others' item ids."""
-    unnamed = []
-    for file in scan.files.values():
-        if file.new_rule is not None and file.source is not None:
-            item = cid_text(file.source.item)
-            if IGNORED_ITEM.of(item).exists(db):
-                file.new_rule = None
-            else:
-                unnamed.append(item)
-    return unnamed
+def find_unnamed_items(db: sqlite3.Connection, scan: ImportScan) -> dict[int, str]:
+    """Find the shared files with a notice that the user has not seen. Return their item ids by number."""
+    items = {
+        number: cid_text(file.source.item)
+        for number, file in scan.files.items()
+        if file.source is not None and scan.verdict(number).notice is not None
+    }
+    return {number: item for number, item in items.items() if not IGNORED_ITEM.of(item).exists(db)}
 
 
 def find_earlier_drawings(
@@ -35,7 +32,7 @@ def find_earlier_drawings(
 ) -> list[str]:
     """List the ids of the old items that unchanged drawings and their pictures leave behind. Blocking."""
     # If the user has changed a file or its readers, the drawings are reported as long as that file is.
-    if not left_items or not all(_is_unchanged_attachment(scan.files[number]) for number in left_items):
+    if not left_items or not all(_is_unchanged_attachment(scan, number) for number in left_items):
         return []
     drawn_files: set[object] = set()
     for file in scan.files.values():
@@ -47,9 +44,8 @@ def find_earlier_drawings(
     return [left_item.id for number, left_item in left_items.items() if number in drawn_files]
 
 
-def _is_unchanged_attachment(file: ScannedFile) -> bool:
-    is_unchanged = file.source is not None and file.source.digest == file.file.digest
-    return is_unchanged and bool(file.rules.embedding_audiences)
+def _is_unchanged_attachment(scan: ImportScan, number: int) -> bool:
+    return not scan.files[number].is_changed and bool(scan.verdict(number).shown_by)
 
 
 def mark_newly_private(db: sqlite3.Connection, named_items: Sequence[str], drawings: Sequence[str]) -> None:

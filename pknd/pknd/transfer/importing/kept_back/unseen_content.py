@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.steps import Notice, NoticeCode
@@ -17,32 +16,34 @@ from pknd.storage.store.settings import UNSHOWN_KNOWN
 from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.kept_back import hash_path
 from pknd.transfer.importing.job import ImportJob
+from pknd.transfer.importing.limits import AtMost, Cause, Limit, NoNewReaders, Wait, keep_as_shared
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
 
 _WAITS_WITH_FILE = "only a file that waits for your yes shows it"
 
 
-def hold_credentials(job: ImportJob, scan: ImportScan) -> None:
+def check_credentials(scan: ImportScan) -> Iterator[tuple[int, Limit]]:
     """Give a file with a key or token no new readers, and its shared item no new version."""
-    if job.request.everything:
-        return
-    allowed = set(map(Path, job.request.also))
-    for scanned in scan.files.values():
-        if not scanned.credentials or scanned.audience == PRIVATE:
-            continue
-        path = scan.path(scanned.number)
-        if path in allowed:
+    for number, scanned in scan.files.items():
+        if not scanned.credentials or scan.verdict(number).audience == PRIVATE:
             continue
         reason = Notice(f"it holds {describe_credentials(scanned.credentials)}", code=NoticeCode.CREDENTIAL)
-        if scanned.old_audience in (None, PRIVATE):
-            scanned.rules = replace(scanned.rules, stated_in_file=PRIVATE, reason=reason)
-        elif scanned.is_changed:
+        old_audience = scanned.old_audience or PRIVATE
+        if old_audience != PRIVATE and scanned.is_changed:
             text = f"{reason}, so its readers keep the last version"
-            scanned.wait_reason = Notice(text, code=NoticeCode.CREDENTIAL_IN_CHANGE)
+            yield number, Wait(Cause.CREDENTIAL, Notice(text, code=NoticeCode.CREDENTIAL_IN_CHANGE))
+        elif scanned.predates_rules:
+            yield number, keep_as_shared(scanned.rules, old_audience, Cause.CREDENTIAL, reason)
         else:
-            scanned.rules = replace(scanned.rules, stated_in_file=scanned.old_audience, reason=reason)
-            if scanned.predates_rules and scanned.audience == scanned.old_audience:
-                scanned.new_rule = reason
+            yield number, AtMost(Cause.CREDENTIAL, reason, old_audience)
+
+
+def list_allowed_credentials(job: ImportJob, scan: ImportScan) -> Iterator[int]:
+    """Yield the files that the user wants to share with their keys and tokens."""
+    allowed = set(map(Path, job.request.also))
+    for number, scanned in scan.files.items():
+        if scanned.credentials and (job.request.everything or scan.path(number) in allowed):
+            yield number
 
 
 class UnshownCheck:
@@ -51,25 +52,31 @@ class UnshownCheck:
     def __init__(self, db: sqlite3.Connection, job: ImportJob, scan: ImportScan) -> None:
         self._job = job
         self._scan = scan
-        self._files = [scanned for scanned in scan.files.values() if scanned.unshown]
         self._agreed = frozenset(job.request.unshown or ())
         self._allowed = frozenset(job.selection.allowed if job.selection else ())
         self._asking_folders = {folder.path for folder in followed_folders(db) if folder.asks_about_unshown}
 
-    def limit_readers(self) -> None:
-        """Keep the files that lack the user's consent from getting new readers."""
-        for scanned in self._files:
-            if self._lacks_consent(scanned):
-                reason = f"pkn cannot show all of it: {', '.join(scanned.unshown)}"
-                scanned.rules = replace(scanned.rules, unshown_reason=Notice(reason, code=NoticeCode.UNSHOWN))
+    @property
+    def _files(self) -> list[ScannedFile]:
+        return [scanned for scanned in self._scan.files.values() if scanned.unshown]
 
-    def hold_new_files(self) -> None:
+    def list_consents(self) -> list[int]:
+        """List the files that the user has agreed to, or that a script shares without a question."""
+        return [scanned.number for scanned in self._files if not self._lacks_consent(scanned)]
+
+    def limit_readers(self) -> Iterator[tuple[int, Limit]]:
+        """Keep the files from getting new readers."""
+        for scanned in self._files:
+            reason = f"pkn cannot show all of it: {', '.join(scanned.unshown)}"
+            yield scanned.number, NoNewReaders(Cause.UNSHOWN, Notice(reason, code=NoticeCode.UNSHOWN))
+
+    def hold_new_files(self) -> Iterator[tuple[int, Limit]]:
         """Let the new files of a followed folder wait for a yes. Call this after links are resolved."""
         waiting = set()
         for scanned in self._files:
-            reason = scanned.rules.decide(scanned.old_audience)[1]
-            if NoticeCode.UNSHOWN.matches(reason) and self._may_wait(scanned) and not scanned.is_kept_back:
-                scanned.wait_reason = reason
+            verdict = self._scan.verdict(scanned.number)
+            if NoticeCode.UNSHOWN.matches(verdict.reason) and self._may_wait(scanned) and not verdict.wait:
+                yield scanned.number, Wait(Cause.UNSHOWN, verdict.reason)
                 waiting.add(scanned.number)
         if not waiting:
             return
@@ -77,20 +84,21 @@ class UnshownCheck:
         files = self._scan.files
         pictures = {target for number in waiting for target in (*files[number].links, *files[number].shown)}
         for scanned in files.values():
-            if not scanned.is_kept_back:
+            if scanned.number not in waiting and not self._scan.verdict(scanned.number).wait:
                 pictures.difference_update(scanned.links, scanned.shown)
         for scanned in files.values():
             is_new_picture = scanned.number in pictures and scanned.source is None
-            if is_new_picture and scanned.rules.embedding_audiences == frozenset({PRIVATE}):
-                scanned.wait_reason = scanned.wait_reason or _WAITS_WITH_FILE
+            if is_new_picture and self._scan.verdict(scanned.number).shown_by == {PRIVATE}:
+                yield scanned.number, Wait(Cause.NOTES, _WAITS_WITH_FILE)
 
     def list_group(self, db: sqlite3.Connection) -> Iterator[tuple[int, UnshownFile]]:
         """Yield the files to name to the user, by number. An item that stays shared is named only once."""
         for scanned in self._files:
-            if scanned.number not in self._scan.files or scanned.rules.embedding_audiences is not None:
+            verdict = self._scan.verdict(scanned.number)
+            if verdict.shown_by is not None:
                 continue
-            audience, reason = scanned.rules.decide(scanned.old_audience)
-            is_held = NoticeCode.UNSHOWN.matches(reason)
+            audience = verdict.audience
+            is_held = NoticeCode.UNSHOWN.matches(verdict.reason)
             has_new_readers = widens_audience(scanned.old_audience or PRIVATE, audience, self._job.people)
             is_known = audience == PRIVATE or UNSHOWN_KNOWN.of(hash_path(scanned.file.path)).exists(db)
             is_known = is_known or (self._scan.is_upload and not scanned.is_changed)

@@ -9,7 +9,7 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import field
+from dataclasses import field, replace
 
 from pkn_protocol.control.steps import Notice
 from pkn_protocol.control.work import FileNote
@@ -126,7 +126,8 @@ def match_existing_items(
         ):
             result.unconfirmed.append(owner_note)
             continue
-        scanned.source, scanned.old_audience, scan.items[number] = source, state.audience, item
+        scan.put(replace(scanned, source=source, old_audience=state.audience))
+        scan.items[number] = item
         result.matched[number] = owner_note
     return result
 

@@ -26,7 +26,7 @@ from pknd.storage.store.sources.source_files import (
     source_paths_below,
     was_retracted,
 )
-from pknd.transfer.importing.file_scanner import FileScanner
+from pknd.transfer.importing.file_scanner import RETRACTED, FileScanner
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
 
 
@@ -64,7 +64,7 @@ def match_moved_folders(
         if (source := source_at(db, old_path)) is None:
             former_paths.update(_list_former_paths(move, path))
             if scanner.skips_retracted and was_retracted(db, replace(scanned.file, path=old_path)):
-                scanned.is_retracted = True
+                scan.add_limits([(scanned.number, RETRACTED)])
             continue
         usual_audience = scan.usual_audience(path)
         audience = audience_of_source(db, source) or PRIVATE

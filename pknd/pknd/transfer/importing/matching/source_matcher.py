@@ -175,7 +175,7 @@ class SourceMatcher:
         for source, _ in self.moved_to_ignored:
             if source.path in vacated and numbers[source.path] in self._scan.files:
                 # The new file has nothing to do with the note that left long before.
-                self._scan.files[numbers[source.path]].stored_source = None
+                self._scan.put(replace(self._scan.files[numbers[source.path]], stored_source=None))
 
     def list_relocated(self) -> list[tuple[Source, Path]]:
         """List the texts that have moved to another file, as pairs of stored `Source` and new path."""

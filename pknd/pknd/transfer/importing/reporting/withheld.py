@@ -12,33 +12,31 @@ from pknd.library.sources.planning import FilePlan
 from pknd.social.trust.audiences import audience_label, check_widening, describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
-from pknd.transfer.importing.scan import MAY_BE_RENAMED, ImportScan, ScannedFile
+from pknd.transfer.importing.scan import MAY_BE_RENAMED, ImportScan
 
 
-def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -> list[FileNote]:
+def withheld_file_notes(
+    scan: ImportScan, people: PeopleView, unnamed_items: Mapping[int, str], *, strict: bool
+) -> list[FileNote]:
     """List notices on the files that get more readers only if the user agrees.
 
-    Also list the files that an earlier release shared, and that pkn would keep back now.
+    Also list the `unnamed_items`, which an earlier release shared and pkn would keep back now.
 
     Raises:
         DomainError: with `strict`, if a file's changes would go to people outside the requested audience.
     """
     notes = []
-    for scanned in scan.files.values():
-        if scanned.old_audience is None or scanned.is_kept_back:
+    for number, scanned in scan.files.items():
+        if scanned.old_audience is None or (verdict := scan.verdict(number)).wait:
             continue
-        if scanned.new_rule is not None and scanned.source is not None:
-            text = (
-                f"it is still for {describe_audience(people, scanned.old_audience)}, but {scanned.new_rule}"
-            )
-            make_private = NextStep(Step.MAKE_PRIVATE, {"item": cid_text(scanned.source.item)})
+        if number in unnamed_items:
+            text = f"it is still for {describe_audience(people, scanned.old_audience)}, but {verdict.notice}"
+            make_private = NextStep(Step.MAKE_PRIVATE, {"item": unnamed_items[number]})
             notes.append(
                 FileNote(format_path(scanned.file.path), Notice(text, make_private, NoticeCode.NEW_RULE))
             )
-        (actual, _), (desired, _) = (
-            scanned.rules.decide(scanned.old_audience),
-            scanned.rules.desired_audience(scanned.old_audience),
-        )
+        actual = verdict.audience
+        desired, _ = verdict.rules.desired_audience(scanned.old_audience)
         if actual == desired:
             continue
         path = format_path(scanned.file.path)
@@ -49,7 +47,7 @@ def withheld_file_notes(scan: ImportScan, people: PeopleView, *, strict: bool) -
         text = f"it is for {actual_readers}, and has not gone to {desired_readers}"
         # Neither a followed folder nor an earlier client can repeat its request with a yes.
         step = (
-            _suggest_sharing_action(scanned, desired, people)
+            _suggest_sharing_action(scan, number, desired, people)
             if scan.may_widen is None
             else NextStep(Step.CONFIRM_READERS)
         )
@@ -105,7 +103,7 @@ def narrow_audience_notes(
         elif (
             scan.files[number].rules.keeps_existing
             and NoticeCode.READERS_AS_BEFORE.matches(plan.reason)
-            and scan.files[number].rules.stated_in_file is None
+            and scan.verdict(number).rules.stated_in_file is None
             and widens_audience(plan.audience, usual_audience, people)
         ):
             path = format_path(plan.file.path)
@@ -114,18 +112,19 @@ def narrow_audience_notes(
                 path,
                 Notice(
                     f"its audience is still {label}, as before",
-                    _suggest_sharing_action(scan.files[number], usual_audience, people),
+                    _suggest_sharing_action(scan, number, usual_audience, people),
                 ),
             )
 
 
-def _suggest_sharing_action(scanned: ScannedFile, audience: str, people: PeopleView) -> NextStep:
+def _suggest_sharing_action(scan: ImportScan, number: int, audience: str, people: PeopleView) -> NextStep:
     """Return the action to suggest to the user for giving a file more readers.
 
     For a note with links, the action is to share its item. Importing only the note's file again would not
     share its pictures.
     """
+    scanned = scan.files[number]
     label = audience_label(people, audience)
-    if scanned.links and scanned.source is not None and scanned.audience == scanned.old_audience:
+    if scanned.links and scanned.source is not None and scan.verdict(number).audience == scanned.old_audience:
         return NextStep(Step.SHARE_ITEM, {"item": cid_text(scanned.source.item), "audience": label})
     return NextStep(Step.IMPORT_FOR, {"file": format_path(scanned.file.path), "audience": label})

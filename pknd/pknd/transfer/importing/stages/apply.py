@@ -226,7 +226,7 @@ async def _mark_standalone(job: ImportJob, scan: ImportScan, stored: Iterable[in
         scanned.file.path
         for scanned in files
         if scanned.is_attachment
-        and not scanned.rules.embedding_audiences
+        and not scan.verdict(scanned.number).shown_by
         and scanned.file.path in named_paths
     ]
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from enum import Enum, auto
 from pathlib import Path
@@ -22,9 +22,14 @@ from pknd.storage.store.sources.source_files import (
     SourceFile,
 )
 from pknd.transfer.importing.job import ImportJob
-from pknd.transfer.importing.kept_back.doubted_files import DOUBTED_REASON, mark_doubted_files
-from pknd.transfer.importing.kept_back.newly_private import skip_named_items
-from pknd.transfer.importing.kept_back.unseen_content import UnshownCheck, hold_credentials
+from pknd.transfer.importing.kept_back.doubted_files import check_doubted_files
+from pknd.transfer.importing.kept_back.newly_private import find_unnamed_items
+from pknd.transfer.importing.kept_back.unseen_content import (
+    UnshownCheck,
+    check_credentials,
+    list_allowed_credentials,
+)
+from pknd.transfer.importing.limits import Cause
 from pknd.transfer.importing.matching.item_matching import keep_current_folders, match_existing_items
 from pknd.transfer.importing.reporting.left_behind import (
     find_replaced_versions,
@@ -33,17 +38,12 @@ from pknd.transfer.importing.reporting.withheld import (
     check_uncovered_pictures,
     withheld_file_notes,
 )
-from pknd.transfer.importing.round_trip.own_exports import DELETED_REASON
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
 from pknd.transfer.importing.stages.match import MatchedFiles
 from pknd.transfer.importing.stages.read import ReadFiles
 from pknd.transfer.importing.structure.folder_planning import FolderPlan, FolderPlanner
 from pknd.transfer.importing.structure.link_resolution import LinkResolver
 from pknd.transfer.importing.structure.relinking import may_lack_links
-
-_WITHDRAWN_REASON = (
-    "a page with its name and title was moved to other readers; share that one to undo the move"
-)
 
 
 class Action(Enum):
@@ -116,18 +116,21 @@ def decide(job: ImportJob, read: ReadFiles, matched: MatchedFiles) -> ImportPlan
     links = LinkResolver(scan)
     links.add_left_out(read.left_out)
     store.read_blocking(lambda db: links.add_published(db, store.files, matched.matched_paths))
-    doubted = []
+    doubted: Sequence[SourceFile] = ()
     if not job.request.again:
-        doubted = store.read_blocking(
-            lambda db: mark_doubted_files(db, scan, matched.discovered_sources, job.people.me)
+        doubts, doubted = store.read_blocking(
+            lambda db: check_doubted_files(db, scan, matched.discovered_sources, job.people.me)
         )
-    hold_credentials(job, scan)
+        scan.add_limits(doubts.items())
     unshown_check = store.read_blocking(lambda db: UnshownCheck(db, job, scan))
-    unshown_check.limit_readers()
-    store.read_blocking(matched.kept_back_check.check_notes)
-    links.resolve_links()
-    unshown_check.hold_new_files()
-    store.read_blocking(matched.kept_back_check.check_attachments)
+    scan.add_consents(Cause.CREDENTIAL, list_allowed_credentials(job, scan))
+    scan.add_consents(Cause.UNSHOWN, unshown_check.list_consents())
+    scan.add_limits(check_credentials(scan))
+    scan.add_limits(unshown_check.limit_readers())
+    scan.add_limits(store.read_blocking(matched.kept_back_check.check_notes).items())
+    scan.add_limits(links.resolve_links().items())
+    scan.add_limits(unshown_check.hold_new_files())
+    scan.add_limits(store.read_blocking(matched.kept_back_check.check_attachments).items())
     return store.read_blocking(lambda db: _Planner(db, job, scan, matched).plan(doubted, unshown_check))
 
 
@@ -151,28 +154,30 @@ class _Planner:
         self._matched = matched
         self._decisions: dict[int, FileDecision] = {}
         self._old_paths = set(matched.moves.values())
+        self._seeking = set(filter(self._may_have_shared_item, scan.files))
+        """The new files that lack a yes, and look for their items among the readers that a yes would give."""
 
     def plan(self, doubted: Sequence[SourceFile], unshown_check: UnshownCheck) -> ImportPlan:
         db = self._db
         job = self._job
         scan = self._scan
-        held_rules = self._release_unshown_for_matching()
-        for number, scanned in scan.files.items():
-            self._decisions[number] = self._decide_file(scanned)
+        for number in scan.files:
+            self._decisions[number] = self._decide_file(number, self._assumed_consents(number))
         # A file finds its item by the folder that it would get as a new one.
         folder_plan = self._plan_folders()
         continued, unconfirmed = self._continue_existing_items(folder_plan)
-        for number, rules in held_rules.items():
-            if number not in continued and self._decisions[number].action is Action.PUBLISH:
-                scan.files[number].rules = rules
-                self._decisions[number] = self._decide_file(scan.files[number])
+        # A file that its readers already have needs no second yes.
+        scan.add_consents(Cause.UNSHOWN, self._seeking.intersection(continued))
+        for number in self._seeking:
+            if self._decisions[number].action is Action.PUBLISH:
+                self._decisions[number] = self._decide_file(number)
         to_relink = [
             number
             for number, plan in _select_plans(self._decisions, Action.KEEP).items()
             if may_lack_links(db, scan, number, plan, job.people.me)
         ]
-        named_items = skip_named_items(db, scan)
-        withheld = withheld_file_notes(scan, job.people, strict=job.selection is None)
+        named_items = find_unnamed_items(db, scan)
+        withheld = withheld_file_notes(scan, job.people, named_items, strict=job.selection is None)
         to_write = _select_plans(self._decisions, Action.PUBLISH)
         picture_warnings, postponed = check_uncovered_pictures(scan, to_write)
         for number in postponed:
@@ -188,7 +193,7 @@ class _Planner:
             find_replaced_versions(db, to_write, job.people),
             withheld,
             # Nobody reads the summary of a followed folder's own import.
-            [] if scan.keeps_audience else named_items,
+            [] if scan.keeps_audience else list(named_items.values()),
             picture_warnings,
             {
                 number: file
@@ -197,34 +202,28 @@ class _Planner:
             },
         )
 
-    def _release_unshown_for_matching(self) -> dict[int, AudienceRules]:
-        """Let new files with unshown data look for their items by name. Return the rules that held them.
+    def _may_have_shared_item(self, number: int) -> bool:
+        scan = self._scan
+        verdict = scan.verdict(number)
+        if not verdict.rules.unshown_reason or verdict.wait or scan.files[number].source is not None:
+            return False
+        return scan.is_upload or name_in(scan.verdict(number, assuming=[Cause.UNSHOWN]).audience) is not None
 
-        A file that its readers already have needs no second yes.
-        """
-        held_rules = {}
-        for number, scanned in self._scan.files.items():
-            if scanned.rules.unshown_reason and scanned.source is None:
-                free_rules = replace(scanned.rules, unshown_reason="")
-                if self._scan.is_upload or name_in(free_rules.decide(None)[0]) is not None:
-                    held_rules[number] = scanned.rules
-                    scanned.rules = free_rules
-        return held_rules
+    def _assumed_consents(self, number: int) -> Collection[Cause]:
+        return (Cause.UNSHOWN,) if number in self._seeking else ()
 
-    def _decide_file(self, scanned: ScannedFile) -> FileDecision:
+    def _decide_file(self, number: int, assuming: Collection[Cause] = ()) -> FileDecision:
         """Decide what happens to a file. The first rule that applies wins."""
+        scanned = self._scan.files[number]
+        verdict = self._scan.verdict(number, assuming=assuming)
         path = scanned.file.path
         if scanned.export_match and scanned.export_match.skip_reason:
             return FileDecision(path, Action.SKIP, scanned.export_match.skip_reason)
-        if scanned.is_withdrawn:
-            return FileDecision(path, Action.SKIP, _WITHDRAWN_REASON)
-        if scanned.is_retracted:
-            return FileDecision(path, Action.SKIP, DELETED_REASON)
-        if scanned.is_doubted:
-            return FileDecision(path, Action.SKIP, DOUBTED_REASON)
-        if scanned.wait_reason is not None:
-            return FileDecision(path, Action.WAIT, scanned.wait_reason)
-        plan = self._plan_file(scanned)
+        if verdict.skip:
+            return FileDecision(path, Action.SKIP, verdict.skip.reason)
+        if verdict.wait:
+            return FileDecision(path, Action.WAIT, verdict.wait.reason)
+        plan = self._plan_file(scanned, verdict.rules)
         if plan.moved_from is not None:
             self._old_paths.add(plan.moved_from)
         if plan.is_same:
@@ -236,7 +235,7 @@ class _Planner:
             self._scan.items.pop(scanned.number, None)
         return FileDecision(path, Action.PUBLISH, plan.reason, plan)
 
-    def _plan_file(self, scanned: ScannedFile) -> FilePlan:
+    def _plan_file(self, scanned: ScannedFile, rules: AudienceRules) -> FilePlan:
         db = self._db
         request = self._job.request
         scan = self._scan
@@ -245,7 +244,7 @@ class _Planner:
             db,
             self._job.env.store.files,
             scanned.file,
-            scanned.rules,
+            rules,
             scanned.source,
             scanned.stored_source,
             self._job.people,
@@ -299,7 +298,7 @@ class _Planner:
             blocked[number] = decisions[number].note
         continued = {}
         for number, note in matches.matched.items():
-            decisions[number] = self._decide_file(self._scan.files[number])
+            decisions[number] = self._decide_file(number, self._assumed_consents(number))
             if (plan := decisions[number].plan) is None:
                 blocked[number] = note
             elif plan.current_id is not None:

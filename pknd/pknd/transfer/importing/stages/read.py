@@ -105,31 +105,34 @@ async def read_documents(job: ImportJob, scan: ImportScan) -> AsyncGenerator[Pro
     """Read the documents that other people would get, for their credentials and unshown parts."""
 
     def may_go_out(scanned: ScannedFile) -> bool:
+        audience = scan.verdict(scanned.number).audience
         # A private upload may be shared later, when its file is gone.
-        is_shared = scanned.audience != PRIVATE or scan.is_upload
-        return is_shared and (scanned.is_changed or scanned.audience != scanned.old_audience)
+        is_shared = audience != PRIVATE or scan.is_upload
+        return is_shared and (scanned.is_changed or audience != scanned.old_audience)
 
     documents = await asyncio.to_thread(
         lambda: [scanned for scanned in scan.files.values() if scanned.is_document and may_go_out(scanned)]
     )
     for read_count, scanned in enumerate(documents, 1):
-        await asyncio.to_thread(_read_document, job, scan, scanned)
+        scan.put(await asyncio.to_thread(_read_document, job, scan, scanned))
         yield Progress(read_count, None, format_path(scanned.file.path))
 
 
-def _read_document(job: ImportJob, scan: ImportScan, scanned: ScannedFile) -> None:
+def _read_document(job: ImportJob, scan: ImportScan, scanned: ScannedFile) -> ScannedFile:
     try:
         parsed = scan.parsed_content(scanned.number)
     except DomainError as error:
         # The file is not read again, so it cannot go out unchecked.
-        scanned.document_warnings = (error.line(),)
-        return
+        return replace(scanned, document_warnings=(error.line(),))
     scan.content_cache.put(scanned.number, parsed)
     document = job.documents.complete(scanned.file.path, scanned.file.digest, parsed, keep=True)
-    scanned.credentials = document.credentials
-    scanned.document_warnings = tuple(text for text in document.warnings if text not in scanned.notices)
-    if not (scanned.export_match or scan.converted.is_converted_entry(scan.path(scanned.number))):
-        scanned.unshown = document.unshown
+    is_exported = scanned.export_match or scan.converted.is_converted_entry(scan.path(scanned.number))
+    return replace(
+        scanned,
+        credentials=document.credentials,
+        document_warnings=tuple(text for text in document.warnings if text not in scanned.notices),
+        unshown=() if is_exported else document.unshown,
+    )
 
 
 def _begin(db: sqlite3.Connection, job: ImportJob) -> tuple[ImportScan, FileScanner]:

@@ -188,7 +188,7 @@ def _with_one_unshown_warning(
     single_warnings = {
         (scanned.file.path.name, hidden_content_warning(scanned.unshown))
         for scanned in scan.files.values()
-        if scanned.unshown and scanned.rules.embedding_audiences is None
+        if scanned.unshown and scan.verdict(scanned.number).shown_by is None
     }
     if single_warnings:
         notes = [note for note in notes if (Path(note.path).name, note.note) not in single_warnings]

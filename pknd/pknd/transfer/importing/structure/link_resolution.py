@@ -22,6 +22,7 @@ from pknd.storage.store.sources.source_files import (
     imported_items_linking_to,
     sources_below,
 )
+from pknd.transfer.importing.limits import Cause, ShownBy, Verdict
 from pknd.transfer.importing.other_programs.sites import SCAFFOLDING
 from pknd.transfer.importing.scan import ImportScan, ScannedFile, describe_failure
 from pknd.transfer.importing.structure.outside_notes import find_published_embeds, links_in_left_out_notes
@@ -47,6 +48,7 @@ class LinkResolver:
         """The files that a canvas or drawing shows without a link."""
         self._ignored_paths: set[Path] = set()
         self._outside_embedder_audiences: dict[int, set[str]] = {}
+        self._limits: dict[int, ShownBy] = {}
 
     def add_left_out(self, left_out: Sequence[FoundFile]) -> None:
         """Limit the audience of the attachments that a skipped or failed note embeds. Blocking.
@@ -132,14 +134,14 @@ class LinkResolver:
             self._add_outside_audience(file.number, PRIVATE)
         self._narrow_attachments()
         for file in attachments:
-            unrestricted_rules = replace(file.rules, embedding_audiences=None)
-            audience = unrestricted_rules.decide(file.old_audience)[0]
+            audience = self._scan.verdict(file.number).audience
             path = self._scan.path(file.number)
-            if audience == file.audience:
+            if audience == self._verdict(file.number).audience:
                 # The assumed note alone must not turn the file into an attachment.
-                file.rules = file.rules if file.number in self._scan.linked else unrestricted_rules
-            elif audience == file.old_audience and file.source and file.source.digest == file.file.digest:
-                file.rules = unrestricted_rules
+                if file.number not in self._scan.linked:
+                    self._limits.pop(file.number, None)
+            elif audience == file.old_audience and not file.is_changed:
+                self._limits.pop(file.number, None)
             elif self._links.read_errors:
                 self._scan.failed.append(
                     describe_failure(path, unreadable_error(path, self._links.read_errors[0]))
@@ -151,6 +153,11 @@ class LinkResolver:
                     FailedFile(format_path(path), f"it waits for the merge conflict in {note}")
                 )
                 self._scan.postpone(file.number)
+
+    def _verdict(self, number: int) -> Verdict:
+        """Return a file's verdict with the limit that its notes have put on it so far."""
+        limit = self._limits.get(number)
+        return self._scan.verdict(number) if limit is None else self._scan.verdict(number, limit)
 
     def _add_outside_audience(self, number: int, audience: str) -> None:
         """Record the audience of a note that embeds a file, but is not imported now."""
@@ -172,8 +179,8 @@ class LinkResolver:
         """
         return not self._ignored_paths.isdisjoint((note.path, *note.path.parents))
 
-    def resolve_links(self) -> None:
-        """Resolve all links, and from them decide who may read pictures and attachments. Blocking."""
+    def resolve_links(self) -> dict[int, ShownBy]:
+        """Resolve all links, and return the limits that they put on pictures and attachments. Blocking."""
         for site_build_file in sorted(self._scan.sites.unlinked_scaffolding):
             self._scan.converted.omissions.add(SCAFFOLDING, site_build_file.name)
         for number, hrefs in self._links.visible.items():
@@ -182,16 +189,17 @@ class LinkResolver:
             unique_targets = dict.fromkeys(
                 target for target in targets if target is not None and target != number
             )
-            self._scan.files[number].links = tuple(unique_targets)
-            self._scan.files[number].targets = tuple(zip(hrefs, targets, strict=True))
+            target_by_href = tuple(zip(hrefs, targets, strict=True))
+            self._scan.put(
+                replace(self._scan.files[number], links=tuple(unique_targets), targets=target_by_href)
+            )
             self._scan.linked.update(unique_targets, (number,))
         self._links.visible.clear()
         for number, hrefs in self._links.shown.items():
             found = (self._scan.name_index.find(href, self._scan.name_index.paths[number]) for href in hrefs)
-            self._scan.files[number].shown = tuple(
-                file for file in found if file is not None and file != number
-            )
-            self._shown_files.update(self._scan.files[number].shown)
+            shown = tuple(file for file in found if file is not None and file != number)
+            self._scan.put(replace(self._scan.files[number], shown=shown))
+            self._shown_files.update(shown)
         for number, hrefs in self._links.hidden.items():
             # A hidden comment counts as a private note.
             for linked_number in {
@@ -206,9 +214,10 @@ class LinkResolver:
         self._narrow_or_postpone_attachments()
         self._release_unrestricted_files()
         for scanned in self._scan.files.values():
-            if scanned.old_audience is not None and scanned.audience != scanned.old_audience:
+            if scanned.old_audience and self._verdict(scanned.number).audience != scanned.old_audience:
                 # Links to the file mean the item that it becomes now.
                 del self._scan.items[scanned.number]
+        return self._limits
 
     def _narrow_attachments(self) -> None:
         """Narrow each attachment's audience to the readers of the notes that embed it.
@@ -236,28 +245,21 @@ class LinkResolver:
             del embedders_by_file[number]
         for scanned in self._scan.files.values():
             if scanned.needs_link and scanned.is_attachment and scanned.number not in embedders_by_file:
-                scanned.rules = replace(scanned.rules, embedding_audiences=frozenset())
+                self._limits[scanned.number] = ShownBy(frozenset())
                 self._scan.converted.omissions.add(
                     _UNLINKED_FILE_OMISSION, self._scan.path(scanned.number).name
                 )
         for number in embedders_by_file:
-            scanned = self._scan.files[number]
-            scanned.rules = replace(
-                scanned.rules, embedding_audiences=frozenset(self._outside_embedder_audiences.get(number, ()))
-            )
+            self._limits[number] = ShownBy(frozenset(self._outside_embedder_audiences.get(number, ())))
         has_audience_changed = True
         while has_audience_changed:
             has_audience_changed = False
             for number, embedders in embedders_by_file.items():
                 scanned = self._scan.files[number]
-                audiences = frozenset(
-                    (
-                        *(scanned.rules.embedding_audiences or ()),
-                        *(self._embedding_audience(note, scanned) for note in embedders),
-                    )
-                )
-                if audiences != scanned.rules.embedding_audiences:
-                    scanned.rules = replace(scanned.rules, embedding_audiences=audiences)
+                known = self._limits[number].audiences
+                audiences = known.union(self._embedding_audience(note, scanned) for note in embedders)
+                if audiences != known:
+                    self._limits[number] = ShownBy(audiences)
                     has_audience_changed = True
 
     def _unattached_documents(self, embedded: Iterable[int]) -> list[int]:
@@ -312,10 +314,10 @@ class LinkResolver:
         for number, scanned in self._scan.files.items():
             is_only_shown = number in self._shown_files and number not in linked_files
             is_markdown_drawing = scanned.is_drawing and not scanned.stays_file
-            if scanned.rules.embedding_audiences and (is_markdown_drawing or is_only_shown):
-                free_rules = replace(scanned.rules, embedding_audiences=None)
-                if free_rules.decide(scanned.old_audience) == scanned.rules.decide(scanned.old_audience):
-                    scanned.rules = free_rules
+            if (is_markdown_drawing or is_only_shown) and (limited := self._verdict(number)).shown_by:
+                free = self._scan.verdict(number)
+                if (free.audience, free.reason) == (limited.audience, limited.reason):
+                    del self._limits[number]
 
     def _is_plain_note(self, number: int, embedders: Iterable[Path]) -> bool:
         """Tell whether a `.txt` file is a separate note rather than an attachment.
@@ -326,11 +328,11 @@ class LinkResolver:
 
     def _embedding_audience(self, number: int, attachment: ScannedFile) -> str:
         """Return the audience that the file `number` allows for an attachment that it embeds."""
-        scanned = self._scan.files[number]
-        if scanned.is_doubted or scanned.is_kept_back:
+        verdict = self._verdict(number)
+        if verdict.wait or (verdict.skip and verdict.skip.cause is Cause.DOUBTED):
             # The note may merely have changed, so its attachments keep their readers.
             return attachment.old_audience or PRIVATE
-        return PRIVATE if scanned.is_retracted else scanned.audience
+        return PRIVATE if verdict.skip else verdict.audience
 
 
 def _is_plain_text(path: Path) -> bool:

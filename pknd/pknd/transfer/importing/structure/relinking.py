@@ -31,7 +31,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.sources.source_files import source_at
-from pknd.transfer.importing.scan import ImportScan, ScannedFile
+from pknd.transfer.importing.scan import ImportScan
 
 _MAX_LISTED_LINKS = 5
 _NON_FILE_LINK = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|\d{1,3}\]\])")
@@ -164,7 +164,7 @@ def _draft_link_updates(
     env: Environment, people: PeopleView, scan: ImportScan, batch: Sequence[int]
 ) -> list[tuple[int, UnsignedVersion]]:
     def find_outdated(db: sqlite3.Connection) -> list[tuple[int, FilePlan]]:
-        plans = ((number, _replan_file(db, env.store.files, scan.files[number], people)) for number in batch)
+        plans = ((number, _replan_file(db, env.store.files, scan, number, people)) for number in batch)
         return [
             (number, plan)
             for number, plan in plans
@@ -190,10 +190,12 @@ def _draft_link_updates(
 
 
 def _replan_file(
-    db: sqlite3.Connection, files: BlockFiles, scanned: ScannedFile, people: PeopleView
+    db: sqlite3.Connection, files: BlockFiles, scan: ImportScan, number: int, people: PeopleView
 ) -> FilePlan | None:
-    source = source_at(db, scanned.file.path)
-    return None if source is None else plan_file(db, files, scanned.file, scanned.rules, source, None, people)
+    file = scan.files[number].file
+    rules = scan.verdict(number).rules
+    source = source_at(db, file.path)
+    return None if source is None else plan_file(db, files, file, rules, source, None, people)
 
 
 def _read_content_if_unchanged(scan: ImportScan, number: int) -> ParsedContent | None:
