@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
+from typing import Any
 
 from pkn_cli.error_reporting import print_failure, wants_json
 from pkn_cli.failures import Exit, Failure, NotRunning, Starting, Suggestion, as_failure, as_failures
 from pkn_client import Error, calls, errors
 from pkn_client.transport import ANSWER_SECONDS, STREAM_SECONDS, Content, JsonObject, Parameters, parse_error
-from pkn_protocol.control.routes import Result
+from pkn_protocol.control.errors import CONSENT_HEADER
+from pkn_protocol.control.routes import Request, Result, Route
 
 # Released programs import these names from here.
 __all__ = ["ANSWER_SECONDS", "STREAM_SECONDS", "Content", "ControlClient", "JsonObject", "Parameters"]
@@ -25,6 +27,21 @@ class ControlClient(calls.Caller):
     _convert_errors = staticmethod(as_failures)
     awaits_start = False
     """Whether the next request waits briefly for a daemon that is just starting."""
+
+    def json(self, route: Route[Request, Any], request: Request | None = None) -> JsonObject:
+        """Call a route. If it would share a secret or hidden content, ask the user if possible."""
+        words = self._headers.get(CONSENT_HEADER, "").split()
+        try:
+            return super().json(route, request)
+        except Failure as failure:
+            if failure.consent is None or "ask" not in words:
+                raise
+            from pkn_cli.confirmation import confirm_sharing
+
+            confirm_sharing(failure.message)
+            # It lasts as long as the command's own consent.
+            self._headers[CONSENT_HEADER] += f" {failure.consent}"
+        return self.json(route, request)
 
     def _connect(self, connect: Callable[[], None]) -> None:
         may_wait = self.awaits_start

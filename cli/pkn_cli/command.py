@@ -29,6 +29,12 @@ _SHARING_COMMANDS = frozenset(
 """Commands that may share something, and so first warn if the list of readers may be out of date."""
 
 
+_CHECKED_COMMANDS = frozenset(
+    ("answer", "ask", "comment", "cut", "edit", "merge", "move", "publish", "request", "share", "tag")
+)
+"""Commands that give others a text or file. They ask about its secrets, and take `--allow-secrets`."""
+
+
 def _resolve_item(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
     """Resolve a reference to an item, as a click callback."""
     app = context.find_object(App)
@@ -128,6 +134,9 @@ class PknCommand(click.Command):
                 parameter.callback = parameter.callback or _expand_paths
             if parameter.type is click.STRING:
                 parameter.type = COMPLETED_TYPES.get(parameter.name or "", parameter.type)
+        if self.name in _CHECKED_COMMANDS:
+            help_text = "Share keys, passwords and hidden content without asking."
+            self.params.append(click.Option(["--allow-secrets"], is_flag=True, help=help_text))
         self.params.append(_json_option())
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -144,6 +153,8 @@ class PknCommand(click.Command):
     def invoke(self, ctx: click.Context) -> Any:
         if self.name in _SHARING_COMMANDS:
             _confirm_if_readers_outdated(ctx)
+        if self.name in _CHECKED_COMMANDS:
+            _apply_consent(ctx)
         result = None
         try:
             with suppress(JsonPrinted):
@@ -231,6 +242,16 @@ def _confirm_if_readers_outdated(ctx: click.Context) -> None:
         from pkn_cli.sharing_review import confirm_old_trust
 
         confirm_old_trust(ctx.obj)
+
+
+def _apply_consent(ctx: click.Context) -> None:
+    """Tell the daemon whether the user allows secrets, or can be asked. `--yes` does neither."""
+    from pkn_cli.output.terminal import can_ask
+
+    if ctx.params.pop("allow_secrets", False):
+        ctx.with_resource(ctx.obj.client.consenting("all"))
+    elif can_ask() and not ctx.params.get("yes"):
+        ctx.with_resource(ctx.obj.client.consenting("ask"))
 
 
 def _json_option() -> click.Option:

@@ -8,6 +8,7 @@ from typing import TypeVar
 import click
 
 from pkn_cli.failures import Failure
+from pkn_cli.output.progress import close_status_lines
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.errors import ErrorCode
@@ -23,6 +24,13 @@ def confirm(question: str, *, otherwise: str) -> None:
     """
     if not click.confirm(question, err=True):
         raise Failure("declined", otherwise)
+
+
+def confirm_sharing(problem: str) -> None:
+    """Name the secrets or hidden content that a request would share, and fail unless the user agrees."""
+    close_status_lines()
+    click.echo(sanitized(problem), err=True)
+    confirm("Publish it anyway?", otherwise="it was not published")
 
 
 def send_confirming_readers(send: Callable[[bool], _T], *, yes: bool) -> _T:

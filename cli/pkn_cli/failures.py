@@ -87,7 +87,9 @@ def as_failure(error: errors.Error) -> Failure:
         reason = error.message.partition("; ")[0]
         message = f"your daemon is older than this command ({reason})"
         return Failure(error.code, message, f"run {typed('restart')}", status=status)
-    return Failure(error.code, error.message, error.hint, candidates=error.candidates, status=status)
+    failure = Failure(error.code, error.message, error.hint, candidates=error.candidates, status=status)
+    failure.consent = error.consent
+    return failure
 
 
 def _is_from_older_daemon(error: errors.Error) -> bool:

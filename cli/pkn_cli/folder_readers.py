@@ -51,6 +51,8 @@ def change_folder_readers(app: App, folder: str, audience: str, *, yes: bool) ->
             for disk_folder in result.folders:
                 app.note(sanitized(f"later files of {disk_folder} get them too"))
             _print_staying(app, result.staying)
+        if result.warnings:
+            app.note(f"pkn: {'; '.join(result.warnings)}")
         _print_unmoved(app, result.failed)
     note_deletions(app)
     if result.failed:

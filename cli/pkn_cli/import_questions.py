@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 import click
 
@@ -34,9 +34,34 @@ def ask_for_readers(folders: Sequence[str]) -> str:
 
 
 def ask_about_unshown(files: Sequence[UnshownFile], roots: Sequence[str]) -> tuple[str, ...]:
-    """List the files that hold more than pkn shows, and return the paths that the user agrees to share."""
-    for line in unshown_lines(files, roots, prose_width()):
-        click.echo(line, err=True)
-    pronoun = "it" if len(files) == 1 else "them"
-    question = f"Share {count(len(files), 'such file')} too? If not, nobody new gets {pronoun}."
-    return tuple(file.path for file in files) if click.confirm(question, err=True) else ()
+    """List the files with passwords, then those with more than pkn shows. Return the user's consents."""
+    consents: list[str] = []
+    for has_password in (True, False):
+        group = [file for file in files if file.has_password == has_password]
+        if not group:
+            continue
+        for line in unshown_lines(group, roots, prose_width()):
+            click.echo(line, err=True)
+        pronoun = "it" if len(group) == 1 else "them"
+        question = f"Share {count(len(group), 'such file')} too? If not, nobody new gets {pronoun}."
+        chosen = choose_files(question, {file.path: file.holds for file in group})
+        consents += [file.consent or file.path for file in group if file.path in chosen]
+    return tuple(consents)
+
+
+def choose_files(question: str, reasons: Mapping[str, str]) -> list[str]:
+    """Ask about some files, by path, and return those that the user agrees to. Enter means none."""
+    if len(reasons) == 1:
+        return list(reasons) if click.confirm(question, err=True) else []
+    click.echo("To choose some of them, answer s.", err=True)
+    answers = click.Choice(["y", "yes", "n", "no", "s", "some"], case_sensitive=False)
+    answer = click.prompt(
+        f"{question} [y/N]", "n", type=answers, show_default=False, show_choices=False, err=True
+    )
+    if answer.startswith("s"):
+        return [
+            path
+            for path, reason in reasons.items()
+            if click.confirm(sanitized(f"Share {short_path(path)} ({reason})?"), err=True)
+        ]
+    return list(reasons) if answer.startswith("y") else []

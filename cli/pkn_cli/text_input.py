@@ -27,6 +27,8 @@ def text_from_stdin() -> str:
     text = _decode_text(data, "standard input", "save the text as a file and name that")
     if not text.strip():
         raise Failure("empty", "standard input is empty", "pipe a text in, or name a file")
+    if is_terminal(sys.stdin) and (context := click.get_current_context(silent=True)):
+        context.meta[WRITTEN_TEXT_KEY] = text  # It was typed, so a refusal must not lose it.
     return text
 
 

@@ -18,6 +18,9 @@ class Suggestion(NamedTuple):
 class Error(Exception):
     """Failure of a call to the daemon."""
 
+    consent: str | None = None
+    """For the code `confidential`: the word for `consenting` that shares what the message names."""
+
     def __init__(
         self, code: str, message: str, hint: str = "", *, candidates: Sequence[Suggestion] = ()
     ) -> None:

@@ -19,7 +19,13 @@ from pkn_client.process import find_daemon_pid
 from pkn_client.reply import Reply
 from pkn_client.watchdog import PROBE_SECONDS, UNRESPONSIVE_SECONDS, Watchdog
 from pkn_protocol.aliases import add_aliases
-from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, VERBS_HEADER, ErrorCode
+from pkn_protocol.control.errors import (
+    CONSENT_HEADER,
+    PROBLEMS_HEADER,
+    PROGRAM_HEADER,
+    VERBS_HEADER,
+    ErrorCode,
+)
 from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.http_heads import BadReply, request_head
 from pkn_system import system
@@ -130,6 +136,16 @@ class Transport:
 
     def get(self, path: str, parameters: Parameters = (), *, seconds: float = ANSWER_SECONDS) -> JsonObject:
         return self.ask("GET", path, parameters, seconds=seconds)
+
+    @contextmanager
+    def consenting(self, *words: str) -> Iterator[None]:
+        """Let this client's calls in a block share credentials: those of an `Error.consent`, or "all"."""
+        previous = self._headers
+        self._headers = previous | {CONSENT_HEADER: " ".join(words)} if words else previous
+        try:
+            yield
+        finally:
+            self._headers = previous
 
     def ask(
         self,
@@ -390,12 +406,15 @@ def parse_error(error: object) -> Error:
         if isinstance(entry, dict)
     ]
     code = str(error.get("code", "unknown"))
-    return Error(
+    exception = Error(
         code,
         str(error.get("message", "pknd reported an error")),
         str(error.get("hint") or ""),
         candidates=candidates,
     )
+    if isinstance(facts := error.get("facts"), dict) and "consent" in facts:
+        exception.consent = str(facts["consent"])
+    return exception
 
 
 def _timeout_error(timeout_s: float | None) -> Error:

@@ -10,12 +10,13 @@ from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.commands.import_ import (
+    SHARE_KEPT_QUESTION,
     ask_questions,
-    ask_to_share,
     confirm_plan,
     print_failed_files,
     print_file_notes,
     print_ignored_files,
+    print_kept_back,
     report_import,
     resolve_import_path,
     run_with_fallback,
@@ -197,11 +198,16 @@ def _share_kept_back_files(app: App, path: str, *, yes: bool) -> None:
         raise Failure(
             ErrorCode.NO_SUCH_FOLDER, f"{path} is not followed", f"to see the folders: {typed('follow')}"
         )
-    if folder.kept_back and not yes and can_ask():
+    paths = [file.path for file in folder.kept_back]
+    if paths and not yes and can_ask():
+        from pkn_cli.import_questions import choose_files
+
         app.note(f"these would go to {_describe_audience(folder.audience)}:")
-        if not ask_to_share(folder.kept_back):
+        print_kept_back(folder.kept_back)
+        paths = choose_files(SHARE_KEPT_QUESTION, {file.path: file.note for file in folder.kept_back})
+        if not paths:
             raise Failure(ErrorCode.UNCONFIRMED, "nothing was shared")
-    request = ShareKeptRequest(folder.path, tuple(file.path for file in folder.kept_back))
+    request = ShareKeptRequest(folder.path, tuple(paths))
     report_import(
         app, run_with_progress(app, SHARE_KEPT, request, "sharing"), "imported", plan_was_shown=True
     )

@@ -55,6 +55,7 @@ _MAX_FILES_TO_REVIEW = 100
 
 It is higher than `_MAX_FILE_LINES`, the limit for other lists.
 """
+SHARE_KEPT_QUESTION = "Share what was kept back?"
 _MAX_PLAN_WIDTH = 100
 _NEWER_KEYS = {"widen": None, "as_followed": False, "share_kept": None, "choice": None, "unshown": None}
 """The keys of a request that an older daemon does without, each with its default."""
@@ -123,7 +124,7 @@ def import_paths(
     shares it with trusted people. Later a file goes to the same people as last time. Front matter can narrow
     the audience, never widen it. To change the readers: pkn move FOLDER/ --to AUDIENCE.
 
-    Files with data that pkn cannot show need their own yes. A note with a key or token stays private.
+    Files with a password or hidden content need their own yes. A note with a key or token stays private.
 
     A file continues the item that a team already has of it, if you may edit that item. Colleagues' edits
     are merged. If the item is from another present member, pkn asks first; a script needs --continue.
@@ -232,13 +233,18 @@ def ask_questions(
         plan_again(choice=ask_for_readers(plan.unchosen))
     if plan.unasked:
         plan_again(folder_names=ask_to_show_folder_names(", ".join(plan.unasked)))
-    if may_share_kept and plan.kept_back and ask_to_share(plan.kept_back):
+    unshown_paths = {file.path for file in plan.unshown}
+    kept_back = [file for file in plan.kept_back if file.path not in unshown_paths]
+    if may_share_kept and kept_back and ask_to_share(kept_back):
         plan_again(share_kept=True)
     if plan.unconfirmed and ask_to_continue(plan):
         plan_again(continues=True)
-    held_files = [file for file in plan.unshown if not file.shared]
-    if held_files and (agreed_paths := ask_about_unshown(held_files, request.paths)):
-        plan_again(unshown=agreed_paths)
+    asked: set[str] = set()
+    # A yes for a note brings up the files that only this note shows.
+    while held_files := [file for file in plan.unshown if not file.shared and file.path not in asked]:
+        asked.update(file.path for file in held_files)
+        if consents := ask_about_unshown(held_files, request.paths):
+            plan_again(unshown=(*(request.unshown or ()), *consents))
     return request, reply
 
 
@@ -268,11 +274,15 @@ def run_import(app: App, request: ImportRequest, activity: str) -> dict[str, obj
 
 def ask_to_share(kept_back: Sequence[FileNote]) -> bool:
     """List the files that pkn kept back for the user's consent, and ask whether to share them."""
+    print_kept_back(kept_back)
+    return click.confirm(SHARE_KEPT_QUESTION, err=True)
+
+
+def print_kept_back(kept_back: Sequence[FileNote]) -> None:
     for file in kept_back[:_MAX_FILES_TO_REVIEW]:
         click.echo(sanitized(f"{short_path(file.path)}: {file.note}"), err=True)
     if len(kept_back) > _MAX_FILES_TO_REVIEW:
         click.echo(f"and {len(kept_back) - _MAX_FILES_TO_REVIEW} more; --json lists them all", err=True)
-    return click.confirm("Share what was kept back?", err=True)
 
 
 def run_with_fallback(

@@ -13,7 +13,7 @@ import click
 from pkn_cli import options
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
-from pkn_cli.confirmation import confirm, send_confirming_readers
+from pkn_cli.confirmation import confirm_sharing, send_confirming_readers
 from pkn_cli.context import App
 from pkn_cli.descriptors import is_descriptor, path_for_daemon
 from pkn_cli.error_reporting import print_failure
@@ -207,8 +207,8 @@ def _send_with_confirmation(
 ) -> JsonObject:
     """Send a publish request, and ask the user to confirm if the content may reveal something secret.
 
-    That is a key or password, or a part of a picture that is only covered by a shape. The daemon checks the
-    readers before it checks the content.
+    That is a part of a picture that is only covered by a shape, or a key that an older daemon has found. The
+    client asks about all else. The daemon checks the readers before it checks the content.
     """
     try:
         return _send(
@@ -220,8 +220,7 @@ def _send_with_confirmation(
             return _send_with_confirmation(app, request, source, is_old_daemon=True)
         if failure.code != ErrorCode.CONFIDENTIAL or not can_ask():
             raise
-        app.note(failure.message)
-        confirm("Publish it anyway?", otherwise="it was not published")
+        confirm_sharing(failure.message)
         return _send(app, replace(request, secret=True), source)
 
 

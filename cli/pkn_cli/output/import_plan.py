@@ -70,6 +70,8 @@ def unshown_lines(files: Sequence[UnshownFile], roots: Sequence[str], columns: i
     """Yield the files whose readers would get more than pkn shows, each with what it holds."""
     formatter = _PathFormatter(roots, columns)
     heading = f"Readers would get more than pkn can show of {_format_file_count(len(files))}:"
+    if all(file.has_password for file in files):
+        heading = f"Readers would get a password or key with {_format_file_count(len(files))}:"
     yield from wrap(heading, columns)
     for file in files[:_MAX_UNSHOWN_FILES]:
         yield from formatter.file_lines(file.path, file.holds)

@@ -19,6 +19,15 @@ _BAR_CELLS = 24
 _CLEAR_LINE = "\r\x1b[K"  # ECMA-48 EL: from here to the line's end
 
 
+_open_lines: set[StatusLine] = set()
+
+
+def close_status_lines() -> None:
+    """Clear the status line, which would overwrite a question."""
+    for line in list(_open_lines):
+        line.close()
+
+
 class StatusLine:
     """Line that appears after half a second, follows the progress, and is cleared at the end.
 
@@ -36,6 +45,7 @@ class StatusLine:
         if self._enabled:
             self._thread = threading.Thread(target=self._draw, daemon=True)
             self._thread.start()
+            _open_lines.add(self)
         return self
 
     def __exit__(
@@ -69,6 +79,7 @@ class StatusLine:
     def close(self) -> None:
         """Clear the line. A second call does nothing."""
         self._closed_event.set()
+        _open_lines.discard(self)
         if self._thread is not None:
             self._thread.join()
             self._thread = None

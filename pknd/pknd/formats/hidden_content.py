@@ -15,6 +15,9 @@ class HiddenContent(StrEnum):
     CELLS = "hidden cells"
     SLIDES = "hidden slides"
     TEXT = "hidden text"
+    UNRENDERED_TEXT = "words that its page does not show"
+    COVERED_TEXT = "text under a black box"
+    OFF_PAGE_TEXT = "text outside the page"
     DELETIONS = "deleted text hidden in tracked changes"
     CROPS = "the parts that were cropped from pictures"
     COMMENTS = "comments"
@@ -28,6 +31,19 @@ class HiddenContent(StrEnum):
     UNREAD_PARTS = "parts that pkn could not read"
 
 
+SEARCHED_KINDS = frozenset(
+    {HiddenContent.UNRENDERED_TEXT, HiddenContent.COVERED_TEXT, HiddenContent.OFF_PAGE_TEXT}
+)
+"""The kinds that only the author overlooks: they are part of the text that readers search."""
+
+
+class Aside(StrEnum):
+    """A part of a document that pkn shows, but that its author may not think of as its text."""
+
+    SPEAKER_NOTES = "speaker's notes"
+    COMMENTS = "comments"
+
+
 def in_order(kinds: Collection[HiddenContent]) -> tuple[HiddenContent, ...]:
     """Sort kinds of hidden content as messages list them."""
     return tuple(kind for kind in HiddenContent if kind in kinds)
@@ -35,6 +51,8 @@ def in_order(kinds: Collection[HiddenContent]) -> tuple[HiddenContent, ...]:
 
 def hidden_content_warning(kinds: Collection[HiddenContent]) -> str:
     """Word the warning that anybody who has a file can uncover this content."""
+    if not SEARCHED_KINDS.isdisjoint(kinds):
+        return f"the file still holds {', '.join(in_order(kinds))}; each reader gets that too"
     return (
         f"the file still holds {', '.join(in_order(kinds))}; pkn leaves that out of pages and search,"
         " but each reader can save the file and see it"

@@ -50,7 +50,6 @@ from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.library.contents.payloads import retains_location
 from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
-from pknd.library.contents.secret_check import refuse_secret
 from pknd.library.deleting.erasing import ErasureService
 from pknd.library.deleting.old_versions import OldVersions
 from pknd.library.deleting.retract import Retractor
@@ -68,6 +67,7 @@ from pknd.library.links.mentions import Mentions, has_mentions
 from pknd.library.links.service import LinkService
 from pknd.library.links.warnings import file_warnings
 from pknd.library.publishing.attachments import is_note_name
+from pknd.library.publishing.consent import current_consent, publishing_consent
 from pknd.library.publishing.drafts import content_warnings, warn_of_unshown
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import retry_on_conflict
@@ -207,7 +207,9 @@ class Items:
 
     async def publish(self, request: PublishRequest) -> Published:
         """Publish an item. A file or URL that was published before gets a new version if it has changed."""
-        return await retry_on_conflict(partial(self._publish, request))
+        # `pkn ask` has no --yes.
+        with publishing_consent(is_given=request.secret, has_option=request.kind is not Kind.QUESTION):
+            return await retry_on_conflict(partial(self._publish, request))
 
     async def _publish(self, request: PublishRequest) -> Published:
         default_audience = self._config.config.default_audience
@@ -372,9 +374,6 @@ class Items:
         parsed = await asyncio.to_thread(
             apply_edit, self._env.store, base_version, item, request, self._people.view, plan.text
         )
-        await asyncio.to_thread(
-            refuse_secret, request.path, request.text, audience, parsed.credentials if request.path else ()
-        )
         is_same_content = parsed.data is None and parsed.path is None and item.payload is not None
         if is_same_content:
             parsed = replace(parsed, text=await self._media_service.text(base_version))
@@ -388,6 +387,7 @@ class Items:
                 has_new_text=has_new_text,
             ),
             expires=None,  # An edit keeps a feed's entry for good.
+            read_from=None if request.path is None else Path(request.path),
             link_base_path=None if file is None else Path(file),
             is_by_others=is_suggested or (plan.shared_edit is not None and plan.shared_edit.is_by_others),
         ).with_fields(
@@ -758,6 +758,7 @@ class Items:
             return warnings if unchanged else warnings + self.mentions.check_published(db, record)
 
         warnings = await self._env.store.read(collect_warnings)
+        warnings += current_consent().take_warnings(warnings)
         if audience != PRIVATE and not unchanged and (warning := self._get_clock_warning()) is not None:
             warnings = (*warnings, warning)
         view = self._people.view

@@ -61,6 +61,11 @@ PROGRAM_HEADER = "Pkn-Program"
 
 The commands in the daemon's hints begin with this value.
 """
+CONSENT_HEADER = "Pkn-Consent"
+"""The request header with the user's consent to share credentials and hidden content.
+
+Its words are `ask` if the client can ask the user, `all`, and the fact `consent` of each refusal to overrule.
+"""
 VERBS_HEADER = "Pkn-Verbs"
 """The request header by which a client says that it knows the newer commands.
 

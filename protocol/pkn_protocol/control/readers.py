@@ -100,6 +100,8 @@ class FolderReadersChanged:
     folders: tuple[str, ...] = ()
     """The folders on disk whose later files get the new readers."""
     shown: str = ""
+    warnings: tuple[str, ...] = ()
+    """The passwords and hidden content that a script has shared."""
 
 
 FOLDER_READERS = Work(

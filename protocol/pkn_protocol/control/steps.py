@@ -96,6 +96,7 @@ class Step(StrEnum):
     SHOW_LOG = "show-log"  # read what the daemon has logged
     REVIEW = "review"  # check what waits after an earlier state came back, and resume sharing
     REPAIR = "repair"  # repair the database in `home`
+    SEND_ANYWAY = "send-anyway"  # repeat the request, with `consent` in the header Pkn-Consent
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,6 +162,8 @@ class NoticeCode(Enum):
     """A file gets no new readers, because it holds data that pkn does not show."""
     NEW_RULE = auto()
     """An item is still shared, although pkn would now keep its file back."""
+    SHARED_UNASKED = auto()
+    """Files went out with a password or hidden content, since a script cannot be asked."""
     # A new code goes here, since the numbers of the others are released.
 
     def matches(self, *texts: object) -> bool:

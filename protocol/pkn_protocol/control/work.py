@@ -182,6 +182,10 @@ class UnshownFile:
     holds: str
     shared: bool = False
     agreed: bool = False
+    has_password: bool = False
+    """Whether a label in the file, or its name, says that it holds a password or key."""
+    consent: str = ""
+    """Stands for `path` in `ImportRequest.unshown`, and agrees only to what the file holds now."""
 
 
 @dataclass(frozen=True, slots=True)

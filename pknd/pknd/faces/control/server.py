@@ -12,7 +12,14 @@ from urllib.parse import quote, unquote
 
 from aiohttp import web
 
-from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, VERBS_HEADER, ErrorBody, ErrorCode
+from pkn_protocol.control.errors import (
+    CONSENT_HEADER,
+    PROBLEMS_HEADER,
+    PROGRAM_HEADER,
+    VERBS_HEADER,
+    ErrorBody,
+    ErrorCode,
+)
 from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.control.status import LogLevel
 from pkn_system import system
@@ -36,6 +43,7 @@ from pknd.faces.control.replies import (
 )
 from pknd.faces.control.router import Router
 from pknd.faces.services import Services
+from pknd.library.publishing.consent import Consent, with_consent
 from pknd.storage.home import Home
 
 _CURRENT_LISTENER_KEY = web.AppKey("listeners", list[ControlListener])
@@ -45,6 +53,8 @@ A running application accepts no new values, but the list's element can be repla
 """
 _ADMITTING_LISTENER_KEY = web.RequestKey("admitted", ControlListener)
 """The request's key for the listener that accepted the client as the daemon's own user."""
+_CONSENT_KEY = web.RequestKey("consent", Consent)
+_MAX_WARNINGS_IN_HEADER = 5
 _LISTEN_BACKLOG = 64
 # How long the rest of a refused body is read and dropped, so that the client gets to read why.
 _LINGER_SECONDS = 2.0
@@ -148,7 +158,12 @@ def bind_socket(path: Path) -> ControlListener:
 
 def _build_application(services: Services, mutations: Mutations, streams: Streams) -> web.Application:
     application = web.Application(
-        middlewares=[require_same_user, errors_as_json, remote_results_middleware(services.finding.copies)],
+        middlewares=[
+            require_same_user,
+            errors_as_json,
+            _apply_consent,
+            remote_results_middleware(services.finding.copies),
+        ],
         client_max_size=0,
     )
     application.on_response_prepare.append(partial(_add_headers, services))
@@ -165,6 +180,9 @@ async def _add_headers(services: Services, request: web.Request, response: web.S
     may_share = request.method in ("POST", "PUT") and request.path.startswith(_SHARING_ROUTE_PREFIXES)
     if may_share and (warning := services.status.stale_readers_warning()):
         problems.append(with_advice(warning))
+    if _CONSENT_KEY in request and response.status < web.HTTPBadRequest.status_code:
+        # The reply had no place for these.
+        problems += request[_CONSENT_KEY].take_warnings()[:_MAX_WARNINGS_IN_HEADER]
     if problems:
         response.headers[PROBLEMS_HEADER] = " ".join(quote(problem, errors="replace") for problem in problems)
 
@@ -186,3 +204,11 @@ async def require_same_user(request: web.Request, handler: Handler) -> web.Strea
     PROGRAM.set(unquote(request.headers.get(PROGRAM_HEADER, "pkn")))
     KNOWS_NEW_COMMANDS.set(VERBS_HEADER in request.headers)
     return await handler(request)
+
+
+@web.middleware
+async def _apply_consent(request: web.Request, handler: Handler) -> web.StreamResponse:
+    words = frozenset(request.headers.get(CONSENT_HEADER, "").split())
+    request[_CONSENT_KEY] = Consent(can_ask="ask" in words, tokens=words, covers_all="all" in words)
+    with with_consent(request[_CONSENT_KEY]):
+        return await handler(request)

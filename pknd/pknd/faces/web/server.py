@@ -17,6 +17,7 @@ from pknd.faces.control.remote_results import remote_results_middleware
 from pknd.faces.control.replies import Handler, explain_error, is_disconnection, reply_to_departed_client
 from pknd.faces.web import cross_site, static_files
 from pknd.faces.web.common import sidebar
+from pknd.faces.web.consent import ask_for_consent
 from pknd.faces.web.editors import (
     copies,
     drafts,
@@ -164,6 +165,7 @@ def build_guarded_app(
         _errors_as_views,
         inbox.add_unread_count,
         FormDeduplicator(face, mutations).middleware,
+        ask_for_consent,
         remote_results_middleware(face.finding.copies),
     ]
     app = web.Application(middlewares=middlewares, client_max_size=_MAX_FORM_BYTES)

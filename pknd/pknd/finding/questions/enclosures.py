@@ -32,9 +32,11 @@ from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.headings import leading_heading
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.capture.traces.removal import strip_camera_metadata
+from pknd.library.contents.findings import findings_of_text
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.publishing.attachments import plan_attachments
+from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
 from pknd.library.publishing.preconditions import Precondition
 from pknd.library.publishing.publisher import Publisher
@@ -75,14 +77,24 @@ class Enclosures:
         self._picture_ids_cache = Memo(_MAX_CACHED_PICTURE_LISTS)
 
     async def sign(
-        self, text: str, pictures: Mapping[str, StoredRecord], reader: AuthorId, question: Cid | None = None
+        self,
+        text: str,
+        pictures: Mapping[str, StoredRecord],
+        reader: AuthorId,
+        question: Cid | None = None,
+        file_name: str = "",
     ) -> list[SignedDraft]:
         """Sign a note for `reader` alone, and copies of its pictures. The note is first in the result.
 
-        `question` is the item that will get the enclosing comment.
+        `question` is the item that will get the enclosing comment. `file_name` is that of the original note,
+        which the copy lacks, and which may say that it is a list of passwords.
         """
         fields = Item("", answers=question)
-        return await self._sign_with_pictures(text, pictures, circle_of_one(reader), fields)
+        audience = circle_of_one(reader)
+        findings = await asyncio.to_thread(findings_of_text, text, file_name)
+        self._publisher.sharing.require_consent("the note", findings, audience)
+        with unchecked():
+            return await self._sign_with_pictures(text, pictures, audience, fields)
 
     async def read_content(self, version: StoredRecord) -> tuple[str, bytes]:
         """Return the media type and the bytes of a version, without camera metadata."""
@@ -199,7 +211,8 @@ class Enclosures:
             speaker = public_name(self._publisher.people, writer)
             text += f"\n\n*Written by {speaker}.*"
         fields = Item("", derived_from=note, links=(note,), answers=question, speaker=speaker)
-        return await self._sign_with_pictures(text, pictures, audience, fields)
+        with unchecked():
+            return await self._sign_with_pictures(text, pictures, audience, fields)
 
     async def _sign_with_pictures(
         self, text: str, pictures: Mapping[str, StoredRecord], audience: str, fields: Item

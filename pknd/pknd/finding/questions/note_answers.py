@@ -50,7 +50,7 @@ from pknd.library.links.mentions import without_petnames
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.remarks.answer_notes import KEPT_NOTE_AUDIENCES
 from pknd.library.remarks.onward import OtherSide, read_other_side
-from pknd.library.remarks.service import RemarkService, SignedEnclosure, check_no_secret
+from pknd.library.remarks.service import RemarkService, SignedEnclosure
 from pknd.library.versions.authorship import is_own_work
 from pknd.social.trust.audiences import describe_audience
 from pknd.social.trust.own_circles import PUBLIC
@@ -194,13 +194,17 @@ class NoteAnswers:
         if note.text != request.enclosure:
             problem = "the text or its pictures differ from the preview, so nothing was sent"
             raise DomainError(ErrorCode.UNCONFIRMED, problem, "look at a new preview")
-        await asyncio.to_thread(check_no_secret, note.text, PUBLIC)
-        signed_drafts = await self._enclosures.sign(
-            note.text, note.pictures, addressee.person, parse_cid(addressee.question)
-        )
         source = self._previewed_sources.get(_preview_key(addressee, note.text))
         if request.note:
             source = item_id_in_link(f"pkn:{request.note}") or source
+        original = await self._store.read(lambda db: current_version(db, source) if source else None)
+        signed_drafts = await self._enclosures.sign(
+            note.text,
+            note.pictures,
+            addressee.person,
+            parse_cid(addressee.question),
+            file_name=(body_of(original.record).name if original else None) or "",
+        )
         signed_enclosure = SignedEnclosure(signed_drafts, source, for_readers=request.for_readers)
         return await self.write_comment(ref, addressee, request.text, signed_enclosure)
 

@@ -40,12 +40,13 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.mentions import without_petnames
+from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import find_with_state
 from pknd.library.remarks.onward import read_other_side
-from pknd.library.remarks.service import RemarkService, check_no_secret, validate_text
+from pknd.library.remarks.service import RemarkService, validate_text
 from pknd.library.versions.history import identify_person
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE
@@ -183,7 +184,8 @@ class Referrals:
         if body_of(record).payload is not None:
             await self._contents.require(question, _FETCH_TIMEOUT_SECONDS)
         draft = await asyncio.to_thread(self._draft_referral, question, audience, note)
-        [referral] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
+        with unchecked():
+            [referral] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
         asker_to_notify = asker if self._disclosure_notice(asker) else None
         readers = circle_of_one(asker_to_notify) if asker_to_notify else PRIVATE
         report = ReportDuty(Side(record.item_id, record), REFERRED, readers, (referral.record.id, record.id))
@@ -201,7 +203,7 @@ class Referrals:
         item = body_of(record)
         if note:
             note = validate_text(without_petnames(self._publisher.people, note), "note")
-        check_no_secret(note, audience)
+        self._publisher.sharing.check_text(note, audience)
         text = store.read_blocking(
             lambda db: read_text(db, store.files, question, max_bytes=MAX_SHOWN_TEXT_BYTES)
         )

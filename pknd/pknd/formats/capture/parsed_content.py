@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import field
 from enum import StrEnum
+from hashlib import blake2b
 from pathlib import Path
 
 from pkn_protocol.values import value_class
@@ -11,7 +12,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.lines import FENCES
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.org import text_syntax
-from pknd.formats.hidden_content import HiddenContent, in_order
+from pknd.formats.hidden_content import Aside, HiddenContent, in_order
 from pknd.formats.missing_text import PASSING_PROBLEMS, ExtractionProblem, describe_missing_text
 
 # Text beyond this is stored whole but not read for the sketch: a sketch holds 1,024 stems at most, and the
@@ -40,12 +41,19 @@ class ItemKind(StrEnum):
     FILE = "file"
 
 
+def fingerprint_of(value: str | bytes) -> str:
+    data = value.encode("utf-8", "replace") if isinstance(value, str) else value
+    return blake2b(data, digest_size=8).hexdigest()
+
+
 @value_class
 class Credential:
-    """A private key or access token in a text. Its value is never kept, so that no message can quote it."""
+    """A key, token or password in a text. Its value is never kept, so that no message can quote it."""
 
     kind: str  # "a GitHub token"
     line: int | None = None  # From 1. A document such as a PDF has no lines.
+    fingerprint: str = ""  # Tells whether another version has the same value.
+    is_certain: bool = True  # It has a known form. Otherwise only a label says that it is secret.
 
     def __str__(self) -> str:
         return self.kind if self.line is None else f"{self.kind} in line {self.line}"
@@ -98,8 +106,9 @@ class ParsedContent:
 
     hidden: tuple[HiddenContent, ...] = ()
     """The content that the file's reader found and does not show."""
+    asides: tuple[Aside, ...] = ()
     credentials: tuple[Credential, ...] = ()
-    """The keys and tokens that readers of the file would get."""
+    """The keys, tokens and passwords that readers of the file would get."""
     has_new_marks: bool = False
     """Whether the file keeps something back by a mark that releases up to 0.9.0 did not know."""
 

@@ -27,6 +27,7 @@ _PROPERTIES = lazy_pattern(
 _DROPPED_KEYWORD = lazy_pattern(
     r"^([ \t]*+)#\+(?:caption|subtitle|author|description):([^\n]*+)", re.I | re.M
 )
+_INCLUDE = lazy_pattern(r'^([ \t]*+)#\+include:[ \t]*+"?([^"\n]*+)[^\n]*+', re.I | re.M)
 # Versions of pandoc pass an environment on as a block or within a line.
 _EQUATION = lazy_pattern(
     r"(?:``` ?\{=latex\}[\s>]*+|`)\\begin\{((?:equation|align|gather|multline|displaymath)\*?)\}"
@@ -50,6 +51,7 @@ class OrgNote:
         text = text.removeprefix("\ufeff").replace("\r\n", "\n")
         text = _SOURCE_BLOCK.sub(r"\1 :exports both", _PROPERTIES.sub(_list_properties, text))
         text = _DROPPED_KEYWORD.sub(r"\n\1\2\n", text)
+        text = _INCLUDE.sub(r"\n\1(The file =\2= is not included here.)\n", text)
         self.source = _OPTIONS + _LINK_TARGET.sub(self._stand_in, text)
 
     def _stand_in(self, link: re.Match[str]) -> str:

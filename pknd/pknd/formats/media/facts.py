@@ -7,7 +7,7 @@ import struct
 from dataclasses import asdict
 
 from pkn_protocol.values import value_class
-from pknd.formats.hidden_content import HiddenContent, hidden_content_warning
+from pknd.formats.hidden_content import Aside, HiddenContent, hidden_content_warning
 from pknd.formats.missing_text import ExtractionProblem
 
 PICTURE_TYPES = {
@@ -57,6 +57,7 @@ class Facts:
     """The number of pictures that were replaced by a notice in `html`."""
     covered: tuple[str, ...] = ()
     """The numbers (from 1) of the pictures that may be partly hidden behind a shape."""
+    asides: tuple[Aside, ...] = ()
     library_failure: str = ""
     """The library that kept the file from being read, and the cure. Only the daemon sets this."""
 
@@ -109,7 +110,7 @@ def decode_facts(data: bytes) -> Facts:
     for number in map(fields.get, ("width", "height", "duration_ms", "pages", "dated", "lost_pictures")):
         if number is not None and (type(number) is not int or not 0 <= number < 2**48):
             raise ValueError(f"{number!r} is no size or duration")
-    for key in ("hidden", "pictures", "lost_words", "covered"):
+    for key in ("hidden", "asides", "pictures", "lost_words", "covered"):
         if not isinstance(fields[key], list):
             raise ValueError(f"{key} is no list")
         fields[key] = tuple(fields[key])
@@ -120,6 +121,7 @@ def decode_facts(data: bytes) -> Facts:
     # Lone surrogates raise a ValueError here, and not later in the store.
     "".join(texts).encode()
     fields["hidden"] = tuple(map(HiddenContent, fields["hidden"]))
+    fields["asides"] = tuple(map(Aside, fields["asides"]))
     fields["library_failure"] = ""
     if fields["problem"] is not None:
         fields["problem"] = ExtractionProblem(fields["problem"])

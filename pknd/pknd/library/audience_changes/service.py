@@ -15,12 +15,11 @@ from pkn_protocol.control.items import Published
 from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.model import Record
 from pkn_protocol.records.targets import NOWHERE
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.formats.capture.secrets.files import find_secret_in_data
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.audience_changes.circle_folders import FolderMove, plan_folder_move, plan_folder_settings
 from pknd.library.audience_changes.earlier_copies import is_copy_current, is_copy_trashed
@@ -45,7 +44,7 @@ from pknd.library.audience_changes.wording import (
     erased_records,
     summarise_change,
 )
-from pknd.library.contents.secret_check import refuse_secret
+from pknd.library.contents.findings import Concern, describe_findings, distinct, findings_of_text
 from pknd.library.deleting.annexes import signed_texts
 from pknd.library.deleting.erasing import Deletion
 from pknd.library.deleting.service import DeletionService
@@ -53,6 +52,7 @@ from pknd.library.editing.copies import draft_copy, load_content, replace_item_i
 from pknd.library.editing.filing import save_folder_settings
 from pknd.library.editing.item_service import ItemService
 from pknd.library.links.targets import hrefs_of, item_id_in_link
+from pknd.library.publishing.consent import current_consent, unchecked
 from pknd.library.publishing.drafts import content_warnings
 from pknd.library.publishing.preconditions import retry_on_conflict, same_heads
 from pknd.library.publishing.publisher import Publisher
@@ -65,14 +65,10 @@ from pknd.social.trust.audiences import check_widening, describe_audience, widen
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.reading import read_payload
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
 
 _FETCH_SECONDS = 30.0
-_MAX_SCANNED_BYTES = 8 * 1024 * 1024
-"""Size of the largest file that is scanned for keys and passwords."""
-
 _ReplacementHook = Callable[[sqlite3.Connection, Cid, Cid], None]
 
 
@@ -106,13 +102,15 @@ class AudienceChanger:
         """
 
         async def change() -> None:
-            plan, _ = await self._prepare_plan(cid_text(item), ReadersRequest(audience, confirmed=True))
+            plan, parsed = await self._prepare_plan(cid_text(item), ReadersRequest(audience, confirmed=True))
             if plan.audience == plan.item.audience:
                 return  # It has come along with a note.
             if plan.item.fate is OriginalFate.STAYS:
                 raise DomainError(ErrorCode.CONFLICT, "others have written in it")
             attachments = [attachment for attachment in plan.attachments if attachment.id not in staying]
-            await self._apply(replace(plan, attachments=attachments), on_replaced)
+            plan = replace(plan, attachments=attachments)
+            await asyncio.to_thread(self._check_contents, plan, parsed)
+            await self._apply(plan, on_replaced)
 
         async with self._change_lock:
             await retry_on_conflict(change)
@@ -131,10 +129,14 @@ class AudienceChanger:
                 plan_lines,
                 await self._items.build_publish_reply(plan.item.version.record, (), unchanged=True),
             )
+        # A person is asked after the plan.
+        if not (request.dry_run and current_consent().can_ask):
+            await asyncio.to_thread(self._check_contents, plan, parsed)
         await store.read(lambda db: _check_erasure_limit(db, [plan], people))
         lines = await store.read(lambda db: tuple(describe_item_change(db, plan, people, now)))
         reply = await store.read(lambda db: summarise_change(db, self._env, [plan], people, lines))
         if request.dry_run:
+            current_consent().take_warnings()  # Nothing is shared yet.
             return reply
         if not request.confirmed:
             await self._require_confirmation(plan)
@@ -154,6 +156,7 @@ class AudienceChanger:
         async def move(item: Cid, scopes: set[object]) -> Published:
             plan, parsed = await self._prepare_plan(cid_text(item), request, folder)
             _check_affected_items_unchanged(plan, scopes)
+            await asyncio.to_thread(self._check_contents, plan, parsed)
             return await self._publish_plan(plan, parsed)
 
         @contextmanager
@@ -163,17 +166,20 @@ class AudienceChanger:
             except DomainError as error:
                 if error.code in (ErrorCode.UNCONFIRMED, ErrorCode.NO_ROOM):
                     raise
+                current_consent().refusal = None  # The report names it, and the other items move.
                 unmoved.append(UnmovedItem(cid_text(item), title, error.message))
 
         for state in folder.items:
             if (copy := folder.copies.get(state.item)) and copy.skip_reason(people):
                 continue
             with skip_on_error(state.item, state.text_merge.title):
-                plan, _ = await self._prepare_plan(cid_text(state.item), request, folder)
+                plan, parsed = await self._prepare_plan(cid_text(state.item), request, folder)
                 if await asyncio.to_thread(self._is_copy_current, plan):
                     up_to_date_count += 1
                 else:
+                    await asyncio.to_thread(self._check_contents, plan, parsed)
                     plans.append(plan)
+        current_consent().take_warnings()  # Each item warns when it moves.
         await store.read(lambda db: _check_erasure_limit(db, plans, people))
         lines = await store.read(
             lambda db: tuple(describe_folder_move(db, folder, plans, up_to_date_count, people, now))
@@ -215,7 +221,7 @@ class AudienceChanger:
     async def _prepare_plan(
         self, ref: str, request: ReadersRequest, folder: FolderMove | None = None
     ) -> tuple[AudienceChangePlan, ParsedContent]:
-        """Plan one item's audience change, download the content to copy, and scan it for secrets."""
+        """Plan one item's audience change, and download the content to copy."""
         store = self._env.store
         people = self._publisher.people
         head, state = await store.read(
@@ -232,14 +238,8 @@ class AudienceChanger:
             return replace(plan, preconditions=tuple(preconditions_of(db, plan)))
 
         plan = await store.read(read_plan)
-        if widens_audience(plan.item.audience, plan.audience, people):
-            await asyncio.to_thread(refuse_secret, None, text, plan.audience)
         for replaced in (plan.item, *plan.attachments):
             await self._require_content(replaced.version)
-            if widens_audience(replaced.audience, plan.audience, people) and (
-                replaced is not plan.item or not text
-            ):
-                await store.read(partial(self._check_file_secrets, item=require_item_body(replaced.version)))
         if plan.annexes is not None:
             signed_versions = await store.read(
                 lambda db: [version for text, _ in signed_texts(db, plan.item.id) for version in text]
@@ -274,7 +274,10 @@ class AudienceChanger:
     async def _apply(
         self, plan: AudienceChangePlan, on_replaced: _ReplacementHook | None = None
     ) -> tuple[Record, list[str]]:
-        """Carry out a plan in one transaction. Return the new item's record and any warnings."""
+        """Carry out a plan in one transaction. Return the new item's record and any warnings.
+
+        The caller has checked its contents.
+        """
         await self._fetch_old_versions(plan)
         store = self._env.store
         publisher = self._publisher
@@ -289,7 +292,8 @@ class AudienceChanger:
         def sign_copy(replaced: ReplacedItem) -> Record:
             draft = self._draft_copy(plan, replaced, new_ids)
             notes.extend(f"{draft.parsed.title!r}: {note}" for note in self._items.warn_of_location(draft))
-            records.append(signed_draft := publisher.sign_file(draft))
+            with unchecked():
+                records.append(signed_draft := publisher.sign_file(draft))
             return signed_draft.record
 
         def close_originals(db: sqlite3.Connection) -> tuple[list[UnsignedVersion], list[Deletion]]:
@@ -307,7 +311,8 @@ class AudienceChanger:
             )
             new_ids[replaced_item.id] = copies[replaced_item.id].item_id
         drafts, planned_deletions = await store.read(close_originals)
-        records += await publisher.sign(drafts)
+        with unchecked():
+            records += await publisher.sign(drafts)
         records += await eraser.build_records(planned_deletions)
 
         def in_transaction(db: sqlite3.Connection) -> None:
@@ -315,7 +320,8 @@ class AudienceChanger:
                 if on_replaced is not None:
                     on_replaced(db, old, copy.item_id)
 
-        await publisher.commit(records, *plan.preconditions, in_transaction=in_transaction)
+        with unchecked():
+            await publisher.commit(records, *plan.preconditions, in_transaction=in_transaction)
         if planned_deletions and on_replaced is None:
             await store.erase_traces()
         return copies[plan.item.id], notes
@@ -360,14 +366,28 @@ class AudienceChanger:
                 draft = draft.with_fields(derived_from=source, links=excerpt_source_ids(body))
         return draft.with_fields(was=(), handle=None) if replaced.fate is OriginalFate.STAYS else draft
 
-    def _check_file_secrets(self, db: sqlite3.Connection, item: Item) -> None:
-        if item.payload is None or item.payload.size > _MAX_SCANNED_BYTES:
-            return
-        data = read_payload(db, self._env.store.files, item.payload)
-        if secret := find_secret_in_data(item.name or "", data):
-            raise DomainError(
-                ErrorCode.CONFIDENTIAL, f"{item.title!r} holds {secret}", "share a text without that file"
-            )
+    def _check_contents(self, plan: AudienceChangePlan, parsed: ParsedContent) -> None:
+        """Check the item and attachments that get more readers, before the first is copied. Blocking."""
+        sharing = self._publisher.sharing
+        for replaced in (plan.item, *plan.attachments):
+            if replaced.existing_copy or not widens_audience(
+                replaced.audience, plan.audience, self._publisher.people
+            ):
+                continue
+            findings = sharing.find_in_version(replaced.version)
+            if replaced is plan.item:
+                # The text may be merged from several versions.
+                findings += findings_of_text(without_comments(parsed.text or "", parsed.syntax))
+                findings = sharing.select_new(
+                    distinct(findings), plan.base.record.item_id if plan.base else None
+                )
+            sharing.require_consent(repr(require_item_body(replaced.version).title), findings, plan.audience)
+
+    def find_reason_to_ask(self, version: StoredRecord) -> str | None:
+        """Say why an item would need a yes of its own to get more readers. Blocking."""
+        findings = self._publisher.sharing.find_in_version(version)
+        findings = [finding for finding in findings if finding.concern is not Concern.OPAQUE]
+        return f"it holds {describe_findings(findings)}" if findings else None
 
     async def _fetch_old_versions(self, plan: AudienceChangePlan) -> None:
         """Download the old versions of the items that are about to be deleted."""

@@ -14,7 +14,7 @@ from pkn_protocol.search.believed import document_of
 from pkn_system import system
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.formats.capture.secrets.credentials import credentials_in_document
+from pknd.formats.capture.secrets.credentials import credentials_in_document, distinct_credentials
 from pknd.formats.capture.traces.changes import ReadAt, reader_of
 from pknd.formats.hidden_content import in_order
 from pknd.formats.media.facts import Facts
@@ -58,7 +58,10 @@ def with_media_facts(parsed: ParsedContent, media_metadata: Facts | None) -> Par
         text=media_metadata.text or None,
         problem=media_metadata.problem,
         hidden=in_order({*parsed.hidden, *media_metadata.hidden}),
-        credentials=parsed.credentials or credentials_in_document(media_metadata.text),
+        asides=media_metadata.asides,
+        credentials=distinct_credentials(
+            [*parsed.credentials, *credentials_in_document(media_metadata.text, parsed.name or "")]
+        ),
         warnings=tuple(dict.fromkeys((*parsed.warnings, *media_metadata.warnings))),
     )
 

@@ -33,6 +33,7 @@ from pknd.library.editing.stranded_files import (
 )
 from pknd.library.links.targets import item_id_in_link, local_hrefs
 from pknd.library.publishing.attachments import MARKUP_SUFFIXES
+from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.uploads import (
@@ -120,6 +121,7 @@ class AttachmentService:
         _, signed_draft = prepared_publication
         parsed = signed_draft.draft.parsed
         warnings = tuple(f'"{parsed.name}": {warning}' for warning in parsed.warnings if audience != PRIVATE)
+        warnings += current_consent().take_warnings(warnings)
         return Upload(
             cid_text(signed_draft.record.id),
             _payload_size(signed_draft.record),

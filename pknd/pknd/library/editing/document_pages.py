@@ -38,11 +38,11 @@ from pknd.formats.media.pages.converter import (
 from pknd.formats.pandoc import NoPandoc
 from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
-from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.attaching import AttachmentService
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.links.resolved import Links, links_in
 from pknd.library.links.targets import aliases_of, hrefs_of
+from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.stated_circles import with_stated_audience
@@ -163,15 +163,13 @@ class DocumentConverter:
                 path=checked_optional_folder(request.folder) or publication_plan.draft.fields.path
             )
         )
-        if not request.secret:
-            await asyncio.to_thread(check_secret, request.path, None, draft.audience)
-            if (
-                request.can_ask
-                and draft.audience != PRIVATE
-                and (warnings := covered_picture_warnings(page.losses.covered_pictures))
-            ):
-                problem = f"{utf8_file_name(path)}: {warnings[0]}"
-                raise DomainError(ErrorCode.CONFIDENTIAL, problem, NextStep(Step.PUBLISH_ANYWAY))
+        draft = replace(draft, read_from=Path(request.path))
+        warnings = covered_picture_warnings(page.losses.covered_pictures)
+        if warnings and request.can_ask and not request.secret and draft.audience != PRIVATE:
+            # The yes to this question covers everything, so the other findings are named first.
+            await asyncio.to_thread(lambda: publisher.sharing.check_version(draft, draft.content))
+            problem = f"{utf8_file_name(path)}: {warnings[0]}"
+            raise DomainError(ErrorCode.CONFIDENTIAL, problem, NextStep(Step.PUBLISH_ANYWAY))
         uploaded_pictures = await store.read(partial(_find_uploaded_pictures, draft=draft, page=page))
         record, notes = await self._publish(draft, page, path, uploaded_pictures)
         merge_message = await merge_with_edits(self._env, publisher, record.id) if draft.item else None
@@ -229,7 +227,8 @@ class DocumentConverter:
         ).with_fields(path=state.path)
         known_items = {href: parse_cid(item_id) for href, item_id in link_targets.items()}
         known_items[quote(page.original or "")] = record.item_id
-        return ConversionResult(*await self._publish(draft, page, path, known_items))
+        with unchecked():  # Its readers have the file.
+            return ConversionResult(*await self._publish(draft, page, path, known_items))
 
     def _convert_file(self, path: Path) -> ConvertedPage | None:
         syntax = detect_syntax(path)

@@ -19,6 +19,7 @@ from pkn_protocol.text.ancestry import versions_in_plan
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.editing.restating import draft_current_text
+from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.preconditions import WriteConflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.versions.editors import may_edit
@@ -168,7 +169,8 @@ class JoinPublisher:
         if (draft := await store.read(lambda db: draft_current_text(db, store.files, state, me))) is None:
             return False
         try:
-            await self._publisher.publish([draft.with_fields(joined=True)])
+            with unchecked():
+                await self._publisher.publish([draft.with_fields(joined=True)])
         except WriteConflict:
             pass  # The change of the item causes another turn.
         except DomainError as error:

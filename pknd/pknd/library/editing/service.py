@@ -7,6 +7,7 @@ import sqlite3
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.errors import ErrorCode
@@ -22,12 +23,12 @@ from pkn_protocol.text.cuttings import has_lines, with_left_out
 from pkn_protocol.text.differences import unified_diff
 from pknd.base.errors import DomainError
 from pknd.library.contents.hidden_comments import with_earlier_comments
-from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.accepting import SuggestionDecider
 from pknd.library.editing.cut import capture_cutting, draft_cutting
 from pknd.library.editing.item_service import ItemService
 from pknd.library.editing.merge import PlannedMerge, draft_merge, find_discarded_versions, plan_merge
 from pknd.library.editing.restating import draft_current_text
+from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.drafts import content_warnings
 from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
@@ -51,7 +52,8 @@ from pknd.library.versions.texts import (
     compare_in_thread,
     make_text_lookup,
 )
-from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.audiences import find_audience, widens_audience
+from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -121,7 +123,6 @@ class EditingService:
                 return Merged(item, merged_refs, result.merged.conflicts, result.merged.text, result.is_based)
             text = result.merged.text
         else:
-            await asyncio.to_thread(check_secret, None, text, planned_merge.audience)
             check_no_conflict_marks(
                 text, [texts.loaded.get(version.record.id) or "" for version in planned_merge.versions]
             )
@@ -132,7 +133,12 @@ class EditingService:
         draft, notes = await store.read(
             lambda db: draft_merge(db, planned_merge, full_text, request.title, texts.loaded.get)
         )
-        [signed_draft] = await self._publisher.publish([draft])
+        has_new_readers = any(
+            widens_audience(version.record.audience or PUBLIC, draft.audience, self._people.view)
+            for version in planned_merge.foreign_versions
+        )
+        with unchecked(when=request.text is None and not request.title and not has_new_readers):
+            [signed_draft] = await self._publisher.publish([draft])
         return Merged(
             item,
             merged_refs,
@@ -193,7 +199,7 @@ class EditingService:
             people=self._people.view,
             default_audience=default_audience,
         )
-        await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
+        draft = replace(draft, read_from=None if request.path is None else Path(request.path))
         [signed_draft] = await self._publisher.publish(
             [replace(draft, preconditions=(not_ended_or_erased(state, original.record.id),))]
         )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
+from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
@@ -20,8 +21,8 @@ from pknd.base.errors import DomainError
 from pknd.base.prefixes import common_prefix
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
+from pknd.library.contents.findings import findings_of_content
 from pknd.library.contents.reader import ContentReader
-from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.edit import apply_edit
 from pknd.library.links.mentions import (
     MentionAudience,
@@ -183,8 +184,6 @@ def _build_comment(
         raise TypeError(f"a {base_version.record.kind} is not a page or file")
     if request.path is None and request.text is None:
         request = replace(request, text=base.text)
-    check_secret(request.path, request.text, audience)
-    check_secret(None, request.message, audience)
     parsed = apply_edit(env.store, base_version, item, request, publisher.people)
     too_large_error = DomainError(
         ErrorCode.TOO_LARGE,
@@ -195,6 +194,10 @@ def _build_comment(
         raise too_large_error
     typed_text = parsed.data.decode("utf-8", "replace")
     text = without_comments(typed_text, base.syntax)
+    # The publisher sees only a patch, in which a label and its value may lie apart.
+    findings = findings_of_content(replace(parsed, text=text), Path(request.path) if request.path else None)
+    findings = publisher.sharing.select_new(findings, base_version.record.item_id)
+    publisher.sharing.require_consent("the text", findings, audience)
     tags = base.tags if request.tags is None else parsed.tags
     try:
         patch = Patch(

@@ -8,6 +8,8 @@
    (`gate.py`). It then announces the record to peers.
 
 A record without content, such as a comment, skips the first step. `commit` takes it as an `UnsignedRecord`.
+
+Whatever other people get passes `SharingCheck`: a version in the first step, and a remark in the second.
 """
 
 from __future__ import annotations
@@ -40,6 +42,7 @@ from pknd.library.publishing.gate import (
     sign_draft,
 )
 from pknd.library.publishing.preconditions import Precondition, retry_on_conflict
+from pknd.library.publishing.sharing_check import SharingCheck, has_own_words
 from pknd.library.publishing.storing import Commit, StoredRecords, write_large_blocks
 from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.publishing.version_body import BodyCompleter
@@ -80,6 +83,7 @@ class Publisher:
         self._announce_stored_records = announce  # called with records once they are on disk
         self.check_free_bytes = check_room  # called from threads; raises DomainError if the disk is too full
         self.media = media
+        self.sharing = SharingCheck(env, media)
         # Weak, so that the files of a refused text are forgotten.
         self._deferred_files = WeakValueDictionary[Cid, _DeferredFile]()
 
@@ -140,6 +144,7 @@ class Publisher:
             draft = replace(draft, uses_legacy_hiding=True)
             [analysis] = self._analyse([draft])
         content, hidden_comments = draft.split_hidden()
+        self.sharing.check_version(draft, content)
         plan = self._plan_payload(draft, content)
         payload = None if plan is None else plan.payload
 
@@ -241,6 +246,8 @@ class Publisher:
         drafts = [record for record in records if isinstance(record, UnsignedRecord)]
         if not preconditions:
             _require_edit_preconditions(versions)
+        for draft in filter(has_own_words, drafts):
+            await asyncio.to_thread(self.sharing.check_remark, draft)
         linked_ids = _linked_ids(versions) if self._deferred_files else ()
         versions += self._deferred_files_among(linked_ids)
 

@@ -17,6 +17,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.contents.media_texts import store_document_text
 from pknd.library.contents.payloads import FileReference, PlannedPayload
+from pknd.library.contents.stored_findings import remember_findings
 from pknd.library.publishing.gate import (
     Gate,
     TransactionStep,
@@ -25,6 +26,7 @@ from pknd.library.publishing.gate import (
 )
 from pknd.library.publishing.preconditions import Precondition, WriteConflict
 from pknd.library.publishing.version_drafts import SignedDraft
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import (
@@ -150,6 +152,8 @@ def store_versions(
     for version, outcome in zip(versions, outcomes, strict=True):
         _store_texts_beside_payload(db, gate, version, outcome.rowid)
         draft = version.draft
+        if draft.audience != PRIVATE and (draft.source or draft.read_from):
+            remember_findings(db, version.record.item_id, draft.parsed, is_new=draft.item is None)
         if draft.source is not None and draft.moved_from is not None:
             move_source(db, draft.moved_from, draft.source.path)
     _store_sources(db, versions)

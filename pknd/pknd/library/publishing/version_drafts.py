@@ -51,6 +51,8 @@ class UnsignedVersion:
     """
     source: SourceFile | None = None
     """The source file on disk that the draft was read from."""
+    read_from: Path | None = None
+    """The file that the request has named. Its name may say that it is a secret."""
     moved_from: Path | None = None
     """The previous path of the source file, if it has moved."""
     keep_metadata: bool = False  # keep the camera metadata of a picture or video

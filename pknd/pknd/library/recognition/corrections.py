@@ -18,7 +18,6 @@ from pknd.library.publishing.gate import UnsignedRecord, recognised_word_drafts,
 from pknd.library.publishing.preconditions import retry_on_conflict, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_with_state
-from pknd.library.remarks.service import check_no_secret
 from pknd.library.versions.editors import may_correct
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.records.discussion.recognised import stored_words
@@ -45,7 +44,7 @@ class Corrections:
         right = collapse_whitespace(request.right)
         if not wrong_words:
             raise DomainError(ErrorCode.BAD_REQUEST, "the wrong words are missing", "type them as they stand")
-        await asyncio.to_thread(check_no_secret, right, PUBLIC)
+        await asyncio.to_thread(self._publisher.sharing.check_text, right, PUBLIC)
         word_boundaries = (f"(?<!{_WORD_CHAR})", wrong_words[0]), (f"(?!{_WORD_CHAR})", wrong_words[-1])
         start_boundary, end_boundary = (
             word_boundary if re.match(_WORD_CHAR, char) else "" for word_boundary, char in word_boundaries

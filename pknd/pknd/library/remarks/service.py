@@ -37,7 +37,6 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.secrets.addresses import private_url_reason
-from pknd.formats.capture.secrets.contents import find_secret_in_content
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.library.contents.hidden_comments import split_hidden_comments
 from pknd.library.links.mentions import (
@@ -48,6 +47,7 @@ from pknd.library.links.public_ids import with_public_ids
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.links.warnings import comment_warnings
 from pknd.library.publishing.bookmarks import is_feed_entry, read_bookmark_note
+from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.drafts import hidden_comments_notice
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
 from pknd.library.publishing.preconditions import WriteConflict, not_ended_or_erased
@@ -425,7 +425,6 @@ class RemarkService:
                 f"{_quoted_title(target)} is not shared: {reason}",
                 "publish a bookmark or a note of your own",
             )
-        await asyncio.to_thread(check_no_secret, note, audience)
         web_page = await store.read(
             lambda db: entry_as_web_page(item.title, read_bookmark_note(db, store.files, item))
         )
@@ -490,7 +489,6 @@ class RemarkService:
                     "write something outside the marks",
                 )
             body = replace(body, text=text) if isinstance(body, Comment) else replace(body, note=text)
-            await asyncio.to_thread(check_no_secret, text, readers)
         warnings = hidden_comments_notice(len(hidden))
         copy = (
             await self._env.store.read(lambda db: copy_of(db, target.record.item_id))
@@ -532,6 +530,7 @@ class RemarkService:
                     lambda db: self._check_readers(db, "", target, ())
                 )  # names new readers
             raise
+        warnings += current_consent().take_warnings()
         reply = self.build_reply(record, target)
         if isinstance(body, Comment):
             view, words = self._people.view, text_without_quote(body)
@@ -675,14 +674,4 @@ def _check_size(text: str, kind: str, max_bytes: int = limits.TEXT_BYTES) -> Non
             ErrorCode.TOO_LARGE,
             f"the {kind} has {size} bytes, and may have {max_bytes}",
             "publish a long text as a note of its own",
-        )
-
-
-def check_no_secret(text: str, audience: str) -> None:
-    """Raise DomainError if a text that is not private contains keys or passwords. Blocking."""
-    data = text.encode("utf-8")
-    secret_kind = None if audience == PRIVATE else find_secret_in_content("text.md", data, lambda: data)
-    if secret_kind is not None:
-        raise DomainError(
-            ErrorCode.CONFIDENTIAL, f"the text holds {secret_kind}, and others would get it", "leave that out"
         )

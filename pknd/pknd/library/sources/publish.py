@@ -26,7 +26,6 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.secrets.addresses import IN_PRIVATE_NETWORK, private_url_reason
 from pknd.library.contents.hidden_comments import restore_hidden_comments
 from pknd.library.contents.saved_files import SavedFiles
-from pknd.library.contents.secret_check import check_secret
 from pknd.library.links.targets import aliases_of
 from pknd.library.publishing.attachments import plan_attachments
 from pknd.library.publishing.bookmarks import (
@@ -36,6 +35,7 @@ from pknd.library.publishing.bookmarks import (
     read_bookmark_note,
     title_from_url,
 )
+from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.stated_circles import with_stated_audience
@@ -190,12 +190,9 @@ def prepare_publication(
         planned = replace(planned, draft=planned.draft.with_fields(onward=True, relays=request.relays))
     warnings = (*planned.warnings, *dropped_property_notices(publish_input.parsed))
     planned = PlannedWrite(with_source_hash(planned.draft), warnings)
-    [signed_draft] = publisher.sign_all([planned.draft])
-    if not request.secret:
-        # Signing has read a document's text.
-        check_secret(
-            request.path, request.text, planned.draft.audience, signed_draft.draft.parsed.credentials
-        )
+    read_from = None if request.path is None else Path(request.path)
+    with unchecked(when=request.secret):
+        [signed_draft] = publisher.sign_all([replace(planned.draft, read_from=read_from)])
     return planned, signed_draft
 
 

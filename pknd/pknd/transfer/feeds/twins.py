@@ -27,6 +27,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.editing.copies import draft_moved_notice, draft_restoration, load_content
 from pknd.library.editing.edit import apply_edit
+from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
@@ -58,15 +59,18 @@ async def merge_twins(
                 await wait_for_sync()
                 plan = partial(_draft_merge, store=store, people=publisher.people, kept=kept, twin=twin)
                 if drafts := await store.read(plan):
-                    await publisher.publish(drafts)
+                    with unchecked():
+                        await publisher.publish(drafts)
             elif await store.read(partial(_find_stranded_notice, kept=kept, twin=twin)):
                 # A device that knew of the merge has deleted `twin` too, and that may be on its way.
                 await wait_for_sync()
                 plan = partial(_draft_return, store=store, people=publisher.people, kept=kept, twin=twin)
                 if drafts := await store.read(plan):
-                    await publisher.publish(drafts)
+                    with unchecked():
+                        await publisher.publish(drafts)
             # A third device may bring remarks long after the merge.
-            await publisher.commit_plan(partial(_draft_moved_remarks, kept=kept, twin=twin))
+            with unchecked():
+                await publisher.commit_plan(partial(_draft_moved_remarks, kept=kept, twin=twin))
         except DomainError as error:
             # The next turn tries again, and the feeds must not wait for that.
             log.event("feeds.not_merged", LogLevel.WARNING, error=error.line())

@@ -125,6 +125,8 @@ class FolderFollower:
         """The files whose warning of a covered picture the user has not been shown yet."""
         self.unreported_notes: dict[str, Notice] = {}
         """Notices of credentials and of items that a new rule covers, which the user has not seen yet."""
+        self.unasked_warnings: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
+        """Warnings of passwords and hidden content that went out, which the user has not seen yet."""
         self.changed_sent_paths: set[str] = set()
         """The changed files whose notes went with answers. A report names the copies that still exist."""
         self.newly_ignored: set[Path] = set()
@@ -215,6 +217,15 @@ class FolderFollower:
         )
         if scan_result is None:
             raise DomainError(ErrorCode.CONFLICT, "the folder is missing or empty", "bring it back first")
+        for name in map(str, approved_paths):
+            waiting = self._kept_back_files.get(name)
+            if (
+                waiting
+                and NoticeCode.UNSHOWN.matches(waiting.reason)
+                and scan_result.stamps.get(name, waiting.stamp) != waiting.stamp
+            ):
+                problem = f"{format_path(Path(name))} has changed since it was checked, so nothing was shared"
+                raise DomainError(ErrorCode.CONFLICT, problem, "try again when it has rested")
         allowed_set = set(approved_paths)
         files = [
             file
@@ -244,6 +255,7 @@ class FolderFollower:
                     self.skipped_files = [file for file in self.skipped_files if file.path not in allowed_set]
                     for path in approved_paths:
                         self._failed.pop(str(path), None)
+                    self._relink_notes()
                     self._wakeup.set()
                 yield step
 
@@ -582,6 +594,7 @@ class FolderFollower:
                 self._known_stamps.add(stamps[path])
         self._late_paths |= postponed_paths
         has_problems = self._problem_paths or self._failed or any(file.cause for file in self.skipped_files)
+        has_problems = has_problems or self._kept_back_files
         if has_problems or any(path in self._debouncer for path in self._late_paths):
             self._stamps_of_notes_to_relink = self._known_stamps & self._stamps_of_notes_to_relink.union(
                 stamps[path] for path in handled_paths if is_note(path)
@@ -637,6 +650,8 @@ class FolderFollower:
             note = file_note.note
             if NoticeCode.CREDENTIAL_IN_CHANGE.matches(note):
                 continue  # It counts as a failure.
+            if NoticeCode.SHARED_UNASKED.matches(note):
+                self.unasked_warnings[file_note.path] = note
             if isinstance(note, Notice) and note.code in (NoticeCode.CREDENTIAL, NoticeCode.NEW_RULE):
                 self.unreported_notes[file_note.path] = note
             if file_note.note.startswith(COVERED_PICTURE_PREFIX):

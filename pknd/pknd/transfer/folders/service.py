@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 
 from pkn_protocol.alerts import AlertKind
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control import folders as shapes
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.folders import (
@@ -208,6 +209,8 @@ class FollowedFolderService:
             if covered_paths := follower.unreported_picture_paths.intersection(follower.picture_warnings):
                 text = f"{min(covered_paths)} was shared, and shows a picture that a shape may have covered"
                 alerts.append(AlertKind.FOLDER_COVERED_PICTURE.fault(text))
+            if warnings := [": ".join(entry) for entry in follower.unasked_warnings.items()]:
+                alerts.append(AlertKind.FOLDER_UNASKED.note(summarise_names(warnings)))
             notes = [
                 (file.path, file.error)
                 for file in follower.failed_files
@@ -387,10 +390,13 @@ class FollowedFolderService:
 
         paths_and_notes = (
             *follower.picture_warnings.items(),
-            *(dict(follower.file_notes) | follower.unreported_notes).items(),
+            *(
+                dict(follower.file_notes) | dict(follower.unasked_warnings) | follower.unreported_notes
+            ).items(),
         )
         notes = [FileNote(path, note) for path, note in paths_and_notes]
         follower.unreported_picture_paths.clear()
+        follower.unasked_warnings.clear()
         await self._mark_notes_reported(follower)
         notes = [*await self._env.store.read(name_sent_copies), *notes]
         file_count, summary = await self._env.store.read(read)

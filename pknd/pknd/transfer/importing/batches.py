@@ -25,6 +25,7 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.publishing.analysis import TextAnalysis
+from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.drafts import analysis_input_of
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
@@ -225,7 +226,8 @@ class BatchWriter:
             draft = self._with_import_fields(number, draft)
             draft = self._with_kind_and_attachment(number, draft)
             try:
-                signed_draft = self._publisher.sign_analysed(draft, analysis)
+                with unchecked():
+                    signed_draft = self._publisher.sign_analysed(draft, analysis)
             except DomainError as error:
                 self._fail_file(number, error)
                 continue

@@ -240,9 +240,9 @@ class FileScanner:
             export_match=export_match,
             stated_audience=parsed.audience,
             is_separate_copy=copy is not None,
-            is_document=parsed.text is None and document_format(parsed.media_type, parsed.name) is not None,
-            unshown=() if export_match or scan.converted.is_converted_entry(read.path) else parsed.unshown,
-            credentials=parsed.credentials,
+            is_document=_is_document(parsed),
+            findings=scan.list_findings(read.path, parsed, is_exported=export_match is not None),
+            asides=parsed.asides,
         )
         for kind, name in parsed.omissions:
             scan.converted.omissions.add(kind, name or read.path.name)
@@ -349,7 +349,8 @@ class FileScanner:
             export_match=listed.match,
             is_own_export=True,
             stated_audience=read.parsed.audience,
-            credentials=read.parsed.credentials,
+            findings=self._scan.list_findings(read.path, read.parsed, is_exported=True),
+            is_document=_is_document(read.parsed),
         )
         if hidden_hrefs := private_hrefs(read.parsed, listed.audience):
             self._scan.written_links.hidden[number] = hidden_hrefs
@@ -427,6 +428,10 @@ def _predates_rules(
 def _limit_to_copy(rules: AudienceRules, copy: SeparateCopy) -> AudienceRules:
     limit = clamp_audience(copy.audience, [rules.saved_from or copy.audience])
     return replace(rules, saved_from=limit, saved_reason=copy.reason)
+
+
+def _is_document(parsed: ParsedContent) -> bool:
+    return parsed.text is None and document_format(parsed.media_type, parsed.name) is not None
 
 
 def _is_markup(parsed: ParsedContent) -> bool:

@@ -17,6 +17,7 @@ from pkn_protocol.control.work import (
 )
 from pknd.base.errors import DomainError
 from pknd.base.threads import release_free_memory, wait_for_thread
+from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.social.circles.members.read_only import check_writer
@@ -100,7 +101,11 @@ class Importer:
         """Decide on the files of `roots` as an import for `audience` would. Yield the decisions last."""
         paths = tuple(map(str, roots))
         request = ImportRequest(paths, audience, dry_run=True, widen=True, share_kept=False, unshown=())
-        job = replace(self._make_job(request, ConvertedExports(), None), unmoved_paths=unmoved_paths)
+        job = replace(
+            self._make_job(request, ConvertedExports(), None),
+            unmoved_paths=unmoved_paths,
+            is_script_move=not current_consent().can_ask,
+        )
         try:
             async with aclosing(self._plan(job, None)) as planning:
                 while isinstance(planned := await anext(planning), Progress):

@@ -39,6 +39,8 @@ class ImportJob:
     selection: SelectedFiles | None = None
     unmoved_paths: Container[Path] | None = None
     """Set when a folder is to get more readers: the files whose items keep their readers in any case."""
+    is_script_move: bool = False
+    """Whether a script gives a folder more readers. The less certain findings do not stop it."""
     has_own_default: bool = False
     """Whether the user has set `default_audience`."""
 

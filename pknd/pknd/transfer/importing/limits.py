@@ -6,6 +6,7 @@ from collections.abc import Container, Iterable
 from dataclasses import replace
 from enum import IntEnum, auto
 
+from pkn_protocol.control.steps import Notice
 from pkn_protocol.values import value_class
 from pknd.library.sources.planning import AudienceRules
 
@@ -18,8 +19,8 @@ class Cause(IntEnum):
     DOUBTED = auto()  # The user may have retracted it, or kept it private.
     CREDENTIAL = auto()
     HISTORY = auto()  # It may have been renamed, or was shared under earlier rules.
+    UNSHOWN = auto()  # It has hidden content, or a value that a label calls secret.
     KEPT_BACK = auto()
-    UNSHOWN = auto()
     NOTES = auto()  # The notes that show the file.
 
 
@@ -109,7 +110,7 @@ def combine(
             case Skip():
                 skip = limit
             case Wait():
-                wait = limit
+                wait = _join(limit, wait)
             case AtMost():
                 rules = replace(rules, stated_in_file=limit.audience, reason=limit.reason)
                 notice = limit.notice or notice
@@ -118,6 +119,14 @@ def combine(
             case ShownBy():
                 rules = replace(rules, embedding_audiences=limit.audiences)
     return Verdict(rules, old_audience, skip, wait, notice)
+
+
+def _join(wait: Wait, other: Wait | None) -> Wait:
+    """Name both reasons for which a file waits, since one yes releases it."""
+    if other is None or other.cause is Cause.NOTES:
+        return wait
+    code = wait.reason.code if isinstance(wait.reason, Notice) else None
+    return replace(wait, reason=Notice(f"{wait.reason}; {other.reason}", code=code))
 
 
 def keep_as_shared(rules: AudienceRules, audience: str, cause: Cause, reason: str) -> AtMost:

@@ -21,8 +21,9 @@ from pknd.formats.capture.exports.archive_privacy import is_kept_private
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.unreadable import unreadable_error
 from pknd.formats.capture.notes.drawings import is_canvas
-from pknd.formats.capture.parsed_content import CaptureError, Credential, ParsedContent
-from pknd.formats.hidden_content import HiddenContent
+from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
+from pknd.formats.hidden_content import Aside
+from pknd.library.contents.findings import Concern, Finding, findings_of_file
 from pknd.library.links.file_names import FileNameIndex
 from pknd.library.links.targets import (
     outermost_folders,
@@ -90,9 +91,9 @@ class ScannedFile:
     is_document: bool = False
     """Whether the file's text is known only after the reader of documents has parsed it."""
     document_warnings: tuple[str, ...] = ()
-    unshown: tuple[HiddenContent, ...] = ()
-    """The kinds of content that readers get with the file, although pkn does not show them."""
-    credentials: tuple[Credential, ...] = ()
+    findings: tuple[Finding, ...] = ()
+    """The credentials and hidden content that readers would get with the file."""
+    asides: tuple[Aside, ...] = ()
     is_blank: bool = False
     export_match: ExportMatch | None = None
     """The item that the file belongs to, if the file returns to the team or home that exported it."""
@@ -223,6 +224,18 @@ class ImportScan:
         if self.sites.is_unused_scaffolding(path) or path in self.team_files.by_path:
             return False
         return self.own_exports is None or not self.own_exports.is_listed(db, path)
+
+    def list_findings(self, path: Path, parsed: ParsedContent, *, is_exported: bool) -> tuple[Finding, ...]:
+        """List the findings that count for a file. `is_exported` means that pkn has exported it."""
+        findings = findings_of_file(parsed)
+        if not findings:
+            return ()
+        if path in self.converted.conversions.attachment_paths:
+            # The user is asked about the page that was made from it.
+            return tuple(finding for finding in findings if finding.concern is Concern.CREDENTIAL)
+        if is_exported or self.converted.is_converted_entry(path):
+            return tuple(finding for finding in findings if finding.concern is not Concern.OPAQUE)
+        return findings
 
     def is_on_disk(self, file: ScannedFile) -> bool:
         """Tell whether a file is one of the user's own, and not an upload or an entry of an export."""

@@ -21,6 +21,7 @@ from pknd.base.errors import DomainError
 from pknd.base.services import Upload
 from pknd.faces.control.replies import explain_error
 from pknd.faces.web.common.pending import PendingFile
+from pknd.faces.web.consent import take_question
 from pknd.faces.web.editors.draft_forms import (
     STORED_FILE_KEY,
     describe_cause,
@@ -201,6 +202,7 @@ async def handle_editor_form(
             await asyncio.to_thread(face.pending_files.remove, form.files)
             return web.json_response({"returns": True})
         context["refusal"], status = explain_error(error, request), 422
+        context["consent"] = take_question()
         try:
             await form.save_draft()
         except (DomainError, OSError):

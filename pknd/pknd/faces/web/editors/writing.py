@@ -95,7 +95,6 @@ async def _publish_new_item(request: web.Request) -> web.StreamResponse:
             folder=folder or None,
             kind=_ITEM_KIND_BY_NAME.get(form.values["kind"], Kind.PAGE if is_for_circle else None),
             audience=audience,
-            secret=form.values.get("secret") == "yes",
             onward=form.values["kind"] == "question" and form.values["onward"] == "yes",
             relays=form.values["kind"] == "question" and form.values["onward"] == _FORWARD_TO_TEAMS_CHOICE,
         )

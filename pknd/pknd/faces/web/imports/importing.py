@@ -19,6 +19,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView, load_item_tree, resolve_typed_folder
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
 from pknd.faces.web.imports import folder_readers
+from pknd.faces.web.imports.sources import ticked_consents
 from pknd.faces.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive_upload
 from pknd.faces.web.routing import WebRoute, get, post
 from pknd.library.publishing.typed_folders import checked_optional_folder
@@ -195,7 +196,13 @@ async def _handle_upload_button(request: web.Request) -> web.StreamResponse:
         ):
             continues = form_field(fields, "continue") == "yes"
             widen = bool(form_field(fields, "widen"))
-            import_request = replace(import_request, dry_run=False, continues=continues, widen=widen)
+            import_request = replace(
+                import_request,
+                dry_run=False,
+                continues=continues,
+                widen=widen,
+                unshown=ticked_consents(fields),
+            )
             if form_field(fields, "unshown"):
                 import_request = replace(
                     import_request, unshown=tuple(file.path for file in upload.summary.unshown)

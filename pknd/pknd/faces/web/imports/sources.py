@@ -303,12 +303,17 @@ async def _follow_folder(face: Face, fields: _Fields) -> dict[str, object]:
     return {"followed": await await_summary(face.transfer.folders.follow(follow_request))}
 
 
+def ticked_consents(fields: _Fields) -> tuple[str, ...]:
+    """Return the consents for the single files that the user has ticked in a plan."""
+    return tuple(form_field(fields, name) for name in fields if name.startswith("agreed-"))
+
+
 def _read_agreed_files(fields: _Fields) -> tuple[str, ...] | None:
     """Return the files whose unshown data the user has agreed to share, or None if the form had no plan."""
     if not form_field(fields, "planned"):
         return None
     try:
-        return tuple(map(str, json.loads(form_field(fields, "unshown") or "[]")))
+        return (*map(str, json.loads(form_field(fields, "unshown") or "[]")), *ticked_consents(fields))
     except (TypeError, ValueError):
         raise DomainError(ErrorCode.BAD_REQUEST, "the form is damaged", "look at the plan again") from None
 

@@ -21,6 +21,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.quotes import RESOLVED
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import as_sentence
+from pknd.faces.web.consent import take_question
 from pknd.faces.web.editors.draft_forms import parse_tags
 from pknd.faces.web.face import FACE, Face, form_field, local_address, redirect_to
 from pknd.faces.web.routing import WebRoute, get, post
@@ -107,7 +108,10 @@ async def _post_comment_as_json(face: Face, ref: str, fields: Mapping[str, Any])
     try:
         _, warnings = await _write_comment(face, ref, fields)
     except DomainError as error:
-        return web.json_response({"saved": False, "message": as_sentence(error.message)})
+        reply = {"saved": False, "message": as_sentence(error.message)}
+        if consent := take_question():
+            reply["consent"] = consent
+        return web.json_response(reply)
     return web.json_response({"saved": True, "message": " ".join(map(as_sentence, warnings))})
 
 

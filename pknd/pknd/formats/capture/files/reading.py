@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import configparser
+import io
 import os
 import plistlib
 from dataclasses import replace
@@ -38,6 +39,7 @@ from pknd.formats.capture.notes.notebooks import with_notebook_fields
 from pknd.formats.capture.notes.org_attachments import attached_files
 from pknd.formats.capture.notes.stated_fields import with_readers
 from pknd.formats.capture.notes.texts import capture_data, capture_html, capture_plain
+from pknd.formats.capture.notes.unrendered import has_unrendered_words
 from pknd.formats.capture.notes.unshown import find_hidden_in_text
 from pknd.formats.capture.parsed_content import (
     MAX_ANALYSED_BYTES,
@@ -99,6 +101,20 @@ def capture_file(path: Path, *, honour_private_folders: bool = True) -> ParsedCo
     if parsed.audience not in (None, "public") and readers.circle not in (None, parsed.circle):
         readers = StatedAudience(PRIVATE, "it names other readers than the file from which it was made")
     return replace(with_readers(parsed, readers), has_new_marks=True)
+
+
+def capture_stored(name: str, media_type: str, data: bytes) -> ParsedContent:
+    """Parse the content of a stored version, to see what it holds. A typed text has no `name`."""
+    path = Path(Path(name).name)
+    if name and (content_type := detect_document_type(data[:HEAD_BYTES], name)) is not None:
+        parsed = _capture_document(path, io.BytesIO(data), len(data), content_type)
+    elif name and not is_text(data[:HEAD_BYTES], is_complete=len(data) <= HEAD_BYTES):
+        return _capture_bytes(path, data)
+    else:
+        text = data.decode("utf-8-sig", "replace")
+        parsed = _parse_text(path, text) if name else ParsedContent(ItemKind.NOTE, "", media_type)
+        parsed = replace(parsed, text=text)
+    return replace(parsed, data=data, path=None)
 
 
 def _readers_by_other_files(path: Path, project: QuartoProject | None) -> StatedAudience:
@@ -258,20 +274,26 @@ def _parse_text(path: Path, text: str) -> ParsedContent:
         attachments = attached_files(path, "\n".join(comments))
         parsed = replace(parsed, hidden_links=(*parsed.hidden_links, *attachments))
     hidden = find_hidden_in_text(text, path.name)
+    if not parsed.is_drawing and has_unrendered_words(parsed.text or "", parsed.syntax):
+        hidden += (HiddenContent.UNRENDERED_TEXT,)
     credentials = _shared_credentials(text, parsed)
     return replace(parsed, hidden=hidden, credentials=credentials) if hidden or credentials else parsed
 
 
 def _shared_credentials(text: str, parsed: ParsedContent) -> tuple[Credential, ...]:
     """List the credentials in a file's text, except those in hidden comments, which no reader gets."""
-    if not find_credentials(text):
+    name = parsed.name or ""
+    if not find_credentials(text, name):
         return ()
     visible_parts = []
     offset = 0
     for begin, end in comment_spans(text, parsed.syntax):
         visible_parts += [text[offset:begin], "\n" * text.count("\n", begin, end)]
         offset = end
-    return find_credentials("".join(visible_parts) + text[offset:])
+    credentials = find_credentials("".join(visible_parts) + text[offset:], name)
+    # A label in the front matter stays behind with it.
+    in_body = {credential.fingerprint for credential in find_credentials(parsed.text or "", name)}
+    return tuple(found for found in credentials if found.is_certain or found.fingerprint in in_body)
 
 
 def _hidden_in_binary(media_type: str) -> tuple[HiddenContent, ...]:

@@ -13,7 +13,7 @@ from pknd.formats.hidden_content import HiddenContent
 _DATA_SUFFIXES = frozenset(
     {
         *(".json", ".jsonl", ".ndjson", ".json5", ".geojson", ".har", ".xml", ".plist", ".edn", ".ics"),
-        *(".vcf", ".ldif", ".mbox", ".mht", ".mhtml", ".log", ".dump", ".dat", ".yaml", ".yml"),
+        *(".vcf", ".ldif", ".mbox", ".mht", ".mhtml", ".log", ".dump", ".dat"),
         *(".db", ".sqlite", ".sqlite3"),
     }
 )
@@ -21,6 +21,11 @@ _DATA_START = lazy_pattern(
     r"""\s*+(?:<\?xml\b|<[\w:.-]++(?:\s++[\w:.-]++=|>\s*+<)|(?:\[\s*+)?\{\s*+["':]|MIME-Version:)"""
 )
 """The start of XML, JSON, EDN or MIME, in which programs save files of many suffixes."""
+_YAML_DUMP = lazy_pattern(
+    r"!ruby/|!!python/|!!binary|^(?:lockfileVersion|- model| *+(?:resourceVersion|created_at)):", re.MULTILINE
+)
+_MAX_WRITTEN_YAML_LINES = 200
+"""People put a blank line or a comment into a longer stretch of YAML."""
 _SQL_ROWS = lazy_pattern(r"^(?:INSERT INTO|COPY) ", re.MULTILINE)
 _ENCODED_DATA = lazy_pattern(r"(?<![A-Za-z0-9+/])[A-Za-z0-9+/]{1000}")
 
@@ -58,9 +63,17 @@ def find_hidden_in_text(text: str, name: str) -> tuple[HiddenContent, ...]:
     if suffix in (".csv", ".tsv", ".svg") or (syntax != "data" and suffix):
         return ()
     is_dump = suffix == ".sql" and _SQL_ROWS.search(text)
+    if suffix in (".yaml", ".yml"):
+        is_dump = _is_generated_yaml(text)
     if suffix in _DATA_SUFFIXES or is_dump or _DATA_START.match(text):
         return (HiddenContent.RAW_DATA,)
     return (HiddenContent.EMBEDDED_DATA,) if _ENCODED_DATA.search(text) else ()
+
+
+def _is_generated_yaml(text: str) -> bool:
+    stretches = re.split(r"\n[ \t\r]*+[\n#]", text)
+    is_unbroken = any(stretch.count("\n") > _MAX_WRITTEN_YAML_LINES for stretch in stretches)
+    return is_unbroken or _YAML_DUMP.search(text) is not None
 
 
 def _remarks(matches: Iterator[re.Match[str]]) -> Iterator[re.Match[str]]:

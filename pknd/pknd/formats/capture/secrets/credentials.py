@@ -1,4 +1,4 @@
-"""Detection of private keys and access tokens within a text, by their published forms.
+"""Detection of credentials within a text: by their published forms, and by their labels (`labels.py`).
 
 Nothing is guessed from how random a word looks, since notes are full of hashes and ids.
 """
@@ -6,16 +6,18 @@ Nothing is guessed from how random a word looks, since notes are full of hashes 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from itertools import islice
 from typing import NamedTuple
 
 from pkn_protocol.patterns import lazy_pattern
-from pknd.formats.capture.parsed_content import Credential
+from pknd.formats.capture.parsed_content import Credential, fingerprint_of
 from pknd.formats.capture.secrets.contents import PRIVATE_KEY
+from pknd.formats.capture.secrets.labels import find_labelled_secrets
 
-_MAX_CREDENTIALS = 20
-"""Limit on the findings of each form in one text. A message names only the first few."""
+_MAX_CREDENTIALS = 1000
+"""Limit on the findings of each form in one text. Beyond it, any change of the text counts as a new one."""
 
 
 class _TokenForm(NamedTuple):
@@ -31,6 +33,17 @@ _BASE62 = "[A-Za-z0-9]"
 _BASE64_URL = "[A-Za-z0-9_-]"
 _TOKEN_FORMS = (
     *(_TokenForm("a GitHub token", f"gh{role}_", f"gh{role}_", _BASE62 + "{36,251}") for role in "pousr"),
+    _TokenForm(
+        "a GitHub token",
+        "ghs_",
+        rf"ghs_{_BASE62}{{1,30}}_(?:{_BASE64_URL}{{10,1000}}+\.){{2}}",
+        _BASE64_URL + "{20,1000}",
+    ),
+    *(
+        _TokenForm("an Atlassian token", prefix, prefix, "[A-Za-z0-9_=-]{100,400}")
+        for prefix in ("ATATT3", "ATCTT3")
+    ),
+    _TokenForm("an Atlassian token", "ATBB", "ATBB", _BASE62 + "{32}"),
     _TokenForm("a GitHub token", "github_pat_", "github_pat_", "[A-Za-z0-9_]{70,240}"),
     *(
         _TokenForm("a GitLab token", prefix, prefix, _BASE64_URL + "{20,300}")
@@ -50,12 +63,13 @@ _TOKEN_FORMS = (
     _TokenForm("a Telegram token", ":AA", r"(?:bot)?\d{8,10}:AA", _BASE64_URL + "{33}"),
     _TokenForm("an AWS key", "AKIA", "AKIA", "[A-Z0-9]{16}"),
     *(
-        _TokenForm("an AWS key", marker, rf"(?:aws_|AWS_)?{marker}[\"' ]{{0,3}}[=:][\\\"' ]{{0,4}}", secret)
-        for marker in ("secret_access_key", "SECRET_ACCESS_KEY")
+        _TokenForm("an AWS key", marker, rf"(?:aws_|AWS_)?{marker}[\\\"' ]{{0,3}}[=:][\\\"' ]{{0,4}}", secret)
+        for marker in ("secret_access_key", "SECRET_ACCESS_KEY", "SecretAccessKey", "secretAccessKey")
         for secret in ["[A-Za-z0-9+/]{40}"]
     ),
     _TokenForm("an Azure key", "AccountKey=", "AccountKey=", "[A-Za-z0-9+/]{86}=="),
     _TokenForm("a Google key", "AIza", "AIza", _BASE64_URL + "{35}"),
+    _TokenForm("a Google key", "AQ.", r"AQ\.", _BASE64_URL + "{40,200}"),
     _TokenForm("a Google token", "GOCSPX-", "GOCSPX-", _BASE64_URL + "{28}"),
     _TokenForm("a Google token", "ya29.", r"ya29\.", _BASE64_URL + "{100,2000}"),
     _TokenForm("an Anthropic key", "sk-ant-", r"sk-ant-[a-z]{3,5}\d\d-", _BASE64_URL + "{80,200}"),
@@ -76,9 +90,10 @@ _TOKEN_FORMS = (
     _TokenForm("a Vault token", "hvs.", r"hvs\.", _BASE64_URL + "{24,300}"),
     _TokenForm(PRIVATE_KEY, "AGE-SECRET-KEY-1", "AGE-SECRET-KEY-1", "[A-Z0-9]{58}"),
 )
-# In JSON, a token at the start of a line follows the letter of an escape.
-_WORD_START = r"(?:(?<![A-Za-z0-9+])|(?<=\\[nt]))"
-_WORD_END = "(?![A-Za-z0-9_+-])"
+# In JSON, a token at the start of a line follows the letter of an escape. A plus is a diff's, or base64.
+_WORD_START = r"(?:(?<![A-Za-z0-9+])|(?<=\\[nt])|(?<=\+)(?<![A-Za-z0-9+/]\+)|(?<=\\n\+))"
+# Underscores at the end are Markdown's emphasis.
+_WORD_END = "(?!_{0,3}+[A-Za-z0-9_+-])"
 _PLACEHOLDER = lazy_pattern(
     r"example|sample|dummy|fake|your|token|secret|redacted|placeholder|changeme|replace|xxxx"
     r"|(.)\1{5}|1234567|abcdefg"
@@ -100,27 +115,51 @@ _MAX_KEY_PREAMBLE_CHARS = 300
 _OMISSION = lazy_pattern(r"\.\.\.|…|[<\[(](?:snip|redacted|truncated)", re.IGNORECASE)
 
 
-def find_credentials(text: str) -> tuple[Credential, ...]:
-    """List the private keys and access tokens in a text, by line. Examples and placeholders are left out."""
+def find_credentials(text: str, name: str = "") -> tuple[Credential, ...]:
+    """List the keys, tokens and passwords in a text, by line. `name` is that of its file.
+
+    Examples and placeholders are left out.
+    """
+    # Editors escape these in Markdown.
+    text = text.replace("\\_", "_").replace("\\-", "-")
     found = list(islice(_private_keys(text), _MAX_CREDENTIALS))
     for form in _TOKEN_FORMS:
         if form.marker in text:
             found += islice(_tokens(text, form), _MAX_CREDENTIALS)
-    credentials = (Credential(kind, text.count("\n", 0, offset) + 1) for offset, kind in sorted(found))
-    return tuple(dict.fromkeys(credentials))
+    credentials = []
+    line = 1
+    position = 0
+    for offset, kind, value in sorted(found):
+        line += text.count("\n", position, offset)
+        position = offset
+        credentials.append(Credential(kind, line, fingerprint_of(value)))
+    for line, kind, value in islice(find_labelled_secrets(text, name), _MAX_CREDENTIALS):
+        if not any(known in value or value in known for _, _, known in found):
+            credentials.append(Credential(kind, line, fingerprint_of(value), is_certain=False))
+    if len(credentials) >= _MAX_CREDENTIALS:
+        credentials.append(replace(credentials[0], fingerprint=fingerprint_of(text)))
+    return distinct_credentials(credentials)
 
 
-def credentials_in_document(text: str) -> tuple[Credential, ...]:
+def distinct_credentials(credentials: Iterable[Credential]) -> tuple[Credential, ...]:
+    """Keep the first occurrence of each value."""
+    by_fingerprint: dict[str, Credential] = {}
+    for credential in credentials:
+        by_fingerprint.setdefault(credential.fingerprint, credential)
+    return tuple(by_fingerprint.values())
+
+
+def credentials_in_document(text: str, name: str = "") -> tuple[Credential, ...]:
     """List the credentials in a document's extracted text, whose lines mean nothing to its author."""
-    return tuple(dict.fromkeys(Credential(credential.kind) for credential in find_credentials(text)))
+    return tuple(replace(credential, line=None) for credential in find_credentials(text, name))
 
 
-def _tokens(text: str, form: _TokenForm) -> Iterator[tuple[int, str]]:
+def _tokens(text: str, form: _TokenForm) -> Iterator[tuple[int, str, str]]:
     # A pattern that begins with its prefix is searched much faster than one that looks behind first.
     for match in re.finditer(f"{form.prefix}({form.secret}){_WORD_END}", text):
         begins_word = re.compile(_WORD_START).match(text, match.start())
         if begins_word and not _is_placeholder(match[1]) and not _is_id_of_omitted_key(match):
-            yield match.start(), form.kind
+            yield match.start(), form.kind, match[1]
 
 
 def _is_id_of_omitted_key(match: re.Match[str]) -> bool:
@@ -134,7 +173,7 @@ def _is_placeholder(secret: str) -> bool:
     return is_name or _PLACEHOLDER.search(secret) is not None
 
 
-def _private_keys(text: str) -> Iterator[tuple[int, str]]:
+def _private_keys(text: str) -> Iterator[tuple[int, str, str]]:
     if "PRIVATE KEY" not in text and "Private-Lines" not in text:
         return
     for header in _KEY_HEADER.finditer(text):
@@ -148,4 +187,4 @@ def _private_keys(text: str) -> Iterator[tuple[int, str]]:
         is_filler = len(set(lines[0][0])) < 8
         min_chars = 40 if header[0].startswith("Private") else _MIN_KEY_CHARS
         if sum(len(line[0]) for line in lines) >= min_chars and not (is_shortened or is_filler):
-            yield header.start(), PRIVATE_KEY
+            yield header.start(), PRIVATE_KEY, "".join(line[0] for line in lines)

@@ -35,7 +35,15 @@ _MAX_HEADER_CHARS = 64 * 1024
 _COMMENT = lazy_pattern(r"(\\.)|%[^\n]*+")
 _ARGUMENT = r"\{((?>[^{}]|\{(?>[^{}]|\{[^{}]{0,99}+\}){0,200}+\}){1,400}+)\}"
 _TITLE_COMMANDS = ("title", "chapter", "section")
-_NOTE_IN_TITLE = lazy_pattern(r"\\(?:thanks|footnote|label)" + _ARGUMENT)
+_NOTE_IN_TITLE = lazy_pattern(
+    r"\\today\b|\\(?:thanks|footnote|label|includegraphics|[hv]space|(?:text)?color|href)\*?"
+    r"(?:\[[^\[\]]{0,200}+\])?" + _ARGUMENT
+)
+# pylatexenc drops the arguments of some of these.
+_STYLE_MACRO = lazy_pattern(
+    r"\\(?:text(?:tt|sf|up|md|normal|superscript|subscript)|math(?:tt|sf)|[mfh]box|url)\s*+(?=\{)"
+)
+_LOGO = lazy_pattern(r"\\((?:La|Bib|Xe|Lua)?TeX)\b")
 
 
 def with_plain_letters(source: str) -> str:
@@ -51,7 +59,8 @@ def latex_title(source: str) -> str:
     head = _COMMENT.sub(r"\1", source[:_MAX_HEADER_CHARS])
     for command in _TITLE_COMMANDS:
         if match := re.search(rf"\\{command}\*?(?:\[[^\[\]]{{0,200}}+\])?{_ARGUMENT}", head):
-            return " ".join(_to_text(_NOTE_IN_TITLE.sub("", match[1])).split())
+            title = _LOGO.sub(r"\1", _STYLE_MACRO.sub("", _NOTE_IN_TITLE.sub("", match[1])))
+            return " ".join(_to_text(title).split()).strip(" ,:–—-")
     return ""
 
 

@@ -71,6 +71,14 @@ def withheld_spans(text: str) -> list[Span]:
     return spans
 
 
+def has_unselected_subtrees(text: str) -> bool:
+    """Tell whether a tag `:export:` leaves other subtrees off the page, although nothing withholds them."""
+    if ":export:" not in text:
+        return False
+    headings = [_read_heading(match) for match in _HEADING.finditer(text)]
+    return 0 < len(_find_selected(headings, {"export"})) < len(headings)
+
+
 def _may_withhold(text: str) -> bool:
     """Tell quickly whether a text has any sign of a withheld part. Most notes have none."""
     folded = text.casefold()

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, BinaryIO
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, PAGE_BREAK, UNREAD_SUFFIXES, FileFormat, suffix_of
 from pknd.base.libraries.catalogue import find_culprit
-from pknd.formats.hidden_content import HiddenContent, in_order
+from pknd.formats.hidden_content import Aside, HiddenContent, in_order
 from pknd.formats.media.facts import Facts
 from pknd.formats.missing_text import ExtractionProblem
 
@@ -82,6 +82,7 @@ class Extraction:
         self.lines: list[str] = []
         self.hidden: set[HiddenContent] = set()
         """Kinds of content that the document contains but does not display, such as hidden rows."""
+        self.asides: set[Aside] = set()
         self.covered_pictures: Sequence[int | str] = ()
         """The pictures that a shape may partly cover: numbers from 1, or names such as "2 on slide 5"."""
         self.layout = layout
@@ -211,6 +212,7 @@ def document_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
         dated=extraction.date_ms,
         problem=problem,
         hidden=hidden,
+        asides=tuple(sorted(extraction.asides)),
         covered=tuple(map(str, extraction.covered_pictures)),
     )
 

@@ -59,6 +59,7 @@ def layout_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
         dated=extraction.date_ms,
         problem=extraction.problem,
         hidden=in_order(extraction.hidden),
+        asides=tuple(sorted(extraction.asides)),
         html=blocks_to_html(root) if has_content else "",
         pictures=tuple(picture_numbers),
         lost_words=words_lost_in_layout,

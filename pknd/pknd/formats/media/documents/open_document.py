@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import BinaryIO
 
 from pkn_protocol.file_formats import suffix_of
-from pknd.formats.hidden_content import HiddenContent
+from pknd.formats.hidden_content import Aside, HiddenContent
 from pknd.formats.media.documents.blocks import (
     BULLET,
     COVERED_CELL_TAG,
@@ -90,6 +90,9 @@ def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
         extraction.covered_pictures = odp_covered_pictures(content, styles)
     else:
         extraction.covered_pictures = odf_covered_pictures(content, styles.properties_of)
+    for tag, aside in (("{*}notes", Aside.SPEAKER_NOTES), ("{*}annotation", Aside.COMMENTS)):
+        if any("".join(element.itertext()).strip() for element in content.iter(tag)):
+            extraction.asides.add(aside)
     converter.is_at_top = True
     extraction.add_block(
         converter.convert(body := next(content.iter("{*}body"), content)), converter.page_starts

@@ -12,6 +12,7 @@ from pypdfium2 import PdfDocument, PdfiumError, PdfObject, PdfPage, raw  # type:
 from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument
 from pknd.formats.media.documents.pdf_annotations import annotation_texts, open_forms
+from pknd.formats.media.documents.pdf_hidden_text import HiddenTextFinder
 from pknd.formats.missing_text import ExtractionProblem
 
 _PDF_DATE = re.compile(r"(?:D:)?(\d{4})(\d\d)(\d\d)")
@@ -30,6 +31,7 @@ def read_pdf(file: BinaryIO, extraction: Extraction) -> None:
             extraction.offer_date(parse_date("-".join(day.groups())))
         open_forms(document, extraction.hidden)
         has_scans = False
+        finder = HiddenTextFinder(extraction.hidden)
         for number in range(len(document)):
             extraction.begin_page()
             try:
@@ -39,6 +41,7 @@ def read_pdf(file: BinaryIO, extraction: Extraction) -> None:
                     extraction.add_text(
                         "\n".join(filter(None, annotation_texts(document, page, extraction.hidden)))
                     )
+                    finder.check_page(page, text)
                     is_cover_page = number == 0 and len(document) > 1 and page_text.strip()
                     has_scans = has_scans or (not is_cover_page and is_scanned(page, page_text))
             except PdfiumError:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import BinaryIO
 
-from pknd.formats.hidden_content import HiddenContent
+from pknd.formats.hidden_content import Aside, HiddenContent
 from pknd.formats.media.documents.blocks import BULLET, Element, list_marker, make_element, paragraph_texts
 from pknd.formats.media.documents.covered_slides import pptx_covered_pictures
 from pknd.formats.media.documents.extraction import Extraction
@@ -57,6 +57,8 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
             extraction.add_block(
                 BlockConverter(package, other, extraction).convert(package.parse_part(other, extraction))
             )
+        if related_parts(package, part, "comments"):
+            extraction.asides.add(Aside.COMMENTS)
         for notes in related_parts(package, part, "notesSlide").values():
             tree = package.parse_part(notes, extraction)
             for shape in [
@@ -68,6 +70,7 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
             notes_blockquote = BlockConverter(package, notes, extraction).convert(tree)
             notes_blockquote.tag = "blockquote"
             if any(paragraph_texts(notes_blockquote)):
+                extraction.asides.add(Aside.SPEAKER_NOTES)
                 extraction.add_block(notes_blockquote)
 
 

@@ -16,7 +16,7 @@ from typing import BinaryIO
 from lxml import etree
 
 from pknd.formats.capture.syntax.lost_words import lost_words
-from pknd.formats.hidden_content import HiddenContent
+from pknd.formats.hidden_content import Aside, HiddenContent
 from pknd.formats.media.documents.blocks import (
     BULLET,
     MAX_SPAN,
@@ -78,10 +78,13 @@ def read_docx(file: BinaryIO, extraction: Extraction) -> None:
     for part, tree in trees.items() if layout is None else ():
         extraction.add_block(BlockConverter(package, part, extraction, _mark_heading).convert(tree))
     seen_texts: set[str] = set()
+    comment_parts = related_parts(package, main_part, "comments").values()
     for part in auxiliary_parts(package, main_part, normaliser.hidden_ids[main_part], *_AUXILIARY_PART_KINDS):
         for text in paragraph_texts(
             BlockConverter(package, part, extraction).convert(normaliser.normalise_part(part))
         ):
+            if part in comment_parts and text.strip():
+                extraction.asides.add(Aside.COMMENTS)
             # A page number alone says nothing, and sections repeat their headers.
             if text not in seen_texts and any(map(str.isalpha, text)):
                 if not seen_texts:

@@ -170,6 +170,7 @@ class PageConverter:
             hidden_links=(),
             # Readers get the original only if the page links to it.
             hidden=() if original is None else source_content.hidden,
+            credentials=source_content.credentials or credentials_in_document(text, path.name),
         )
         used_pictures = {name: picture for name, picture in pictures.by_name.items() if quote(name) in text}
         return ConvertedPage(parsed, used_pictures, original, losses)
@@ -205,7 +206,7 @@ class PageConverter:
             heading=title or None,
             dated=source_content.dated or facts.dated,
             hidden=facts.hidden,
-            credentials=credentials_in_document(" ".join(root.itertext())),
+            asides=facts.asides,
         )
 
     def _read_markup(self, path: Path, syntax: str, source: str, losses: ConversionLosses) -> Element:

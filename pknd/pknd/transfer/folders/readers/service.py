@@ -27,6 +27,7 @@ from pknd.library.audience_changes.service import AudienceChanger
 from pknd.library.audience_changes.wording import describe_history
 from pknd.library.deleting.plans import has_other_authors
 from pknd.library.editing.copies import loses_readers
+from pknd.library.publishing.consent import current_consent
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import check_widening, describe_audience, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -90,7 +91,12 @@ class FolderReaders:
                     while isinstance(failed := await anext(steps), Progress):
                         yield failed
                 titles = tuple(item.title for item in plan.to_change if item.id not in failed)
-                result = replace(result, titles=titles, failed=tuple(failed.values()))
+                result = replace(
+                    result,
+                    titles=titles,
+                    failed=tuple(failed.values()),
+                    warnings=current_consent().take_warnings(),
+                )
         yield result
 
     async def _plan(self, request: FolderReadersRequest) -> AsyncGenerator[Progress | _FolderPlan, None]:
@@ -106,6 +112,9 @@ class FolderReaders:
             async with aclosing(self._check_files(contents, audience, files, staying)) as steps:
                 async for progress in steps:
                     yield progress
+        if current_consent().can_ask:
+            unread = [item for item in widened if item.id not in staying and item.source not in files]
+            staying |= await asyncio.to_thread(self._check_stored_contents, unread)
         to_change = await self._read(lambda db: _separate_attachments(db, items, widened, staying))
         held_back = {item.id for item in widened if item.id in staying}
         contents = replace(contents, disk_folders=_list_changing_folders(contents, held_back))
@@ -128,6 +137,15 @@ class FolderReaders:
             if reason is not None:
                 reasons[item.id] = reason
         return reasons
+
+    def _check_stored_contents(self, items: Sequence[FolderItem]) -> dict[Cid, UnmovedItem]:
+        """Find the items without a file that hold a secret or hidden content. Blocking."""
+        staying = {}
+        for item in items:
+            version = self._env.store.read_blocking(partial(current_version, item=item.id))
+            if version is not None and (reason := self._changer.find_reason_to_ask(version)):
+                staying[item.id] = _unmoved(item, reason)
+        return staying
 
     async def _check_files(
         self,

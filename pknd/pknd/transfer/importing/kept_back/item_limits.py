@@ -12,13 +12,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import Cid
-from pknd.library.contents.secret_check import describe_credentials
+from pknd.library.contents.findings import Concern, describe_findings
 from pknd.library.sources.planning import AudienceRules
 from pknd.social.trust.audiences import AUDIENCES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.settings import ITEM_LIMIT
 from pknd.storage.store.sources.source_files import source_at
 from pknd.transfer.importing.job import ImportJob
+from pknd.transfer.importing.kept_back.unseen_content import is_unextracted
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
 
 
@@ -79,12 +80,12 @@ def _stated_limit(rules: AudienceRules) -> ItemLimit | None:
 
 
 def _upload_limit(file: ScannedFile, is_shown: bool) -> ItemLimit:
-    if file.credentials:
-        return ItemLimit(PRIVATE, f"it holds {describe_credentials(file.credentials)}")
+    if credentials := [finding for finding in file.findings if finding.concern is Concern.CREDENTIAL]:
+        return ItemLimit(PRIVATE, f"it holds {describe_findings(credentials)}")
     if file.rules.saved_from is not None:
         return ItemLimit(file.rules.saved_from, file.rules.saved_reason)
     if file.is_attachment and is_shown:
         return ATTACHMENT_LIMIT
-    if file.unshown:
-        return ItemLimit(PRIVATE, f"pkn cannot show all of it: {', '.join(file.unshown)}")
+    if unshown := list(filter(is_unextracted, file.findings)):
+        return ItemLimit(PRIVATE, f"pkn cannot show all of it: {describe_findings(unshown)}")
     return ItemLimit(PUBLIC)

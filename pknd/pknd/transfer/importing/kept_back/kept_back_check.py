@@ -297,7 +297,7 @@ class KeptBackCheck:
             if scanned is None or hashes is None or _is_checked_as_attachment(scanned) != attachments:
                 continue
             verdict = self._scan.verdict(number)
-            if verdict.skip or verdict.wait:
+            if verdict.skip or (verdict.wait and verdict.wait.cause is not Cause.UNSHOWN):
                 continue
             audience = verdict.audience
             rows = [*match.rows, *(row for _, row in match.folders)]

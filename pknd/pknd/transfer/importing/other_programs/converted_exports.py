@@ -249,6 +249,7 @@ class ConvertedExports:
             continued=self._rewrite_paths(step.continued),
             unconfirmed=self._rewrite_paths(step.unconfirmed),
             cautions=self._rewrite_paths(step.cautions),
+            kept_back=self._rewrite_paths(step.kept_back),
             unshown=self._rewrite_paths(step.unshown),
             credentials=self._rewrite_paths(step.credentials),
             gone=self._rewrite_paths(step.gone),

@@ -26,6 +26,7 @@ from pknd.formats.capture.exports.conversion import make_import_key
 from pknd.formats.capture.exports.team_index import TeamComment, TeamFile, TeamIndex
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.editing.filing import FolderChanges
+from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
@@ -138,9 +139,10 @@ async def _write_comments(
             if comment.id in record_ids or body.text in ids_by_text:
                 record_ids[comment.id] = record_ids.get(comment.id) or ids_by_text[body.text]
             elif await env.store.read(key.get) is None:  # Otherwise it was deleted.
-                [(record, _)] = await publisher.commit(
-                    [draft(body=body, in_transaction=partial(key.put, value=True))]
-                )
+                with unchecked():
+                    [(record, _)] = await publisher.commit(
+                        [draft(body=body, in_transaction=partial(key.put, value=True))]
+                    )
                 record_ids[comment.id] = record.id
                 resolved_thread_ids += [record.id] * comment.resolved
                 await asyncio.sleep(0.001)  # Comments sort by their milliseconds.

@@ -25,9 +25,7 @@ from pknd.transfer.importing.job import ImportJob
 from pknd.transfer.importing.kept_back.doubted_files import check_doubted_files
 from pknd.transfer.importing.kept_back.newly_private import find_unnamed_items
 from pknd.transfer.importing.kept_back.unseen_content import (
-    UnshownCheck,
-    check_credentials,
-    list_allowed_credentials,
+    ContentCheck,
 )
 from pknd.transfer.importing.limits import Cause
 from pknd.transfer.importing.matching.item_matching import keep_current_folders, match_existing_items
@@ -122,16 +120,15 @@ def decide(job: ImportJob, read: ReadFiles, matched: MatchedFiles) -> ImportPlan
             lambda db: check_doubted_files(db, scan, matched.discovered_sources, job.people.me)
         )
         scan.add_limits(doubts.items())
-    unshown_check = store.read_blocking(lambda db: UnshownCheck(db, job, scan))
-    scan.add_consents(Cause.CREDENTIAL, list_allowed_credentials(job, scan))
-    scan.add_consents(Cause.UNSHOWN, unshown_check.list_consents())
-    scan.add_limits(check_credentials(scan))
-    scan.add_limits(unshown_check.limit_readers())
+    content_check = store.read_blocking(lambda db: ContentCheck(db, job, scan))
+    scan.add_consents(Cause.CREDENTIAL, content_check.list_allowed_credentials())
+    scan.add_consents(Cause.UNSHOWN, content_check.list_consents())
+    scan.add_limits(store.read_blocking(lambda db: list(content_check.limit_readers(db))))
     scan.add_limits(store.read_blocking(matched.kept_back_check.check_notes).items())
     scan.add_limits(links.resolve_links().items())
-    scan.add_limits(unshown_check.hold_new_files())
+    scan.add_limits(content_check.hold_new_files())
     scan.add_limits(store.read_blocking(matched.kept_back_check.check_attachments).items())
-    return store.read_blocking(lambda db: _Planner(db, job, scan, matched).plan(doubted, unshown_check))
+    return store.read_blocking(lambda db: _Planner(db, job, scan, matched).plan(doubted, content_check))
 
 
 def _select_plans(decisions: Mapping[int, FileDecision], action: Action) -> dict[int, FilePlan]:
@@ -157,7 +154,7 @@ class _Planner:
         self._seeking = set(filter(self._may_have_shared_item, scan.files))
         """The new files that lack a yes, and look for their items among the readers that a yes would give."""
 
-    def plan(self, doubted: Sequence[SourceFile], unshown_check: UnshownCheck) -> ImportPlan:
+    def plan(self, doubted: Sequence[SourceFile], content_check: ContentCheck) -> ImportPlan:
         db = self._db
         job = self._job
         scan = self._scan
@@ -166,8 +163,8 @@ class _Planner:
         # A file finds its item by the folder that it would get as a new one.
         folder_plan = self._plan_folders()
         continued, unconfirmed = self._continue_existing_items(folder_plan)
-        # A file that its readers already have needs no second yes.
-        scan.add_consents(Cause.UNSHOWN, self._seeking.intersection(continued))
+        # A file that its readers already have needs a yes only for what is new in it.
+        scan.add_limits(content_check.hold_changes(db, continued))
         for number in self._seeking:
             if self._decisions[number].action is Action.PUBLISH:
                 self._decisions[number] = self._decide_file(number)
@@ -197,8 +194,8 @@ class _Planner:
             picture_warnings,
             {
                 number: file
-                for number, file in unshown_check.list_group(db)
-                if number in self._decisions and self._decisions[number].plan is not None
+                for number, file in content_check.list_group(db)
+                if number in self._decisions and self._decisions[number].action is not Action.SKIP
             },
         )
 

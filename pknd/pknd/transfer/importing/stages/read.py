@@ -126,12 +126,13 @@ def _read_document(job: ImportJob, scan: ImportScan, scanned: ScannedFile) -> Sc
         return replace(scanned, document_warnings=(error.line(),))
     scan.content_cache.put(scanned.number, parsed)
     document = job.documents.complete(scanned.file.path, scanned.file.digest, parsed, keep=True)
-    is_exported = scanned.export_match or scan.converted.is_converted_entry(scan.path(scanned.number))
     return replace(
         scanned,
-        credentials=document.credentials,
+        findings=scan.list_findings(
+            scan.path(scanned.number), document, is_exported=bool(scanned.export_match)
+        ),
         document_warnings=tuple(text for text in document.warnings if text not in scanned.notices),
-        unshown=() if is_exported else document.unshown,
+        asides=document.asides,
     )
 
 

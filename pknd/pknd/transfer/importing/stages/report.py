@@ -19,7 +19,7 @@ from pkn_protocol.control.work import (
 from pkn_protocol.records.ids import parse_cid
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
-from pknd.formats.hidden_content import hidden_content_warning
+from pknd.formats.hidden_content import HiddenContent, hidden_content_warning
 from pknd.library.sources.erased_words import ERASED_NOTICE
 from pknd.library.sources.planning import FilePlan
 from pknd.social.trust.audiences import audience_label
@@ -46,7 +46,8 @@ from pknd.transfer.importing.stages.read import ReadFiles
 from pknd.transfer.importing.structure.folder_planning import is_in_imported_folder
 from pknd.transfer.importing.structure.relinking import dead_link_notes
 
-_MAX_NAMED_UNSHOWN = 3
+_MAX_NAMED_UNSHOWN = 20
+_MAX_NAMED_ASIDES = 3
 
 
 def preview(read: ReadFiles, plan: ImportPlan) -> AppliedImport:
@@ -84,6 +85,7 @@ def report(
     credentials = _list_credentials(imported, waiting)
     notes = (
         *credentials,
+        *_describe_asides(scan, imported),
         *_scan_notices(scan, imported),
         *plan.withheld,
         *scan.notes,
@@ -180,15 +182,39 @@ def _scan_notices(scan: ImportScan, plans: Mapping[int, FilePlan]) -> list[FileN
     ]
 
 
+def _describe_asides(scan: ImportScan, plans: Mapping[int, FilePlan]) -> list[FileNote]:
+    """Say in one line which shared documents have speaker's notes or comments."""
+    numbers = [
+        number
+        for number, plan in plans.items()
+        if scan.files[number].asides
+        and plan.audience != PRIVATE
+        and scan.path(number) not in scan.converted.conversions.attachment_paths
+    ]
+    if not numbers:
+        return []
+    kinds = sorted({aside for number in numbers for aside in scan.files[number].asides})
+    text = f"readers also get the {' and '.join(kinds)} in this file"
+    if names := [scan.path(number).name for number in numbers[1:]]:
+        text += f", and in {summarise_names(names, _MAX_NAMED_ASIDES)}"
+    return [FileNote(format_path(plans[numbers[0]].file.path), text)]
+
+
 def _with_one_unshown_warning(
     job: ImportJob, scan: ImportScan, plan: ImportPlan, notes: Sequence[FileNote]
 ) -> tuple[FileNote, ...]:
     """Replace the warnings about single files' unshown data by one about all that go out without a yes."""
     # By name, since the original of a converted page has another path.
     single_warnings = {
-        (scanned.file.path.name, hidden_content_warning(scanned.unshown))
+        (
+            scanned.file.path.name,
+            hidden_content_warning(
+                [HiddenContent(found.words) for found in scanned.findings if not found.is_secret]
+            ),
+        )
         for scanned in scan.files.values()
-        if scanned.unshown and scan.verdict(scanned.number).shown_by is None
+        if scanned.findings
+        and (scanned.number in plan.unshown or scan.verdict(scanned.number).shown_by is None)
     }
     if single_warnings:
         notes = [note for note in notes if (Path(note.path).name, note.note) not in single_warnings]
@@ -197,10 +223,12 @@ def _with_one_unshown_warning(
         return tuple(notes)
     first, *others = unasked
     warning = f"the file still holds {first.holds}; pkn cannot show all of it, but each reader gets all"
+    if first.has_password:
+        warning = f"the file holds {first.holds}, and each reader gets that"
     if others:
-        names = [Path(job.converted.display_path(file.path)).name for file in others]
+        names = [f"{Path(job.converted.display_path(file.path)).name} ({file.holds})" for file in others]
         warning += f"; the same goes for {summarise_names(names, _MAX_NAMED_UNSHOWN)}"
-    note = FileNote(first.path, warning)
+    note = FileNote(first.path, Notice(warning, code=NoticeCode.SHARED_UNASKED))
     # A followed folder keeps the last note on each file, and a terminal shows the first few.
     return (*notes, note) if scan.keeps_audience else (note, *notes)
 

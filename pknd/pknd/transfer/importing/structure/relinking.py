@@ -24,6 +24,7 @@ from pknd.library.links.tables import (
 )
 from pknd.library.links.titles import LinkOrigin, TitleResolver, is_file_link
 from pknd.library.links.warnings import link_warnings
+from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.planning import FilePlan, draft_with_links, lacks_links, plan_file
@@ -148,12 +149,14 @@ async def _publish_drafts(
     if not drafts:
         return []
     try:
-        await publisher.publish([draft for _, draft in drafts])
+        with unchecked():
+            await publisher.publish([draft for _, draft in drafts])
     except DomainError:
         failed_files = []
         for number, draft in drafts:
             try:
-                await publisher.publish([draft])
+                with unchecked():
+                    await publisher.publish([draft])
             except DomainError as error:
                 failed_files.append((number, error))
         return failed_files

@@ -202,11 +202,14 @@ export class Threads {
     await this.checked;
     const body = new FormData(form, event.submitter);
     const headers = { Accept: "application/json" };
-    const { saved, message } = await fetch(form.action, { method: "POST", body, headers, redirect: "manual" })
-      .then(outcome)
-      .catch(() => ({ message: UNSENT }));
+    const answer = fetch(form.action, { method: "POST", body, headers, redirect: "manual" });
+    const { saved, message, consent } = await answer.then(outcome).catch(() => ({ message: UNSENT }));
     form.ariaBusy = null;
     this.say(form, saved ? "" : message);
+    if (consent) {
+      const box = element("input", { type: "checkbox", name: "secret", value: consent });
+      form.lastElementChild?.append(element("label", { className: "choice" }, box, "Publish it all the same"));
+    }
     if (!saved) return;
     if (message) this.margin.attachments.say(message);
     form.reset();

@@ -1,0 +1,64 @@
+"""Middleware that asks before any form shares a credential or hidden content, and keeps what was typed."""
+
+from __future__ import annotations
+
+from aiohttp import web
+from aiohttp.typedefs import Handler
+
+from pknd.faces.web.face import COOKIE, FACE, TOKEN_FIELD, form_field
+from pknd.faces.web.routing import ROUTES
+from pknd.library.publishing.consent import Consent, ConsentMissing, current_consent, with_consent
+
+_CONSENT_FIELD = "secret"
+_TYPED_FIELDS = ("text", "words", "note", "message", "title", "tag", "right")
+"""The fields that the question shows, so that the user can take the secret out."""
+
+
+def take_question() -> str:
+    """Return the value for a checkbox `secret` that overrules this request's refusal, or "" without one.
+
+    A view that calls this asks the user itself.
+    """
+    consent = current_consent()
+    refusal = consent.refusal
+    consent.refusal = None
+    return "" if refusal is None else " ".join([*sorted(consent.tokens), refusal.token])
+
+
+@web.middleware
+async def ask_for_consent(request: web.Request, handler: Handler) -> web.StreamResponse:
+    route = request.app[ROUTES].find(request)
+    is_form = request.method == "POST" and COOKIE in request and route is not None and not route.upload
+    tokens = frozenset(form_field(await request.post(), _CONSENT_FIELD).split() if is_form else ())
+    # A tab of an earlier release sends "yes".
+    with with_consent(Consent(can_ask=True, tokens=tokens, covers_all=tokens == {"yes"})) as consent:
+        if not is_form:
+            return await handler(request)
+        try:
+            response = await handler(request)
+        except ConsentMissing as refusal:
+            return await _render_question(request, refusal)
+        # A view that only shows the refusal would offer no way to agree.
+        if consent.refusal is not None and response.content_type == "text/html":
+            return await _render_question(request, consent.refusal)
+        return response
+
+
+async def _render_question(request: web.Request, refusal: ConsentMissing) -> web.Response:
+    fields = [
+        (name, value)
+        for name, value in (await request.post()).items()
+        if isinstance(value, str) and name not in (TOKEN_FIELD, _CONSENT_FIELD)
+    ]
+    item = request.match_info.get("item")
+    return request.app[FACE].render(
+        request,
+        "consent.html",
+        status=422,
+        problem=refusal.message,
+        consent=take_question(),
+        action=request.path_qs,
+        fields=fields,
+        typed_names=_TYPED_FIELDS,
+        item_ref=item,
+    )

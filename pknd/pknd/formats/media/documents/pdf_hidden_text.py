@@ -1,0 +1,180 @@
+"""Detection of a PDF's text that no viewer displays: under a black box, or outside the page.
+
+Shapes only say where to look. The rendered page decides, so light text on a dark ground is ordinary.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import re
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+from typing import Any
+
+from pypdfium2 import PdfMatrix, PdfPage, PdfTextPage, raw  # type: ignore[import-untyped]
+
+from pknd.formats.hidden_content import HiddenContent
+
+_Box = tuple[float, float, float, float]
+"""Left, bottom, right and top, in points."""
+
+_MIN_WORD_CHARS = 3
+_WORD = re.compile(rf"\w{{{_MIN_WORD_CHARS}}}")
+_EDGE_POINTS = 10
+"""A letter this close to the page may be partly visible."""
+_FAR_POINTS = 1e6
+_MIN_BOX_POINTS = 4
+"""A thinner shape is a rule."""
+_MAX_DARK_LEVEL = 80
+_MAX_FLAT_CONTRAST = 12
+"""The greatest difference between grey levels (of 255) at which a letter cannot be made out."""
+_MAX_BLOT_PIXELS = 100_000
+"""A larger picture is a photo or a scan, and no pasted black bar."""
+_RENDERED_PIXELS = 1000
+_MAX_FORM_DEPTH = 8
+_BUDGET_SECONDS = 6.0
+"""CPU time for one document, so that most of the reader's time is left for its text."""
+_COVERING_ANNOTATIONS = (
+    raw.FPDF_ANNOT_SQUARE,
+    raw.FPDF_ANNOT_CIRCLE,
+    raw.FPDF_ANNOT_POLYGON,
+    raw.FPDF_ANNOT_LINE,
+    raw.FPDF_ANNOT_INK,
+    raw.FPDF_ANNOT_HIGHLIGHT,
+    raw.FPDF_ANNOT_STAMP,
+    raw.FPDF_ANNOT_FREETEXT,
+)
+
+
+class HiddenTextFinder:
+    """Finder that adds the kinds of hidden text on a document's pages to `hidden`."""
+
+    def __init__(self, hidden: set[HiddenContent]) -> None:
+        self._hidden = hidden
+        self._seconds_left = _BUDGET_SECONDS
+
+    def check_page(self, page: PdfPage, text: PdfTextPage) -> None:
+        if not text.count_chars():
+            return
+        if any(_has_word(text, box) for box in _boxes_around(page)):
+            self._hidden.add(HiddenContent.OFF_PAGE_TEXT)
+        if HiddenContent.COVERED_TEXT in self._hidden:
+            return
+        if self._seconds_left <= 0:
+            self._hidden.add(HiddenContent.UNREAD_PARTS)
+            return
+        began_at = time.process_time()
+        if _has_covered_word(page, text):
+            self._hidden.add(HiddenContent.COVERED_TEXT)
+        self._seconds_left -= time.process_time() - began_at
+
+
+def _has_word(text: PdfTextPage, box: _Box) -> bool:
+    return _WORD.search(text.get_text_bounded(*box)) is not None
+
+
+def _boxes_around(page: PdfPage) -> Iterator[_Box]:
+    left, bottom, right, top = page.get_bbox()
+    far = _FAR_POINTS
+    yield -far, -far, left - _EDGE_POINTS, far
+    yield right + _EDGE_POINTS, -far, far, far
+    yield -far, -far, far, bottom - _EDGE_POINTS
+    yield -far, top + _EDGE_POINTS, far, far
+
+
+def _has_covered_word(page: PdfPage, text: PdfTextPage) -> bool:
+    annotations = list(_list_annotations(page))
+    # A redaction that was marked, and never applied.
+    if any(subtype == raw.FPDF_ANNOT_REDACT and _has_word(text, box) for subtype, box in annotations):
+        return True
+    objects = (raw.FPDFPage_GetObject(page.raw, index) for index in range(raw.FPDFPage_CountObjects(page)))
+    boxes = [box for subtype, box in annotations if subtype in _COVERING_ANNOTATIONS]
+    boxes += _dark_shapes(objects, PdfMatrix())
+    boxes = [box for box in boxes if _has_word(text, box)]
+    return bool(boxes) and _renders_word_black(page, text, boxes)
+
+
+def _list_annotations(page: PdfPage) -> Iterator[tuple[int, _Box]]:
+    for index in range(raw.FPDFPage_GetAnnotCount(page)):
+        if annotation := raw.FPDFPage_GetAnnot(page, index):
+            rect = raw.FS_RECTF()
+            raw.FPDFAnnot_GetRect(annotation, rect)
+            subtype = raw.FPDFAnnot_GetSubtype(annotation)
+            raw.FPDFPage_CloseAnnot(annotation)
+            left, right = sorted((rect.left, rect.right))
+            bottom, top = sorted((rect.bottom, rect.top))
+            yield subtype, (left, bottom, right, top)
+
+
+def _dark_shapes(objects: Iterator[Any], matrix: PdfMatrix, depth: int = 0) -> Iterator[_Box]:
+    """Yield the places of the shapes and small pictures that may be black boxes."""
+    for shape in objects:
+        kind = raw.FPDFPageObj_GetType(shape)
+        if kind == raw.FPDF_PAGEOBJ_FORM and depth < _MAX_FORM_DEPTH:
+            inner = raw.FS_MATRIX()
+            raw.FPDFPageObj_GetMatrix(shape, inner)
+            indexes = range(raw.FPDFFormObj_CountObjects(shape))
+            parts = (raw.FPDFFormObj_GetObject(shape, index) for index in indexes)
+            yield from _dark_shapes(parts, PdfMatrix.from_raw(inner).multiply(matrix), depth + 1)
+        elif (kind == raw.FPDF_PAGEOBJ_PATH and _is_dark(shape)) or (
+            kind == raw.FPDF_PAGEOBJ_IMAGE and _is_small(shape)
+        ):
+            left, bottom, right, top = matrix.on_rect(
+                *_read(raw.FPDFPageObj_GetBounds, shape, ctypes.c_float, 4)
+            )
+            if min(right - left, top - bottom) >= _MIN_BOX_POINTS:
+                yield left, bottom, right, top
+
+
+def _is_dark(path: Any) -> bool:
+    """Tell whether a path has a dark filling, or a dark stroke as broad as a marker's."""
+    is_filled, is_stroked = _read(raw.FPDFPath_GetDrawMode, path, ctypes.c_int, 2)
+    getters = [raw.FPDFPageObj_GetFillColor] if is_filled else []
+    if is_stroked and _read(raw.FPDFPageObj_GetStrokeWidth, path, ctypes.c_float, 1)[0] >= _MIN_BOX_POINTS:
+        getters.append(raw.FPDFPageObj_GetStrokeColor)
+    return any(max(_read(getter, path, ctypes.c_uint, 4)[:3]) <= _MAX_DARK_LEVEL for getter in getters)
+
+
+def _is_small(picture: Any) -> bool:
+    width, height = _read(raw.FPDFImageObj_GetImagePixelSize, picture, ctypes.c_uint, 2)
+    return width * height <= _MAX_BLOT_PIXELS
+
+
+def _read(getter: Any, shape: Any, number_type: Any, count: int) -> list[float]:
+    """Call a function of PDFium that returns `count` numbers through pointers."""
+    numbers = [number_type() for _ in range(count)]
+    getter(shape, *numbers)
+    return [number.value for number in numbers]
+
+
+def _renders_word_black(page: PdfPage, text: PdfTextPage, boxes: Sequence[_Box]) -> bool:
+    scale = _RENDERED_PIXELS / max(*page.get_size(), 1)
+    with closing(page.render(scale, grayscale=True, may_draw_forms=False)) as bitmap:
+        pixels = bytes(bitmap.buffer)
+        to_pixel = bitmap.get_posconv(page).to_bitmap
+
+        def is_black(letter: _Box) -> bool:
+            corners = zip(to_pixel(*letter[:2]), to_pixel(*letter[2:]), strict=True)
+            (left, right), (top, bottom) = map(sorted, corners)
+            if left < 0 or top < 0 or right >= bitmap.width or bottom >= bitmap.height:
+                return False
+            starts = range(top * bitmap.stride, (bottom + 1) * bitmap.stride, bitmap.stride)
+            levels = b"".join(pixels[start + left : start + right + 1] for start in starts)
+            return max(levels) <= min(_MAX_DARK_LEVEL, min(levels) + _MAX_FLAT_CONTRAST)
+
+        run_length = 0
+        for index in range(text.count_chars()):
+            if not chr(min(raw.FPDFText_GetUnicode(text, index), 0x10FFFF)).isalnum():
+                continue
+            letter = text.get_charbox(index)
+            is_covered = any(_has_centre(box, letter) for box in boxes) and is_black(letter)
+            run_length = run_length + 1 if is_covered else 0
+            if run_length >= _MIN_WORD_CHARS:
+                return True
+    return False
+
+
+def _has_centre(box: _Box, letter: _Box) -> bool:
+    left, bottom, right, top = box
+    return left <= (letter[0] + letter[2]) / 2 <= right and bottom <= (letter[1] + letter[3]) / 2 <= top

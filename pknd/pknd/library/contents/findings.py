@@ -1,0 +1,123 @@
+"""Findings: the credentials and hidden content that readers would get with a text or file."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from enum import Enum, auto
+from pathlib import Path
+
+from pkn_protocol.values import value_class
+from pknd.formats.capture.files.unreadable import unreadable_error
+from pknd.formats.capture.parsed_content import Credential, ParsedContent, fingerprint_of
+from pknd.formats.capture.secrets.credentials import credentials_in_document, find_credentials
+from pknd.formats.capture.secrets.files import find_secret_in_data, find_secret_in_file
+from pknd.formats.hidden_content import HiddenContent
+from pknd.formats.missing_text import PASSING_PROBLEMS
+
+_MAX_NAMED_SECRETS = 3
+_OPAQUE_KINDS = (HiddenContent.RAW_DATA, HiddenContent.UNKNOWN_FORMAT, HiddenContent.UNREAD_PARTS)
+
+
+class Concern(Enum):
+    """How sure pkn is that the user would not want to share something."""
+
+    CREDENTIAL = auto()
+    """A key or token of a known form. It stops scripts too."""
+    LABELLED = auto()
+    """A value that a label calls secret. A person is asked, and a script is warned."""
+    HIDDEN = auto()
+    """Content that the author does not see. A person is asked, and a script is warned."""
+    OPAQUE = auto()
+    """A file that pkn cannot show. That is no news to a user who has named, attached or linked it."""
+
+
+@value_class
+class Finding:
+    """One thing to ask the user about. `key` is the same in each version that holds it."""
+
+    concern: Concern
+    key: str
+    words: str  # They complete "it holds".
+
+    @property
+    def is_secret(self) -> bool:
+        return self.concern in (Concern.CREDENTIAL, Concern.LABELLED)
+
+
+UNCHECKED = Finding(Concern.HIDDEN, "unchecked", HiddenContent.UNREAD_PARTS)
+"""This computer could not read a document. It may hold anything, so no earlier yes covers it."""
+
+
+def findings_of_file(parsed: ParsedContent) -> tuple[Finding, ...]:
+    """List what the reader of a file has found. A document must have been read."""
+    findings = list(map(_from_credential, parsed.credentials))
+    for kind in parsed.unshown:
+        if kind is HiddenContent.UNREAD_PARTS and parsed.problem in PASSING_PROBLEMS:
+            findings.append(UNCHECKED)
+        else:
+            findings.append(
+                Finding(Concern.OPAQUE if kind in _OPAQUE_KINDS else Concern.HIDDEN, kind.name, kind)
+            )
+    return tuple(findings)
+
+
+def findings_of_content(content: ParsedContent, path: Path | None = None) -> list[Finding]:
+    """List all findings in an item's content, which was read from `path` or else typed. Blocking.
+
+    The hidden comments must have been taken out.
+    """
+    text = content.text or ""
+    try:
+        secret = find_secret_in_file(str(path), path.name) if path and path.is_file() else _secret_text(text)
+    except OSError as error:
+        raise unreadable_error(path or Path(), error) from error
+    in_text = map(_from_credential, find_credentials(text, content.name or ""))
+    findings = [*findings_of_file(content), *in_text, *findings_of_fields(content)]
+    return distinct([*whole_secret(secret, text or content.data or str(content.size)), *findings])
+
+
+def findings_of_fields(content: ParsedContent) -> list[Finding]:
+    """List the credentials in an item's title, tags and address."""
+    # A title that pkn made of the text may end in the middle of a value.
+    is_from_text = content.title.removesuffix("…") in (content.text or "")
+    fields = ("" if is_from_text else content.title, content.url or "", *content.tags)
+    return list(map(_from_credential, credentials_in_document("\n".join(fields))))
+
+
+def findings_of_text(text: str, name: str = "") -> list[Finding]:
+    """List the credentials in a typed text, or in one that was taken from the file `name`."""
+    return [*whole_secret(_secret_text(text), text), *map(_from_credential, find_credentials(text, name))]
+
+
+def whole_secret(kind: str | None, content: str | bytes) -> list[Finding]:
+    """Make the finding for a content that is a secret as a whole, such as a wallet, if `kind` says so."""
+    return [] if kind is None else [Finding(Concern.CREDENTIAL, fingerprint_of(content), kind)]
+
+
+def distinct(findings: Iterable[Finding]) -> list[Finding]:
+    by_key: dict[str, Finding] = {}
+    for finding in findings:
+        by_key.setdefault(finding.key, finding)
+    return list(by_key.values())
+
+
+def describe_findings(findings: Sequence[Finding]) -> str:
+    """Name all hidden content and the first few secrets, such as "a GitHub token in line 8"."""
+    hidden = [finding.words for finding in findings if not finding.is_secret]
+    secrets = list(dict.fromkeys(finding.words for finding in findings if finding.is_secret))
+    names = ", ".join([*hidden, *secrets[:_MAX_NAMED_SECRETS]])
+    return f"{names} and more" if len(secrets) > _MAX_NAMED_SECRETS else names
+
+
+def consent_token(findings: Iterable[Finding], subject: str = "") -> str:
+    """Make the word by which a client agrees to exactly these findings."""
+    return fingerprint_of(" ".join([subject, *sorted({finding.key for finding in findings})]))
+
+
+def _secret_text(text: str) -> str | None:
+    return find_secret_in_data("text.md", text.encode("utf-8", "replace"))
+
+
+def _from_credential(credential: Credential) -> Finding:
+    concern = Concern.CREDENTIAL if credential.is_certain else Concern.LABELLED
+    return Finding(concern, credential.fingerprint, str(credential))

@@ -1,0 +1,119 @@
+"""The findings in stored versions. Whatever an item's last version holds counts as agreed for its readers.
+
+They are read from the version itself, so it does not matter which computer, colleague or release wrote it.
+All functions block.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+from dataclasses import replace
+
+from pkn_protocol.file_formats import document_format
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Body, Comment, Item, Share, Tagging
+from pkn_protocol.records.payload import BadChunk, BadManifest
+from pknd.formats.capture.files.reading import capture_stored
+from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.secrets.files import find_secret_in_data
+from pknd.formats.capture.syntax.comments import MARKDOWN
+from pknd.formats.media.reader import MediaReader
+from pknd.library.contents.findings import (
+    UNCHECKED,
+    Concern,
+    Finding,
+    distinct,
+    findings_of_content,
+    findings_of_file,
+    findings_of_text,
+    whole_secret,
+)
+from pknd.library.contents.hidden_comments import strip_hidden_comments
+from pknd.library.contents.media_texts import add_media_metadata
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.index.document_texts import document_text
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import StoredRecord, get_record
+from pknd.storage.store.settings import SHARED_FINDINGS
+
+_MAX_READ_BYTES = 64 * 1024 * 1024
+"""Size of the largest stored file that is read into memory for a check."""
+
+
+def findings_of_version(
+    db: sqlite3.Connection, files: BlockFiles, reader: MediaReader, version: StoredRecord
+) -> list[Finding]:
+    """List what a stored version holds. `UNCHECKED` is among them if its content cannot be read here."""
+    item = body_of(version.record)
+    name = item.name or ""
+    fields = ParsedContent(ItemKind.FILE, item.title, "", name=name, tags=item.tags, url=item.url)
+    payload = item.payload
+    if payload is None or (
+        payload.type.startswith(("image/", "audio/", "video/")) and "svg" not in payload.type
+    ):
+        return findings_of_content(fields)
+    try:
+        data = read_payload(db, files, payload) if payload.size <= _MAX_READ_BYTES else None
+    except (LookupError, BadManifest, BadChunk, OriginalChanged, OSError):
+        data = None
+    if data is None:
+        extracted = document_text(db, version.rowid)
+        return [*findings_of_content(replace(fields, text=extracted.text if extracted else None)), UNCHECKED]
+    content = capture_stored(name, payload.type, data)
+    if document_format(content.media_type, name) is not None:
+        content = add_media_metadata(content, reader)
+    content, _ = strip_hidden_comments(replace(content, title=item.title, tags=item.tags, url=item.url))
+    secret = find_secret_in_data(name, data) if name else None
+    return distinct([*whole_secret(secret, content.text or data), *findings_of_content(content)])
+
+
+def agreed_keys(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    reader: MediaReader,
+    item: Cid | None,
+    records: Iterable[Cid] = (),
+) -> set[str]:
+    """Collect the keys of the findings in an item's current versions, and in further versions or remarks."""
+    keys: set[str] = set()
+    for record_id in {*records, *(state_of(db, item).heads if item else ())}:
+        if (stored := get_record(db, record_id)) is None:
+            continue
+        body = stored.record.body
+        if isinstance(body, Item):
+            findings = findings_of_version(db, files, reader, stored)
+            if UNCHECKED in findings or (body.payload and body.payload.type == MARKDOWN):
+                keys.update(SHARED_FINDINGS.of(stored.record.item_id).get(db) or ())
+        else:
+            findings = findings_of_text(words_of_remark(body))
+        keys.update(finding.key for finding in findings)
+    return keys - {UNCHECKED.key}
+
+
+def remember_findings(db: sqlite3.Connection, item: Cid, parsed: ParsedContent, *, is_new: bool) -> None:
+    """Store those findings of a shared file that its version may not reveal later.
+
+    A large file is not copied, so its next change destroys the old content. A converted page lacks the hidden
+    content of its document. Passwords are left out, since a weak one could be guessed from its key.
+    """
+    if parsed.path is not None:
+        keys = [found.key for found in findings_of_file(parsed) if found.concern is not Concern.LABELLED]
+        SHARED_FINDINGS.of(item).put(db, keys)
+    elif parsed.hidden and parsed.media_type == MARKDOWN:
+        SHARED_FINDINGS.of(item).put(db, [kind.name for kind in parsed.hidden])
+    elif not is_new:
+        SHARED_FINDINGS.of(item).remove(db)
+
+
+def words_of_remark(body: Body) -> str:
+    """Return the words that the user has typed into a record without a payload."""
+    match body:
+        case Comment(text=text) | Share(note=text):
+            return text
+        case Tagging(tags=tags):
+            return " ".join(tags)
+    return ""

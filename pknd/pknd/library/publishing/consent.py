@@ -1,0 +1,80 @@
+"""The consent that comes with a request, to share credentials and hidden content.
+
+The front ends set it once for each request, and `SharingCheck` reads it, so no route has to pass it on. Work
+without a request is treated as a script's.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextvars import ContextVar
+from dataclasses import field
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.values import dataclass
+from pknd.base.errors import DomainError
+
+
+class ConsentMissing(DomainError):
+    """Refusal to share something unless the user agrees. The same request with `token` is that yes."""
+
+    def __init__(self, message: str, token: str, step: Step = Step.SEND_ANYWAY) -> None:
+        super().__init__(ErrorCode.CONFIDENTIAL, message, NextStep(step, {"consent": token}))
+        self.token = token
+
+
+@dataclass(slots=True)
+class Consent:
+    """What the user of one request has agreed to, and what the check has to tell them."""
+
+    can_ask: bool = False
+    tokens: frozenset[str] = frozenset()
+    covers_all: bool = False
+    refusal: ConsentMissing | None = None
+    warnings: dict[str, str] = field(default_factory=dict)
+    """Warnings about what a script has shared without a yes, each with the words that name the findings."""
+
+    def take_warnings(self, known: Sequence[str] = ()) -> tuple[str, ...]:
+        """Hand out the warnings once. Leave out those whose findings a `known` warning names."""
+        warnings = self.warnings
+        self.warnings = {}
+        return tuple(text for text, words in warnings.items() if not any(words in other for other in known))
+
+
+_CONSENT = ContextVar[Consent]("CONSENT")
+
+
+def current_consent() -> Consent:
+    return _CONSENT.get(None) or Consent()
+
+
+@contextmanager
+def with_consent(consent: Consent) -> Iterator[Consent]:
+    previous = _CONSENT.set(consent)
+    try:
+        yield consent
+    finally:
+        _CONSENT.reset(previous)
+
+
+def unchecked(*, when: bool = True) -> AbstractContextManager[object]:
+    """Let the writes in a block pass the check.
+
+    This is for erasures, automatic merges and other people's words, which nothing may hold up, and for
+    content that a plan has checked already.
+    """
+    return with_consent(Consent(covers_all=True)) if when else nullcontext()
+
+
+@contextmanager
+def publishing_consent(*, is_given: bool, has_option: bool = True) -> Iterator[None]:
+    """Apply the field `secret` of a request to publish, and let a refusal name the option that sets it."""
+    try:
+        with unchecked(when=is_given):
+            yield
+    except ConsentMissing as refusal:
+        if not has_option:
+            raise
+        raise ConsentMissing(refusal.message, refusal.token, Step.PUBLISH_ANYWAY) from None

@@ -1,0 +1,102 @@
+"""The check for credentials and hidden content, which the publisher runs on all that other people get."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Comment
+from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.parsed_content import ParsedContent
+from pknd.formats.media.reader import MediaReader
+from pknd.library.contents.findings import (
+    Concern,
+    Finding,
+    consent_token,
+    describe_findings,
+    findings_of_content,
+    findings_of_fields,
+    findings_of_text,
+)
+from pknd.library.contents.stored_findings import agreed_keys, findings_of_version, words_of_remark
+from pknd.library.publishing.consent import ConsentMissing, current_consent
+from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.publishing.uploads import is_uploaded
+from pknd.library.publishing.version_drafts import UnsignedVersion
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import StoredRecord
+
+_TEXT = "the text"
+
+
+def has_own_words(draft: UnsignedRecord) -> bool:
+    """Tell whether a record gives others words of the user, rather than relayed or recognised ones."""
+    body = draft.body
+    is_relayed = isinstance(body, Comment) and (body.speaker is not None or body.status is not None)
+    is_exempt = is_relayed or draft.readers_of is not None or _is_free(draft.audience)
+    return not is_exempt and bool(words_of_remark(body))
+
+
+class SharingCheck:
+    """Check of content against the request's consent. Its methods block, and raise `ConsentMissing`."""
+
+    def __init__(self, env: Environment, reader: MediaReader) -> None:
+        self._env = env
+        self._reader = reader
+
+    def check_version(self, draft: UnsignedVersion, content: ParsedContent) -> None:
+        """Check a new item or version. `content` is what its readers get, with a document's text."""
+        if _is_free(draft.audience):
+            return
+        path = draft.read_from
+        findings = (
+            findings_of_fields(content) if draft.same_content_as else findings_of_content(content, path)
+        )
+        subject = _TEXT
+        if path is not None:
+            subject = f'"{content.name}"' if draft.is_attached or is_uploaded(path) else format_path(path)
+        earlier = [*draft.replaces, *([draft.base.id] if draft.base and draft.item else [])]
+        self.require_consent(subject, self.select_new(findings, draft.item, earlier), draft.audience)
+
+    def check_remark(self, draft: UnsignedRecord) -> None:
+        """Check a comment, tags or a share's note. A comment may quote what its page holds."""
+        item = draft.item if isinstance(draft.body, Comment) else None
+        findings = self.select_new(findings_of_text(words_of_remark(draft.body)), item, draft.replaces)
+        self.require_consent(_TEXT, findings, draft.audience or PUBLIC)
+
+    def check_text(self, text: str, audience: str) -> None:
+        """Check the user's own part of a write that is otherwise exempt."""
+        self.require_consent(_TEXT, findings_of_text(text), audience)
+
+    def find_in_version(self, version: StoredRecord) -> list[Finding]:
+        store = self._env.store
+        return store.read_blocking(lambda db: findings_of_version(db, store.files, self._reader, version))
+
+    def select_new(
+        self, findings: Sequence[Finding], item: Cid | None, earlier: Iterable[Cid] = ()
+    ) -> list[Finding]:
+        """Leave out the findings that an item's readers have already, in it or in the `earlier` records."""
+        if not findings or not (item or earlier):
+            return list(findings)
+        store = self._env.store
+        agreed = store.read_blocking(lambda db: agreed_keys(db, store.files, self._reader, item, earlier))
+        return [finding for finding in findings if finding.key not in agreed]
+
+    def require_consent(self, subject: str, findings: Sequence[Finding], audience: str) -> None:
+        """Refuse findings that lack a yes. A script is refused only known forms, and warned of the rest."""
+        consent = current_consent()
+        findings = [finding for finding in findings if finding.concern is not Concern.OPAQUE]
+        token = consent_token(findings)
+        if not findings or _is_free(audience) or token in consent.tokens:
+            return
+        words = describe_findings(findings)
+        readers = {PUBLIC: "everybody", TRUSTED: "the people you trust"}.get(audience, "other people")
+        if consent.can_ask or any(finding.concern is Concern.CREDENTIAL for finding in findings):
+            consent.refusal = ConsentMissing(f"{subject} holds {words}, and {readers} could read it", token)
+            raise consent.refusal
+        consent.warnings[f"{subject} holds {words}, and {readers} can read it"] = words
+
+
+def _is_free(audience: str | None) -> bool:
+    return audience == PRIVATE or current_consent().covers_all
