@@ -176,6 +176,7 @@ def follow(
             continues=plan_request.continues,
             choice=plan_request.choice,
             unshown=plan_request.unshown,
+            own_place=plan_request.own_place,
         ),
         "importing",
     )

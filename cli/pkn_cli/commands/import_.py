@@ -57,7 +57,14 @@ It is higher than `_MAX_FILE_LINES`, the limit for other lists.
 """
 SHARE_KEPT_QUESTION = "Share what was kept back?"
 _MAX_PLAN_WIDTH = 100
-_NEWER_KEYS = {"widen": None, "as_followed": False, "share_kept": None, "choice": None, "unshown": None}
+_NEWER_KEYS = {
+    "widen": None,
+    "as_followed": False,
+    "share_kept": None,
+    "choice": None,
+    "unshown": None,
+    "own_place": False,
+}
 """The keys of a request that an older daemon does without, each with its default."""
 
 
@@ -201,7 +208,7 @@ def with_terminal_defaults(request: ImportRequest) -> ImportRequest:
     """Prepare a request for a user who can be asked: no unshown data goes out, and --to is remembered."""
     # Later files must not become public by a command that does not say so.
     choice = None if request.audience == "public" else request.audience
-    return replace(request, unshown=(), choice=choice)
+    return replace(request, unshown=(), choice=choice, own_place=True)
 
 
 def show_dry_run(app: App, request: ImportRequest) -> None:

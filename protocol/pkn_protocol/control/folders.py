@@ -68,6 +68,8 @@ class FollowRequest:
     """As in `ImportRequest`."""
     unshown: tuple[str, ...] | None = None
     """As in `ImportRequest`. If it is not null, the folder's later files of that kind wait for consent."""
+    own_place: bool = False
+    """As in `ImportRequest`."""
 
 
 @dataclass(frozen=True, slots=True)

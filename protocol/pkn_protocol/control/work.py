@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import field
 from typing import Any
 
 from pkn_protocol.control.deliveries import Undelivered
@@ -74,6 +75,11 @@ class ImportRequest:
     """The paths from `ImportSummary.unshown` that the user agrees to share. The others get no new readers.
 
     Null shares all such files, with a warning.
+    """
+    own_place: bool = False
+    """Without `folder`, a new folder gets a place under its own name.
+
+    A new item with a generic title, such as "Readme", takes the name of its folder.
     """
 
 
@@ -342,6 +348,8 @@ class ImportSummary:
     """
     unchosen: tuple[str, ...] = ()
     """In a dry run, the new folders for which neither the request nor a setting says who may read them."""
+    places: Mapping[str, str] = field(default_factory=dict)
+    """The folder of the tree that pkn has chosen for each newly imported folder, unless that is the top."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,6 +11,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.text.ancestry import Ancestry
+from pknd.formats.capture.notes.titles import is_generic_title
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.contents.payloads import is_content_of, possible_sizes
 from pknd.library.sources.files import merges_edits
@@ -161,7 +162,8 @@ def _has_same_metadata(record: Record, parsed: ParsedContent) -> bool:
         # Its title and text come from the content, which is the same.
         return True
     return isinstance(item, Item) and (item.title, item.tags, record.kind, record.dated) == (
-        " ".join(parsed.title.split()),
+        # An import may have given it its folder's name.
+        item.title if is_generic_title(parsed.title) else " ".join(parsed.title.split()),
         parsed.tags,
         ItemKind.PAGE if (record.kind, parsed.kind) == (ItemKind.PAGE, ItemKind.NOTE) else parsed.kind,
         parsed.dated,

@@ -129,6 +129,7 @@ class FollowedFolderService:
             continues=request.continues,
             choice=request.choice,
             unshown=request.unshown,
+            own_place=request.own_place,
         )
         async with aclosing(self._importer.run(import_request, selection)) as steps:
             async for step in steps:

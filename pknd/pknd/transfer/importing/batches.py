@@ -22,6 +22,7 @@ from pkn_protocol.records.targets import HANDLE_BYTES, NOWHERE
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.notes.titles import is_generic_title
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.publishing.analysis import TextAnalysis
@@ -201,10 +202,19 @@ class BatchWriter:
                 is_new_file = plan.source is None and plan.file.path == path
                 if is_new_file and number not in self._folder_plan.without_folder_names:
                     content = self._vault_folders.with_folder_tag(path, content)
-                contents[number] = content
+                contents[number] = self._with_folder_title(number, content)
             except DomainError as error:
                 self.progress.failed[number] = describe_failure(path, error)
         return contents
+
+    def _with_folder_title(self, number: int, content: ParsedContent) -> ParsedContent:
+        """Title a new "Readme" by its folder in the tree, whose name its readers see in any case."""
+        is_new = self._plans[number].current_id is None and number in self._folder_plan.retitled
+        if not is_new or content.stated_title or not is_generic_title(content.title):
+            return content
+        name = self._folder_plan.paths.get(number, "").rpartition("/")[2]
+        is_attachment = content.text is None or self._scan.verdict(number).shown_by is not None
+        return replace(content, title=name) if name and not is_attachment else content
 
     def _draft_versions(
         self, db: sqlite3.Connection, contents: Mapping[int, ParsedContent], lang: str

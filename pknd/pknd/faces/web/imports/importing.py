@@ -90,14 +90,15 @@ async def _receive_upload(request: web.Request) -> web.StreamResponse:
         folder=tree.folder.path[1:] or None,
         folder_names=True,
         unshown=(),
+        own_place=True,
     )
     key = await uploads.add(upload := Upload(folder, import_request, tree.circle))
     upload.lacks_hidden_files = bool(top_level_folders) and _is_webkit(request.headers.get("User-Agent", ""))
     if item is not None and not top_level_folders and len(top_level_paths) == 1:
         upload.item = item.item
         return redirect_to(f"/import/{key}")
-    # The first folder of an empty tree is the wiki itself.
-    if paths == top_level_folders and tree.levels[0].children:
+    # The first folder of an empty team is the wiki itself.
+    if paths == top_level_folders and (tree.circle is None or tree.levels[0].children):
         target_folder, audience = await face.transfer.work.uploads.choose_destination(
             top_level_folders[0], tree.circle, tree.folder.path
         )

@@ -278,6 +278,7 @@ async def _plan_folder(face: Face, fields: _Fields) -> dict[str, object]:
         folder=form_field(fields, "into") or None,
         as_followed=True,
         unshown=(),
+        own_place=True,
     )
     return {
         "plan": await await_summary(face.transfer.work.import_paths(import_request)),
@@ -299,6 +300,7 @@ async def _follow_folder(face: Face, fields: _Fields) -> dict[str, object]:
         continues=form_field(fields, "continue") == "yes",
         choice=None if audience == PUBLIC else audience,
         unshown=_read_agreed_files(fields),
+        own_place=bool(form_field(fields, "planned")),
     )
     return {"followed": await await_summary(face.transfer.folders.follow(follow_request))}
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import TITLE_BYTES
 from pknd.formats.capture.parsed_content import first_line
 from pknd.formats.capture.syntax.blocks import StretchKind
@@ -13,6 +14,7 @@ from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, plain
 
 _MAX_TITLE_CHARS = 80
 _UNTITLED = "Untitled"
+_GENERIC_TITLE = lazy_pattern(r"(?i)_?(?:read ?me|liesmich|index|main|untitled)(?:\.\w{1,8})?")
 _CODE_BLOCK_KINDS = (StretchKind.FENCED, StretchKind.UNCLOSED, StretchKind.INDENTED)
 
 
@@ -56,6 +58,11 @@ def update_derived_title(title: str, text: str) -> str:
     """
     visible_text = without_comments(text)
     return title_heading(visible_text) or (title if _has_heading(visible_text, title) else derive_title(text))
+
+
+def is_generic_title(title: str) -> bool:
+    """Tell whether a title says nothing without its folder, as "Readme" or "main.typ"."""
+    return _GENERIC_TITLE.fullmatch(title) is not None
 
 
 def normalise_title(title: str) -> str:

@@ -86,6 +86,7 @@ def report(
     notes = (
         *credentials,
         *_describe_asides(scan, imported),
+        *folder_plan.notes,
         *_scan_notices(scan, imported),
         *plan.withheld,
         *scan.notes,
@@ -94,7 +95,6 @@ def report(
         *(note for note in applied.notes if not _repeats_page_warning(note, plan.picture_warnings)),
         *empty_folder_notes,
         *store.read_blocking(lambda db: sent_copy_notes(db, people, gone_items)),
-        *folder_plan.notes,
         *store.read_blocking(lambda db: list(dead_link_notes(db, people, scan, imported))),
     )
     keeps_metadata = job.request.keep_metadata or job.publisher.keep_metadata
@@ -128,6 +128,7 @@ def report(
         ),
         kept_back=(*(note for note in waiting if not _names_credential(note)), *waiting_folders(left_out)),
         unshown=tuple(plan.unshown.values()),
+        places={format_path(folder): place for folder, place in folder_plan.places.items()},
         credentials=credentials,
         unchosen=_find_unchosen_folders(job, scan, plan) if job.request.dry_run else (),
     )

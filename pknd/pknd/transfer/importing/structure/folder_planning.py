@@ -18,6 +18,7 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.work import FileNote, ImportRequest
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
@@ -40,6 +41,7 @@ from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.settings import IMPORT_TOP, Setting
 from pknd.storage.store.sources.source_files import Source, source_paths_below
 from pknd.transfer.importing.scan import ImportScan
+from pknd.transfer.importing.structure.folder_places import LocalFile, TreePlaces, named_place, strip_folders
 
 _PlanGroups = Mapping[tuple[Path, str], Mapping[int, FilePlan]]
 """Plans of files, grouped by (folder on disk, audience), and then by file number."""
@@ -54,6 +56,8 @@ class ImportRoot(NamedTuple):
     """The audience that the folder was imported for."""
     destination: str
     """The folder in pkn's tree that the files go to."""
+    is_own_name: bool = False
+    """Whether pkn took `destination` from the folder's name, which not every reader may see."""
 
 
 def get_import_root(db: sqlite3.Connection, path: Path) -> ImportRoot | None:
@@ -98,6 +102,10 @@ class FolderPlan:
 
     They become `ImportSummary.doubled`.
     """
+    places: dict[Path, str] = field(default_factory=dict)
+    """The place that pkn has chosen for each folder that is imported for the first time."""
+    retitled: set[int] = field(default_factory=set)
+    """The files whose new items take their folder's name in place of a generic title."""
     notes: list[FileNote] = field(default_factory=list)
 
     def save_roots(self, db: sqlite3.Connection) -> None:
@@ -136,6 +144,7 @@ class FolderPlanner:
         self._cached_place_of = cache(partial(place_of, db))
         self._cached_find_root = cache(self._find_root)
         self._folder_plan = FolderPlan()
+        self._new_top_folders: set[str] = set()
 
     def plan(self, plans: Mapping[int, FilePlan]) -> FolderPlan:
         groups_by_root: dict[Path | None, dict[tuple[Path, str], dict[int, FilePlan]]] = {}
@@ -167,7 +176,9 @@ class FolderPlanner:
         return self._folder_plan
 
     def _plan_root(self, root: Path | None, groups: _PlanGroups) -> None:
-        destination = self._requested_folder if root is None else self._choose_destination(root, groups)
+        root_place = self._requested_folder if root is None else self._choose_destination(root, groups)
+        import_root = (self._folder_plan.roots.get(root) or self._load_import_root(root)) if root else None
+        has_own_name = import_root is not None and import_root.is_own_name
         export = self._exports.get(root) if root else None
         shares_names = self._request.folder_names
         for (folder, audience), group in groups.items():
@@ -180,6 +191,11 @@ class FolderPlanner:
             )
             if is_name_sharing_declined:
                 self._folder_plan.without_folder_names.update(group)
+            elif self._request.own_place or (has_own_name and self._scan.keeps_audience):
+                self._folder_plan.retitled.update(group)
+            destination = root_place
+            if import_root and has_own_name and not self._may_see_place(import_root, folder, audience):
+                destination = TOP
             if destination is None:
                 continue
             if root and not is_name_sharing_declined:
@@ -202,6 +218,14 @@ class FolderPlanner:
                     (),
                     audience,
                 )
+
+    def _may_see_place(self, import_root: ImportRoot, folder: Path, audience: str) -> bool:
+        """Tell whether a file's readers may learn the name of the imported folder itself."""
+        usual_audience = self._scan.usual_audience(folder / "-")
+        if import_root.shares_names and not widens_audience(usual_audience, audience, self._people):
+            return True
+        shared_tree = TreeReader(self._db, ItemFilter(audience=audience, now=self._now), self._people.me)
+        return bool(shared_tree.item_counts(import_root.destination))
 
     def _would_reveal_name(self, root: Path, folder: Path, audience: str) -> bool:
         """Tell whether an automatic import from a private folder would reveal a subfolder's name to others.
@@ -278,17 +302,86 @@ class FolderPlanner:
                 return None
             if self._requested_folder is None:
                 return None
-        old_root = stored_root or ImportRoot(
-            True, self._scan.default_audience, self._infer_destination(root, groups)
-        )
+        old_root = stored_root or self._place_new_root(root, groups)
         import_root = ImportRoot(
             old_root.shares_names if shares_names is None else shares_names,
             self._scan.requested_audience or self._request.choice or old_root.audience,
             self._requested_folder or old_root.destination,
+            old_root.is_own_name and not self._requested_folder,
         )
         if import_root != stored_root:
             self._folder_plan.roots[root_path] = import_root
         return import_root.destination
+
+    def _place_new_root(self, root: Path, groups: _PlanGroups) -> ImportRoot:
+        """Choose the place of a folder that this computer has not imported before."""
+        scan = self._scan
+        request = self._request
+        place = self._infer_destination(root, groups)
+        if root in self._exports or self._requested_folder or scan.is_upload:
+            return ImportRoot(True, scan.default_audience, place)
+        tree = TreePlaces(self._db, scan.usual_audience(root / "-"), self._people.me)
+        name = format_path(Path(root.name))
+        may_use_name = request.folder_names is not False and not self._folders_with_private_names(root)
+        # The first pages of a team are its wiki itself.
+        is_wiki = tree.is_team and request.pages and not tree.has_items(TOP)
+        earlier_place = place if place != TOP else self._find_earlier_place(root, groups, tree)
+        if earlier_place is not None:
+            place = earlier_place
+        elif request.own_place and may_use_name and not is_wiki:
+            place = tree.find_free(name, self._folder_plan.places.values())
+        elif may_use_name:
+            self._warn_of_merging(root, groups, tree)
+        if place != TOP:
+            self._folder_plan.places[root] = place
+        is_own_name = place != TOP and (
+            earlier_place is None or (request.own_place and place == named_place(name))
+        )
+        return ImportRoot(True, scan.default_audience, place, is_own_name)
+
+    def _find_earlier_place(self, root: Path, groups: _PlanGroups, tree: TreePlaces) -> str | None:
+        """Find the place that a folder has from another path, another computer or a colleague."""
+        scan = self._scan
+        request = self._request
+        if not tree.is_team and not tree.has_items(TOP):
+            return None
+        name = format_path(Path(root.name))
+        files = []
+        known_places = Counter[str | None]()
+        for (folder, _), group in groups.items():
+            subfolders = folder.relative_to(root).parts
+            for number, plan in group.items():
+                files.append(
+                    LocalFile(
+                        subfolders, scan.converted.conversions.item_name(scan.path(number)), plan.file.digest
+                    )
+                )
+                if plan.source is not None:
+                    known_places[strip_folders(self._current_folder(plan.source.item), subfolders)] += 1
+        del known_places[None]
+        for place, count in known_places.most_common(1):
+            if place == named_place(name) or count > 1 or 2 * count >= len(files):
+                return place if request.own_place or place == named_place(name) else TOP
+        return tree.find_earlier(name, files, anywhere=request.own_place or request.continues)
+
+    def _warn_of_merging(self, root: Path, groups: _PlanGroups, tree: TreePlaces) -> None:
+        """Warn if subfolders of a new folder have the names of folders at the top of the tree."""
+        places = {
+            named_place(format_path(Path(folder.relative_to(root).parts[0])))
+            for folder, _ in groups
+            if folder != root
+        } - {TOP}
+        merged = [
+            f'"{place[1:]}"'
+            for place in sorted(places)
+            if place in self._new_top_folders or tree.has_items(place)
+        ]
+        self._new_top_folders |= places
+        if merged:
+            text = (
+                f"the tree already has {summarise_names(merged)}, so the files of two folders are mixed there"
+            )
+            self._folder_plan.notes.append(FileNote(format_path(root), f"{text}; --folder keeps them apart"))
 
     def _was_imported_without_folders(self, root: Path, groups: _PlanGroups) -> bool:
         """Tell whether a folder was imported before without the names of its subfolders.
@@ -315,7 +408,7 @@ class FolderPlanner:
             if folder != root and not self._load_import_root(folder)
         }
         return bool(subfolder_placements) and all(
-            _strip_folders(path, [folder.name]) is None for folder, path in subfolder_placements
+            strip_folders(path, [folder.name]) is None for folder, path in subfolder_placements
         )
 
     def _infer_destination(self, root: Path, groups: _PlanGroups) -> str:
@@ -325,7 +418,7 @@ class FolderPlanner:
         """
         audiences = {audience for _, audience in groups}
         destination_counts = Counter(
-            _strip_folders(self._current_folder(plan.source.item), folder.relative_to(root).parts)
+            strip_folders(self._current_folder(plan.source.item), folder.relative_to(root).parts)
             for (folder, audience), group in groups.items()
             if not any(widens_audience(audience, other, self._people) for other in audiences)
             for plan in group.values()
@@ -460,12 +553,6 @@ def folder_history(db: sqlite3.Connection, item: Cid) -> set[str]:
     stated_paths = (record.body.path for record in records if isinstance(record.body, Item))
     placed_paths = (read_placement(record).path for record in records if record.kind == PLACE)
     return {path for path in (*stated_paths, *placed_paths) if path is not None}
-
-
-def _strip_folders(path: str | None, folder_names: Sequence[str]) -> str | None:
-    """Remove the given folder names from the end of a path. Return None if the path ends differently."""
-    end = typed_path("/".join(folder_names)).rstrip("/")
-    return path.removesuffix(end) or TOP if path and path.endswith(end) else None
 
 
 def _outermost_root(folder: Path, roots: Container[Path]) -> Path | None:
