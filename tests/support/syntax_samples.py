@@ -12,6 +12,8 @@ tags: [a, "#b [[c]]"] # d
 cover: a b.png
 ---
 key:: value, [[e]]
+password: "a1" b://c:d@e | pw |
+[//]: # (a b)
 # Head {#id} ##
 > [!note] *a* __b__ ~~c~~ ==d== `e` $f$ #tag @name &amp; \\* https://a.example/_b_
 - [ ] [a](b.md "c") ![[d.png|e]] [f][g] [^h] <a href="i">j</a> %%k%% <!-- l -->

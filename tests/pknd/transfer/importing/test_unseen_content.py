@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from functools import partial
 from pathlib import Path
@@ -9,13 +10,19 @@ from typing import Any
 
 import pytest
 
+import pkn_client
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.readers import FOLDER_READERS, FolderReadersRequest
 from pknd.base.errors import DomainError
+from pknd.formats.media.facts import Facts
+from pknd.formats.media.reader import MediaReader
+from pknd.formats.missing_text import ExtractionProblem
 from pknd.storage.store.settings import OLD_RULES_UNTIL
 from tests.support.folders import imported, items, write
 from tests.support.following import REST, Garden, following
 from tests.support.inside import Inside, until_so
+from tests.support.secrets import OTHER_TOKEN, WIFI, workbook
 
 pytestmark = pytest.mark.slow
 
@@ -171,3 +178,95 @@ async def test_an_edit_adds_no_token_and_names_the_way_for_an_example(tmp_path: 
                 await daemon.library.items.edit(note.item, request)
             assert "xxxx" in refusal.value.hint
         await daemon.library.items.edit(note.item, EditRequest(text=f"# Deploy\n{TOKEN[:-4]}xxxx\n"))
+
+
+@pytest.mark.parametrize("padding", [0, 2**20], ids=["copied", "too large to copy"])
+async def test_a_yes_covers_the_named_kinds_of_the_chosen_files(tmp_path: Path, padding: int) -> None:
+    ann = Inside("Ann", tmp_path)
+    sheet = partial(workbook, hidden_row=True, padding=padding)
+    files = {"minutes.md": "# Minutes\n\n[Rent](rent.xlsx)", "rent.xlsx": sheet("May"), "guests.md": WIFI}
+    notes = write(tmp_path / "notes", files)
+    async with ann.running():
+        plan = await imported(ann, notes, unshown=(), dry_run=True)
+        assert names(plan["unshown"]) == {"rent.xlsx", "guests.md"}
+        write(notes, {"guests.md": f"{WIFI}\n\nBank password: Medlar7Tree"})
+        await imported(ann, notes, unshown=[file["consent"] for file in plan["unshown"]])
+        assert await shared(ann) == {"Minutes", "rent.xlsx"}
+
+        write(notes, {"rent.xlsx": sheet("June")})
+        assert (await imported(ann, notes, unshown=()))["by_audience"] == {"trusted": 1}
+        write(notes, {"rent.xlsx": sheet("August", hidden_column=True)})
+        summary = await imported(ann, notes, unshown=(), share_kept=True)
+        assert (summary["imported"], names(summary["unshown"])) == (0, {"rent.xlsx"})
+
+
+async def test_a_shared_token_holds_up_no_later_version(tmp_path: Path) -> None:
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", {"deploy.md": f"# Deploy\n{TOKEN}\n"})
+    async with ann.running():
+        await imported(ann, notes, everything=True)
+        write(notes, {"deploy.md": f"# Deploy\nUse this:\n{TOKEN}\n"})
+        assert (await imported(ann, notes, audience="public"))["imported"] == 0
+        assert (await imported(ann, notes))["by_audience"] == {"trusted": 1}
+        write(notes, {"deploy.md": f"# Deploy\n{OTHER_TOKEN}\n"})
+        assert (await imported(ann, notes))["imported"] == 0
+
+
+async def test_each_unchecked_version_needs_a_yes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(
+        MediaReader, "read_document", lambda *_, **__: Facts(problem=ExtractionProblem.LIBRARY)
+    )
+    ann = Inside("Ann", tmp_path)
+    notes = write(tmp_path / "notes", {"minutes.md": "[Rent](rent.xlsx)"})
+    async with ann.running():
+        for month in ("May", "June"):
+            write(notes, {"rent.xlsx": workbook(month)})
+            [held] = (await imported(ann, notes, unshown=(), dry_run=True))["unshown"]
+            assert not held["shared"]
+            assert "could not read" in str((await imported(ann, notes))["notes"])
+
+
+@pytest.mark.parametrize("is_script", [False, True])
+async def test_new_hidden_content_in_a_followed_folder_raises_an_alert(
+    tmp_path: Path, is_script: bool
+) -> None:
+    ann = Inside("Ann", tmp_path)
+    garden = Garden(ann, write(tmp_path / "notes", {"rent.xlsx": workbook("May")}))
+    async with ann.running() as daemon:
+
+        async def alerts() -> list[str]:
+            return [
+                alert.code
+                for alert in await daemon.transfer.folders.list_alerts()
+                if "rent.xlsx" in str(alert)
+            ]
+
+        request = FollowRequest(str(garden.folder), "trusted", REST, unshown=None if is_script else ())
+        async for _ in daemon.transfer.folders.follow(request):
+            pass
+        write(garden.folder, {"rent.xlsx": workbook("May", hidden_row=True)})
+        await until_so("the alert", alerts, ["folder-unasked" if is_script else "folder-kept-back"])
+        if not is_script:
+            assert await garden.versions("rent.xlsx") == 1
+            await garden.share("rent.xlsx")
+        assert await garden.versions("rent.xlsx") == 2
+
+
+@pytest.mark.parametrize("is_script", [False, True])
+async def test_a_moved_folder_names_its_passwords_and_attachments(tmp_path: Path, is_script: bool) -> None:
+    ann = Inside("Ann", tmp_path)
+    files = {
+        "minutes.md": "# Minutes\n\n[Rent](rent.xlsx)",
+        "rent.xlsx": workbook("May", hidden_row=True),
+        "guests.md": f"# Guests\n\n{WIFI}",
+    }
+    notes = write(tmp_path / "notes", files)
+    async with ann.running():
+        await imported(ann, notes, audience="private")
+        client = pkn_client.connect(ann.folder)
+        request = FolderReadersRequest("trusted", path=str(notes), confirmed=True)
+        with client.consenting(*([] if is_script else ["ask"])):
+            result = await asyncio.to_thread(client.call, FOLDER_READERS, request)
+        report = str(result.warnings if is_script else result.staying)
+        assert "hidden rows" in report and "a password" in report
+        assert await shared(ann) == ({"Minutes", "rent.xlsx", "Guests"} if is_script else {"Minutes"})

@@ -1,0 +1,193 @@
+"""Every way to new readers passes the same check."""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+from dataclasses import fields
+from pathlib import Path
+from typing import Any
+
+import pytest
+from lxml import html
+
+import pkn_client
+from pkn_protocol.control.routes import all_routes
+from tests.support import machines
+from tests.support.chain import chain, on_terminal  # noqa: F401
+from tests.support.documents import docx
+from tests.support.folders import write
+from tests.support.inside import Inside
+from tests.support.inside_node import settle as settle_nodes
+from tests.support.office import open_office
+from tests.support.page import browser_of
+from tests.support.secrets import OTHER_TOKEN, TOKEN, WIFI, workbook
+from tests.support.settling import settle
+
+pytestmark = pytest.mark.slow
+
+TEXT = f"Log in with {TOKEN} today."
+CONTENT_FIELDS = {"text", "note", "message", "enclosure", "right", "path", "paths", "title", "add"}
+OTHER_ROUTES = {
+    "Their plans keep the file back (test_unseen_content.py).": """
+        work.IMPORT folders.FOLLOW folders.SHARE_KEPT readers.FOLDER_READERS""",
+    "They write through the route for comments.": "enclosures.INTRODUCE questions.KEEP_NOTE",
+    "They give peers no content.": """
+        enclosures.PREVIEW_ENCLOSURE folders.UNFOLLOW work.RETRACT feeds.ADD_FEED collections.MOVE""",
+}
+
+
+async def call(person: Inside, name: str, *refs: str, consent: str = "", **body: Any) -> dict[str, Any]:
+    route = all_routes()[name]
+    client = pkn_client.connect(person.folder)
+    with client.consenting(*consent.split()):
+        return await asyncio.to_thread(client.json, route.of(*refs) if refs else route, route.request(**body))
+
+
+async def publish(person: Inside, audience: str, **body: Any) -> str:
+    return str((await call(person, "items.PUBLISH", audience=audience, **body))["item"])
+
+
+def count_records(person: Inside) -> int:
+    return int(
+        person.env.store.read_blocking(lambda db: db.execute("SELECT count(*) FROM record").fetchone()[0])
+    )
+
+
+async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
+    folder = write(
+        tmp_path / "files",
+        {"plain.docx": docx("Cellar"), "token.docx": docx(TEXT), "own.docx": docx(TEXT + "!")},
+    )
+    word_file = str(folder / "token.docx")
+    async with open_office(tmp_path) as office:
+        anna, bruno, *_ = office.people
+        await machines.befriend(anna, bruno)
+        page = await publish(anna, "aero", text="# Rota\n\nMonday", kind="page")
+        file = await publish(anna, "aero", path=str(folder / "plain.docx"))
+        private_file = await publish(anna, "private", path=str(folder / "own.docx"))
+        note = await publish(bruno, "public", text="# Kiln\n\nFire slowly.")
+        question = await publish(bruno, "trusted", text="How do I log in?", kind="question", relays=True)
+        comment = (await call(anna, "remarks.COMMENT", page, text="Fine"))["id"]
+        cutting = (await call(anna, "pages.CUT", page, text=f"Monday\n\n{TEXT}", audience="private"))["item"]
+        await settle()
+        preview = await call(anna, "enclosures.PREVIEW_ENCLOSURE", question, text=TEXT)
+        requests: list[tuple[str, list[str], dict[str, Any]]] = [
+            ("items.PUBLISH", [], {"text": TEXT}),
+            ("items.PUBLISH", [], {"text": "Plain", "title": TEXT}),
+            ("items.PUBLISH", [], {"url": "https://example.org", "text": TEXT}),
+            ("items.PUBLISH", [], {"path": word_file}),
+            ("items.PUBLISH", [], {"path": word_file, "kind": "page"}),
+            ("items.EDIT", [page], {"text": TEXT}),
+            ("items.EDIT", [page], {"append": TEXT}),
+            ("items.EDIT", [page], {"text": "![](token.docx)", "files_in": str(folder)}),
+            ("items.EDIT", [file], {"path": word_file}),
+            ("items.EDIT", [comment], {"text": TEXT}),
+            ("items.EDIT", [note], {"text": TEXT, "suggest": True}),
+            ("items.EDIT", [note], {"text": "Fire fast.", "suggest": True, "message": TEXT}),
+            ("pages.CUT", [page], {"path": word_file}),
+            ("pages.MERGE", [page], {"others": (cutting,), "text": TEXT}),
+            ("readers.CHANGE_READERS", [private_file], {"audience": "aero", "confirmed": True}),
+            ("remarks.COMMENT", [question], {"text": TEXT}),
+            ("remarks.TAG", [note], {"add": (TOKEN,)}),
+            ("remarks.SHARE", [note], {"note": TEXT}),
+            ("remarks.SHARE", [question], {"note": TEXT, "audience": "aero", "onward": True}),
+            ("enclosures.ENCLOSE", [question], {"enclosure": preview["text"]}),
+            ("recognition.CORRECT", [file], {"wrong": "Cellar", "right": TEXT}),
+            ("sign_offs.ASK", [page], {"note": TEXT}),
+            ("shelf.FROM_TEMPLATE", [page], {"title": TEXT}),
+        ]
+        record_count = count_records(anna)
+        misses = []
+        for name, refs, body in requests:
+            try:
+                misses.append((name, body, await call(anna, name, *refs, **body)))
+            except pkn_client.Error as error:
+                option = "--yes" if name in ("items.PUBLISH", "shelf.FROM_TEMPLATE") else "--allow-secrets"
+                if error.code != "confidential" or option not in error.hint or TOKEN in error.message:
+                    misses.append((name, body, vars(error)))
+        assert misses == []
+        assert count_records(anna) == record_count
+    content_routes = {
+        name
+        for name, route in all_routes().items()
+        if route.body and CONTENT_FIELDS & {field.name for field in fields(route.body)}
+    }
+    assert content_routes - {name for name, _, _ in requests} == set(" ".join(OTHER_ROUTES.values()).split())
+
+
+async def test_a_yes_covers_what_was_named_also_for_colleagues(tmp_path: Path) -> None:
+    async with open_office(tmp_path) as office:
+        anna, bruno, *_ = office.people
+        page = await publish(anna, "aero", text="# Rota", kind="page")
+        with pytest.raises(pkn_client.Error) as refusal:
+            await call(anna, "items.EDIT", page, text=TEXT)
+        consent = refusal.value.consent or ""
+        with pytest.raises(pkn_client.Error, match="token"):
+            await call(anna, "items.EDIT", page, text=f"{TEXT} {OTHER_TOKEN}", consent=consent)
+        await call(anna, "items.EDIT", page, text=f"# Rota\n\n{TEXT}", consent=consent)
+        await settle()
+        await call(bruno, "items.EDIT", page, text=f"# Rota\n\nFirst this.\n\n{TEXT}")
+        await call(bruno, "remarks.COMMENT", page, text=f"Is {TOKEN} still good?")
+        with pytest.raises(pkn_client.Error, match="token"):
+            await call(bruno, "items.EDIT", page, append=OTHER_TOKEN)
+        erased = await call(anna, "work.RETRACT", words="today", circle="aero", others=True)
+        assert erased["items"]
+
+
+async def test_a_person_is_asked_about_less_certain_findings_and_a_script_is_warned_once(
+    tmp_path: Path,
+) -> None:
+    anna = Inside("Anna", tmp_path)
+    sheet = str(write(tmp_path / "files", {"rent.xlsx": workbook("Rent", hidden_row=True)}) / "rent.xlsx")
+    async with anna.running():
+        note = await publish(anna, "trusted", text="# Guests")
+        requests: list[tuple[str, list[str], dict[str, Any], str]] = [
+            ("items.PUBLISH", [], {"path": sheet}, "hidden rows"),
+            ("remarks.COMMENT", [note], {"text": WIFI}, "a password"),
+            ("items.EDIT", [note], {"append": WIFI}, "a password"),
+        ]
+        for name, refs, body, words in requests:
+            with pytest.raises(pkn_client.Error, match=words):
+                await call(anna, name, *refs, consent="ask", **body)
+            reply = await call(anna, name, *refs, **body)
+            assert sum(words in warning for warning in reply["warnings"]) == 1
+
+
+async def test_a_refused_form_keeps_its_text_and_needs_a_tick(tmp_path: Path) -> None:
+    anna = Inside("Anna", tmp_path)
+    async with anna.running() as daemon, browser_of(daemon) as browser:
+        note = await publish(anna, "trusted", text="# Guests")
+        for path in (f"/items/{note}/comments", f"/items/{note}/edit", "/write"):
+            record_count = count_records(anna)
+            form = {"text": WIFI, "to": "trusted", "base": "" if path == "/write" else note}
+            status, page = await browser.send(path, **form)
+            [box] = html.fromstring(page).xpath("//input[@name='secret']")
+            assert (status, WIFI in page, box.checked, count_records(anna)) == (
+                422,
+                True,
+                False,
+                record_count,
+            )
+            status, _ = await browser.send(path, **form, secret=box.get("value"))
+            assert status == 200 and count_records(anna) > record_count
+
+
+def test_an_answer_needs_its_own_yes_and_is_then_relayed(chain) -> None:  # noqa: F811
+    anna, carla, bea, _ = chain
+    question = anna.pkn("ask", "How do I log in?", "--to", "trusted", "--onward")["item"]
+    settle_nodes()
+    referral = carla.pkn("share", question, "--onward")["id"]
+    note = bea.pkn("publish", "-m", f"# Login\n\n{TEXT}", "--to", "private")["item"]
+    settle_nodes()
+    refused = bea.run("answer", referral, "--with", note, "--yes")
+    assert refused.returncode == 1 and "--allow-secrets" in refused.stderr
+    with pytest.raises(subprocess.CalledProcessError):
+        on_terminal(bea, "answer", referral, TEXT, "--onward", typed="")
+    on_terminal(bea, "answer", referral, f"Try {OTHER_TOKEN}", "--onward", typed="y")
+    settle_nodes()
+    thread = str(anna.pkn("show", question))
+    assert OTHER_TOKEN in thread and TOKEN not in thread
+    bea.pkn("answer", referral, "--with", note, "--yes", "--allow-secrets")
+    settle_nodes()
+    assert TOKEN in anna.run("show", question).stdout

@@ -1,0 +1,101 @@
+"""A label is believed, unless its value is a placeholder, a default, code or prose."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from pknd.formats.capture.secrets.credentials import find_credentials
+from tests.support.secrets import TOKEN, WIFI, letters
+
+VALUE = "Quince4Jelly"
+LABELLED = [
+    WIFI,
+    "- **Password:** sunflower\r\n",
+    f"The password for the router is {VALUE}.",
+    f"WLAN-Passwort: {VALUE}",
+    f"密码：{VALUE}",
+    f"export DB_PASSWORD={VALUE}",
+    f"PGPASSWORD='{VALUE}' psql",
+    f'{{"api_key": "{letters(24)}"}}',
+    f"SECRET_KEY = '{letters(30)}'",
+    f"PrivateKey = {letters(43)}=",
+    f"psql postgres://app:{VALUE}@db.internal/shop",
+    f"redis://:{letters(16)}@cache:6379",
+    f"Server=db;User Id=sa;Password={VALUE};Encrypt=true",
+    f"curl -H 'Authorization: Bearer {letters(32)}'",
+    "| Site | Password |\n|---|---|\n| bank | sunflower |",
+    f"url | username | password\n\nbank.org | bea | {VALUE}",
+    f"| Network | Home |\n| Password | {VALUE} |",
+]
+
+
+@pytest.mark.parametrize("text", LABELLED)
+def test_a_labelled_value_is_found_as_uncertain(text: str) -> None:
+    assert [found.is_certain for found in find_credentials(f"# Setup\n\n{text}\n")] == [False]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "postgres://username:password@host/db or postgres://postgres:postgres@localhost/db",
+        "DB_PASSWORD=$DB_PASSWORD",
+        "password: <your password>",
+        "password: '{{ vault_db }}'",
+        "password: changeme",
+        "Default password: raspberry",
+        "Password: ask Bea for it",
+        "password = getpass()",
+        "connect(password=args.pw)",
+        "The password is required.",
+        "Secret: butter",
+        f'"NextToken": "{letters(40)}"',
+        f"PublicKey = {letters(43)}=",
+        "| Field | Type |\n|---|---|\n| password | string |\n| email | string |",
+    ],
+)
+def test_other_values_pass(text: str) -> None:
+    assert find_credentials(text) == ()
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "is_found"),
+    [
+        ("passwords.txt", f"bank bea {VALUE}\n", True),
+        ("Passwords.md", "# Mine\n\n- bank: sunflower\n", True),
+        ("github-recovery-codes.txt", "4f1c9-77ab2\n0be31-c9d04\n", True),
+        ("Passwords.md", "# Passwords\n\nUse a manager, and never the same one twice.\n", False),
+        ("hashing-passwords.md", "bcrypt\nPBKDF2\n", False),
+        ("parts.txt", f"bank bea {VALUE}\n", False),
+    ],
+)
+def test_a_files_name_is_a_label(name: str, text: str, is_found: bool) -> None:
+    assert bool(find_credentials(text, name)) == is_found
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"_{TOKEN}_",
+        TOKEN.replace("_", "\\_"),
+        f"+{TOKEN}",
+        f"GITHUB_TOKEN={TOKEN}",
+        f"ghs_481516_{letters(36)}.{letters(200)}.{letters(86)}",
+        f"AQ.Ab8RN6{letters(44)}",
+        f"ATATT3xFfGF0{letters(171)}=0A1B2C3D",
+        f'"SecretAccessKey": "{letters(40)}"',
+    ],
+    ids=lambda text: text[:8],
+)
+def test_a_known_form_is_found_once_and_is_certain(text: str) -> None:
+    assert [found.is_certain for found in find_credentials(text)] == [True]
+
+
+def test_a_value_keeps_its_fingerprint_whatever_stands_around_it() -> None:
+    chance = random.Random(1)
+    [expected] = find_credentials(WIFI)
+    for _ in range(300):
+        pieces = (text[chance.randrange(9) : chance.randrange(60)] for text in chance.choices(LABELLED, k=6))
+        found = find_credentials(f"{''.join(pieces)}\n{WIFI}\n", "passwords.txt")
+        assert expected.fingerprint in {credential.fingerprint for credential in found}
