@@ -46,7 +46,7 @@ STEP_TEXTS: Mapping[Step, str] = {
     Step.TRASH_ITEM: "`{pkn} trash add {item}` puts it into the trash",
     Step.RESTORE_ITEM: "`{pkn} trash restore {item}` brings it back",
     Step.ERASE_ITEM: "`{pkn} erase {item} --others` erases it for good",
-    Step.SEND_ANYWAY: "take that out, or put xxxx into an example; --allow-secrets sends it as it is",
+    Step.SEND_ANYWAY: "to send it as it is, add --allow-secrets",
     Step.PUBLISH_ANYWAY: "keep it to yourself with --to private, or publish it all the same with --yes",
     Step.CHOOSE_READERS: "to share it, repeat the whole command with --to AUDIENCE",
     Step.CHANGE_READERS: "`{pkn} move {item} --to AUDIENCE` changes who reads it",

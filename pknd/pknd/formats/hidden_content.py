@@ -29,10 +29,16 @@ class HiddenContent(StrEnum):
     RAW_DATA = "raw data"
     UNKNOWN_FORMAT = "content in a format that pkn cannot read"
     UNREAD_PARTS = "parts that pkn could not read"
+    UNCHECKED_PAGES = "pages that pkn had no time to check"
 
 
 SEARCHED_KINDS = frozenset(
-    {HiddenContent.UNRENDERED_TEXT, HiddenContent.COVERED_TEXT, HiddenContent.OFF_PAGE_TEXT}
+    {
+        HiddenContent.UNRENDERED_TEXT,
+        HiddenContent.COVERED_TEXT,
+        HiddenContent.OFF_PAGE_TEXT,
+        HiddenContent.UNCHECKED_PAGES,
+    }
 )
 """The kinds that only the author overlooks: they are part of the text that readers search."""
 

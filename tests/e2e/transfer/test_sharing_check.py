@@ -31,7 +31,7 @@ CONTENT_FIELDS = {"text", "note", "message", "enclosure", "right", "path", "path
 OTHER_ROUTES = {
     "Their plans keep the file back (test_unseen_content.py).": """
         work.IMPORT folders.FOLLOW folders.SHARE_KEPT readers.FOLDER_READERS""",
-    "They write through the route for comments.": "enclosures.INTRODUCE questions.KEEP_NOTE",
+    "They need a relayed answer, as in the last test.": "enclosures.INTRODUCE questions.KEEP",
     "They give peers no content.": """
         enclosures.PREVIEW_ENCLOSURE folders.UNFOLLOW work.RETRACT feeds.ADD_FEED collections.MOVE""",
 }
@@ -68,7 +68,7 @@ async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
         private_file = await publish(anna, "private", path=str(folder / "own.docx"))
         note = await publish(bruno, "public", text="# Kiln\n\nFire slowly.")
         question = await publish(bruno, "trusted", text="How do I log in?", kind="question", relays=True)
-        comment = (await call(anna, "remarks.COMMENT", page, text="Fine"))["id"]
+        comment = (await call(anna, "remarks.ADD_COMMENT", page, text="Fine"))["id"]
         cutting = (await call(anna, "pages.CUT", page, text=f"Monday\n\n{TEXT}", audience="private"))["item"]
         await settle()
         preview = await call(anna, "enclosures.PREVIEW_ENCLOSURE", question, text=TEXT)
@@ -88,7 +88,7 @@ async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
             ("pages.CUT", [page], {"path": word_file}),
             ("pages.MERGE", [page], {"others": (cutting,), "text": TEXT}),
             ("readers.CHANGE_READERS", [private_file], {"audience": "aero", "confirmed": True}),
-            ("remarks.COMMENT", [question], {"text": TEXT}),
+            ("remarks.ADD_COMMENT", [question], {"text": TEXT}),
             ("remarks.TAG", [note], {"add": (TOKEN,)}),
             ("remarks.SHARE", [note], {"note": TEXT}),
             ("remarks.SHARE", [question], {"note": TEXT, "audience": "aero", "onward": True}),
@@ -128,7 +128,7 @@ async def test_a_yes_covers_what_was_named_also_for_colleagues(tmp_path: Path) -
         await call(anna, "items.EDIT", page, text=f"# Rota\n\n{TEXT}", consent=consent)
         await settle()
         await call(bruno, "items.EDIT", page, text=f"# Rota\n\nFirst this.\n\n{TEXT}")
-        await call(bruno, "remarks.COMMENT", page, text=f"Is {TOKEN} still good?")
+        await call(bruno, "remarks.ADD_COMMENT", page, text=f"Is {TOKEN} still good?")
         with pytest.raises(pkn_client.Error, match="token"):
             await call(bruno, "items.EDIT", page, append=OTHER_TOKEN)
         erased = await call(anna, "work.RETRACT", words="today", circle="aero", others=True)
@@ -144,7 +144,7 @@ async def test_a_person_is_asked_about_less_certain_findings_and_a_script_is_war
         note = await publish(anna, "trusted", text="# Guests")
         requests: list[tuple[str, list[str], dict[str, Any], str]] = [
             ("items.PUBLISH", [], {"path": sheet}, "hidden rows"),
-            ("remarks.COMMENT", [note], {"text": WIFI}, "a password"),
+            ("remarks.ADD_COMMENT", [note], {"text": WIFI}, "a password"),
             ("items.EDIT", [note], {"append": WIFI}, "a password"),
         ]
         for name, refs, body, words in requests:
@@ -177,7 +177,7 @@ def test_an_answer_needs_its_own_yes_and_is_then_relayed(chain) -> None:  # noqa
     anna, carla, bea, _ = chain
     question = anna.pkn("ask", "How do I log in?", "--to", "trusted", "--onward")["item"]
     settle_nodes()
-    referral = carla.pkn("share", question, "--onward")["id"]
+    referral = carla.pkn("share", question, "--to", "Bea")["id"]
     note = bea.pkn("publish", "-m", f"# Login\n\n{TEXT}", "--to", "private")["item"]
     settle_nodes()
     refused = bea.run("answer", referral, "--with", note, "--yes")
@@ -188,6 +188,11 @@ def test_an_answer_needs_its_own_yes_and_is_then_relayed(chain) -> None:  # noqa
     settle_nodes()
     thread = str(anna.pkn("show", question))
     assert OTHER_TOKEN in thread and TOKEN not in thread
-    bea.pkn("answer", referral, "--with", note, "--yes", "--allow-secrets")
+    bea.pkn("answer", referral, "--with", note, "--for-readers", "--yes", "--allow-secrets")
     settle_nodes()
     assert TOKEN in anna.run("show", question).stdout
+    answer = anna.pkn("show", question)["comments"][-1]["id"]
+    for name, body in (("enclosures.INTRODUCE", {"yes": True}), ("questions.KEEP", {})):
+        route = all_routes()[name]
+        with pytest.raises(pkn_client.Error, match="GitHub token"):
+            pkn_client.connect(anna.home).json(route.of(answer), route.request(text=TEXT, **body))

@@ -32,7 +32,7 @@ from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.headings import leading_heading
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.capture.traces.removal import strip_camera_metadata
-from pknd.library.contents.findings import findings_of_text
+from pknd.library.contents.findings import find_unrendered, findings_of_text
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.publishing.attachments import plan_attachments
@@ -91,7 +91,9 @@ class Enclosures:
         """
         fields = Item("", answers=question)
         audience = circle_of_one(reader)
-        findings = await asyncio.to_thread(findings_of_text, text, file_name)
+        findings = await asyncio.to_thread(
+            lambda: findings_of_text(text, file_name) + find_unrendered(text, MARKDOWN)
+        )
         self._publisher.sharing.require_consent("the note", findings, audience)
         with unchecked():
             return await self._sign_with_pictures(text, pictures, audience, fields)

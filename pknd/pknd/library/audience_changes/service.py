@@ -44,7 +44,8 @@ from pknd.library.audience_changes.wording import (
     erased_records,
     summarise_change,
 )
-from pknd.library.contents.findings import Concern, describe_findings, distinct, findings_of_text
+from pknd.library.contents.findings import Concern, Finding, describe_findings, distinct, findings_of_text
+from pknd.library.contents.stored_findings import findings_of_comments
 from pknd.library.deleting.annexes import signed_texts
 from pknd.library.deleting.erasing import Deletion
 from pknd.library.deleting.service import DeletionService
@@ -167,7 +168,8 @@ class AudienceChanger:
                 if error.code in (ErrorCode.UNCONFIRMED, ErrorCode.NO_ROOM):
                     raise
                 current_consent().refusal = None  # The report names it, and the other items move.
-                unmoved.append(UnmovedItem(cid_text(item), title, error.message))
+                reason = error.line() if error.code == ErrorCode.CONFIDENTIAL else error.message
+                unmoved.append(UnmovedItem(cid_text(item), title, reason))
 
         for state in folder.items:
             if (copy := folder.copies.get(state.item)) and copy.skip_reason(people):
@@ -320,8 +322,7 @@ class AudienceChanger:
                 if on_replaced is not None:
                     on_replaced(db, old, copy.item_id)
 
-        with unchecked():
-            await publisher.commit(records, *plan.preconditions, in_transaction=in_transaction)
+        await publisher.commit(records, *plan.preconditions, in_transaction=in_transaction)
         if planned_deletions and on_replaced is None:
             await store.erase_traces()
         return copies[plan.item.id], notes
@@ -368,6 +369,8 @@ class AudienceChanger:
 
     def _check_contents(self, plan: AudienceChangePlan, parsed: ParsedContent) -> None:
         """Check the item and attachments that get more readers, before the first is copied. Blocking."""
+        if current_consent().covers_all:
+            return
         sharing = self._publisher.sharing
         for replaced in (plan.item, *plan.attachments):
             if replaced.existing_copy or not widens_audience(
@@ -378,10 +381,26 @@ class AudienceChanger:
             if replaced is plan.item:
                 # The text may be merged from several versions.
                 findings += findings_of_text(without_comments(parsed.text or "", parsed.syntax))
+                findings += self._find_in_annexes(plan)
                 findings = sharing.select_new(
                     distinct(findings), plan.base.record.item_id if plan.base else None
                 )
             sharing.require_consent(repr(require_item_body(replaced.version).title), findings, plan.audience)
+
+    def _find_in_annexes(self, plan: AudienceChangePlan) -> list[Finding]:
+        """List the findings in the signed texts and comments that come along with a page. Blocking."""
+        if plan.annexes is None:
+            return []
+        texts, findings = self._env.store.read_blocking(
+            lambda db: (list(signed_texts(db, plan.item.id)), findings_of_comments(db, plan.item.id))
+        )
+        for version in (*plan.annexes.to_copy, *(version for text, _ in texts for version in text)):
+            findings += self._publisher.sharing.find_in_version(version)
+        return [
+            replace(found, words=f"{found.words} of a comment or signed text")
+            for found in findings
+            if found.is_secret
+        ]
 
     def find_reason_to_ask(self, version: StoredRecord) -> str | None:
         """Say why an item would need a yes of its own to get more readers. Blocking."""

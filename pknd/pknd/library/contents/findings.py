@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from enum import Enum, auto
 from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.unreadable import unreadable_error
+from pknd.formats.capture.notes.unrendered import has_unrendered_words
 from pknd.formats.capture.parsed_content import Credential, ParsedContent, fingerprint_of
 from pknd.formats.capture.secrets.credentials import credentials_in_document, find_credentials
 from pknd.formats.capture.secrets.files import find_secret_in_data, find_secret_in_file
 from pknd.formats.hidden_content import HiddenContent
-from pknd.formats.missing_text import PASSING_PROBLEMS
+from pknd.formats.missing_text import PASSING_PROBLEMS, ExtractionProblem
 
 _MAX_NAMED_SECRETS = 3
 _OPAQUE_KINDS = (HiddenContent.RAW_DATA, HiddenContent.UNKNOWN_FORMAT, HiddenContent.UNREAD_PARTS)
@@ -38,26 +40,26 @@ class Finding:
     concern: Concern
     key: str
     words: str  # They complete "it holds".
+    kind: HiddenContent | None = None  # None for a secret.
 
     @property
     def is_secret(self) -> bool:
-        return self.concern in (Concern.CREDENTIAL, Concern.LABELLED)
+        return self.kind is None
 
 
-UNCHECKED = Finding(Concern.HIDDEN, "unchecked", HiddenContent.UNREAD_PARTS)
+UNCHECKED = Finding(Concern.HIDDEN, "unchecked", HiddenContent.UNREAD_PARTS, HiddenContent.UNREAD_PARTS)
 """This computer could not read a document. It may hold anything, so no earlier yes covers it."""
 
 
 def findings_of_file(parsed: ParsedContent) -> tuple[Finding, ...]:
     """List what the reader of a file has found. A document must have been read."""
     findings = list(map(_from_credential, parsed.credentials))
+    is_cut_short = parsed.problem in PASSING_PROBLEMS or parsed.problem is ExtractionProblem.TOO_LARGE
     for kind in parsed.unshown:
-        if kind is HiddenContent.UNREAD_PARTS and parsed.problem in PASSING_PROBLEMS:
-            findings.append(UNCHECKED)
-        else:
-            findings.append(
-                Finding(Concern.OPAQUE if kind in _OPAQUE_KINDS else Concern.HIDDEN, kind.name, kind)
-            )
+        is_unchecked = kind is HiddenContent.UNCHECKED_PAGES or (
+            kind is HiddenContent.UNREAD_PARTS and is_cut_short
+        )
+        findings.append(replace(UNCHECKED, words=kind, kind=kind) if is_unchecked else _from_hidden(kind))
     return tuple(findings)
 
 
@@ -81,12 +83,16 @@ def findings_of_fields(content: ParsedContent) -> list[Finding]:
     # A title that pkn made of the text may end in the middle of a value.
     is_from_text = content.title.removesuffix("…") in (content.text or "")
     fields = ("" if is_from_text else content.title, content.url or "", *content.tags)
-    return list(map(_from_credential, credentials_in_document("\n".join(fields))))
+    return list(map(_from_credential, credentials_in_document("\n".join(fields)))) if any(fields) else []
 
 
 def findings_of_text(text: str, name: str = "") -> list[Finding]:
     """List the credentials in a typed text, or in one that was taken from the file `name`."""
     return [*whole_secret(_secret_text(text), text), *map(_from_credential, find_credentials(text, name))]
+
+
+def find_unrendered(text: str, syntax: str | None) -> list[Finding]:
+    return [_from_hidden(HiddenContent.UNRENDERED_TEXT)] if has_unrendered_words(text, syntax) else []
 
 
 def whole_secret(kind: str | None, content: str | bytes) -> list[Finding]:
@@ -121,3 +127,7 @@ def _secret_text(text: str) -> str | None:
 def _from_credential(credential: Credential) -> Finding:
     concern = Concern.CREDENTIAL if credential.is_certain else Concern.LABELLED
     return Finding(concern, credential.fingerprint, str(credential))
+
+
+def _from_hidden(kind: HiddenContent) -> Finding:
+    return Finding(Concern.OPAQUE if kind in _OPAQUE_KINDS else Concern.HIDDEN, kind.name, kind, kind)

@@ -25,6 +25,7 @@ from pknd.library.contents.findings import (
     Concern,
     Finding,
     distinct,
+    find_unrendered,
     findings_of_content,
     findings_of_file,
     findings_of_text,
@@ -68,7 +69,19 @@ def findings_of_version(
         content = add_media_metadata(content, reader)
     content, _ = strip_hidden_comments(replace(content, title=item.title, tags=item.tags, url=item.url))
     secret = find_secret_in_data(name, data) if name else None
-    return distinct([*whole_secret(secret, content.text or data), *findings_of_content(content)])
+    return distinct(
+        [
+            *whole_secret(secret, content.text or data),
+            *findings_of_content(content),
+            *find_unrendered(content.text or "", content.syntax),
+        ]
+    )
+
+
+def findings_of_comments(db: sqlite3.Connection, item: Cid) -> list[Finding]:
+    query = "SELECT id FROM record WHERE item = ? AND kind = 'comment' AND head AND shown"
+    comments = filter(None, [get_record(db, cid) for (cid,) in db.execute(query, (item,)).fetchall()])
+    return [found for comment in comments for found in findings_of_text(words_of_remark(comment.record.body))]
 
 
 def agreed_keys(

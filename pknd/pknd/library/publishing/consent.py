@@ -12,7 +12,7 @@ from contextvars import ContextVar
 from dataclasses import field
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 
@@ -21,7 +21,8 @@ class ConsentMissing(DomainError):
     """Refusal to share something unless the user agrees. The same request with `token` is that yes."""
 
     def __init__(self, message: str, token: str, step: Step = Step.SEND_ANYWAY) -> None:
-        super().__init__(ErrorCode.CONFIDENTIAL, message, NextStep(step, {"consent": token}))
+        advice = "take that out, or replace most of an example with xxxx" if step is Step.SEND_ANYWAY else ""
+        super().__init__(ErrorCode.CONFIDENTIAL, message, Notice(advice, NextStep(step, {"consent": token})))
         self.token = token
 
 

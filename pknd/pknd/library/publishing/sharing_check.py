@@ -14,6 +14,8 @@ from pknd.library.contents.findings import (
     Finding,
     consent_token,
     describe_findings,
+    distinct,
+    find_unrendered,
     findings_of_content,
     findings_of_fields,
     findings_of_text,
@@ -53,6 +55,9 @@ class SharingCheck:
         findings = (
             findings_of_fields(content) if draft.same_content_as else findings_of_content(content, path)
         )
+        if path is None and draft.link_base_path is not None:
+            # An edit that attaches pictures has turned its file into a text.
+            findings = distinct([*findings, *find_unrendered(content.text or "", content.syntax)])
         subject = _TEXT
         if path is not None:
             subject = f'"{content.name}"' if draft.is_attached or is_uploaded(path) else format_path(path)
@@ -77,8 +82,9 @@ class SharingCheck:
         self, findings: Sequence[Finding], item: Cid | None, earlier: Iterable[Cid] = ()
     ) -> list[Finding]:
         """Leave out the findings that an item's readers have already, in it or in the `earlier` records."""
+        findings = [finding for finding in findings if finding.concern is not Concern.OPAQUE]
         if not findings or not (item or earlier):
-            return list(findings)
+            return findings
         store = self._env.store
         agreed = store.read_blocking(lambda db: agreed_keys(db, store.files, self._reader, item, earlier))
         return [finding for finding in findings if finding.key not in agreed]
@@ -87,7 +93,7 @@ class SharingCheck:
         """Refuse findings that lack a yes. A script is refused only known forms, and warned of the rest."""
         consent = current_consent()
         findings = [finding for finding in findings if finding.concern is not Concern.OPAQUE]
-        token = consent_token(findings)
+        token = consent_token(findings, f"{subject} {audience}")
         if not findings or _is_free(audience) or token in consent.tokens:
             return
         words = describe_findings(findings)

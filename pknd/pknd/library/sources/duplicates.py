@@ -16,7 +16,6 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import capture_file, format_path
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import retraction_draft
 from pknd.library.publishing.preconditions import Precondition, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
@@ -88,17 +87,13 @@ class DuplicateItems:
         relink_source = partial(
             put_sources, sources=[replace(pair.source, item=pair.other.item_id, record=pair.other.id)]
         )
-        with unchecked():
-            await self._publisher.commit(
-                [
-                    retraction_draft(
-                        pair.local.audience,
-                        pair.source.item,
-                        *pair.preconditions,
-                        in_transaction=relink_source,
-                    )
-                ]
-            )
+        await self._publisher.commit(
+            [
+                retraction_draft(
+                    pair.local.audience, pair.source.item, *pair.preconditions, in_transaction=relink_source
+                )
+            ]
+        )
 
     def _find_candidates(self, db: sqlite3.Connection) -> Iterator[_DuplicatePair]:
         versions_by_key: dict[object, list[Record]] = defaultdict(list)

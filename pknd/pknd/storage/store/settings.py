@@ -195,6 +195,7 @@ FOLDER_ASKS = Setting("folder-asks:", BYTES)  # by followed folder, empty: new f
 FOLDER_READERS = Setting("folder-readers:", JSON)  # by a folder's hash: the chosen audience, and the time
 UNSHOWN_KNOWN = Setting("unshown-known:", BYTES)  # by a file's hash, empty: its unshown data was named
 SHARED_FINDINGS = Setting("shared-findings:", JSON)  # by item: what its file held when it was last shared
+FOLDER_WARNINGS = Setting("folder-warnings:", JSON)  # by a folder's hash: unseen warnings, by file
 ITEM_LIMIT = Setting("item-limit:", JSON)  # by item: the widest audience that its file allowed, and why
 MOVED_WITH_FOLDER = Setting("moved-with:", JSON)  # by item: the depth of the folder that gave it its readers
 OLD_RULES_UNTIL = Setting("old-rules-until:0.10", DIGITS)  # the time of the last record before the upgrade

@@ -31,7 +31,6 @@ from pknd.formats.http_client.client import FetchLimits, HttpClient
 from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import parse_web_address
 from pknd.library.links.companion_files import downloads_of, is_transcript
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import find_item
@@ -207,8 +206,7 @@ class EnclosureDownloader:
     async def _publish(self, plan: _DownloadPlan, parsed: ParsedContent, title: str, name: str) -> Record:
         parsed = replace(parsed, kind=ItemKind.FILE, title=title, name=name)
         draft = UnsignedVersion(parsed, PRIVATE, expires=plan.entry.expires)
-        with unchecked():
-            [signed_draft] = await self._publisher.publish([draft.with_fields(links=(plan.entry.item_id,))])
+        [signed_draft] = await self._publisher.publish([draft.with_fields(links=(plan.entry.item_id,))])
         return signed_draft.record
 
 

@@ -41,7 +41,9 @@ from pknd.formats.media.facts import COVERED_PICTURE_PREFIX
 from pknd.library.remarks.note_warnings import SENT_COPY_PREFIX
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
+from pknd.storage.store.settings import FOLDER_WARNINGS
 from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forget_stamps, known_stamps
+from pknd.storage.store.sources.kept_back import hash_path
 from pknd.storage.store.sources.source_files import Source, source_at
 from pknd.transfer.folders.attachments import find_waiting_attachments, is_note, may_be_attachment
 from pknd.transfer.folders.debouncing import ChangeDebouncer, FileState
@@ -125,7 +127,7 @@ class FolderFollower:
         """The files whose warning of a covered picture the user has not been shown yet."""
         self.unreported_notes: dict[str, Notice] = {}
         """Notices of credentials and of items that a new rule covers, which the user has not seen yet."""
-        self.unasked_warnings: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
+        self.unasked_warnings = FOLDER_WARNINGS.of(hash_path(folder.path))
         """Warnings of passwords and hidden content that went out, which the user has not seen yet."""
         self.changed_sent_paths: set[str] = set()
         """The changed files whose notes went with answers. A report names the copies that still exist."""
@@ -574,6 +576,7 @@ class FolderFollower:
                 error_by_path |= dict.fromkeys(files_with_erased_words(summary), _ERASED_WORDS_NOTICE)
                 error_by_path |= {file.path: file.note for file in list_held_changes(summary)}
                 self._record_file_notes(summary)
+                await self._store_unasked_warnings(summary)
                 await self.record_kept_back(
                     summary, {path: stamps[path] for path in paths if path not in postponed_paths}
                 )
@@ -638,6 +641,16 @@ class FolderFollower:
                     "it is empty now, and its published version stays as it was"
                 )
 
+    async def _store_unasked_warnings(self, summary: ImportSummary) -> None:
+        new = {file.path: file.note for file in summary.notes if NoticeCode.SHARED_UNASKED.matches(file.note)}
+
+        def add(db: sqlite3.Connection) -> None:
+            warnings = (self.unasked_warnings.get(db) or {}) | new
+            self.unasked_warnings.put(db, dict(list(warnings.items())[-_MAX_FILE_NOTES:]))
+
+        if new:
+            await self._env.store.write(add)
+
     def _record_file_notes(self, summary: ImportSummary) -> None:
         """Keep an import's messages about single files, for reports."""
         for file_note in summary.unconfirmed:
@@ -650,8 +663,6 @@ class FolderFollower:
             note = file_note.note
             if NoticeCode.CREDENTIAL_IN_CHANGE.matches(note):
                 continue  # It counts as a failure.
-            if NoticeCode.SHARED_UNASKED.matches(note):
-                self.unasked_warnings[file_note.path] = note
             if isinstance(note, Notice) and note.code in (NoticeCode.CREDENTIAL, NoticeCode.NEW_RULE):
                 self.unreported_notes[file_note.path] = note
             if file_note.note.startswith(COVERED_PICTURE_PREFIX):

@@ -210,8 +210,9 @@ class FollowedFolderService:
             if covered_paths := follower.unreported_picture_paths.intersection(follower.picture_warnings):
                 text = f"{min(covered_paths)} was shared, and shows a picture that a shape may have covered"
                 alerts.append(AlertKind.FOLDER_COVERED_PICTURE.fault(text))
-            if warnings := [": ".join(entry) for entry in follower.unasked_warnings.items()]:
-                alerts.append(AlertKind.FOLDER_UNASKED.note(summarise_names(warnings)))
+            if unasked := await self._env.store.read(follower.unasked_warnings.get):
+                warnings = [": ".join(entry) for entry in unasked.items()]
+                alerts.append(AlertKind.FOLDER_UNASKED.note(summarise_names(warnings, 3)))
             notes = [
                 (file.path, file.error)
                 for file in follower.failed_files
@@ -389,15 +390,15 @@ class FollowedFolderService:
             gone_items = {file.path: parse_cid(file.id) for file in gone}
             return sent_copy_notes(db, people, changed_items | gone_items)
 
+        unasked = await self._env.store.read(follower.unasked_warnings.get) or {}
         paths_and_notes = (
             *follower.picture_warnings.items(),
-            *(
-                dict(follower.file_notes) | dict(follower.unasked_warnings) | follower.unreported_notes
-            ).items(),
+            *(dict(follower.file_notes) | unasked | follower.unreported_notes).items(),
         )
         notes = [FileNote(path, note) for path, note in paths_and_notes]
         follower.unreported_picture_paths.clear()
-        follower.unasked_warnings.clear()
+        if unasked:
+            await self._env.store.write(follower.unasked_warnings.remove)
         await self._mark_notes_reported(follower)
         notes = [*await self._env.store.read(name_sent_copies), *notes]
         file_count, summary = await self._env.store.read(read)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import deque
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -21,6 +21,7 @@ from pknd.formats.capture.files.media_types import OCTET_STREAM
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.unreadable import find_read_error, unreadable_error
 from pknd.formats.capture.notes.drawings import is_canvas, shown_files
+from pknd.formats.capture.notes.titles import is_generic_title
 from pknd.formats.capture.notes.unsaved_fields import dropped_property_notices
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.fingerprints import FingerprintIndex
@@ -91,7 +92,7 @@ class FileScanner:
         self._retracted: FingerprintIndex[bool] | None = None
         if not request.again and was_any_retracted(db):
             self._retracted = FingerprintIndex((text, True) for text in retracted_fingerprints(db))
-        self._withdrawn: Container[tuple[str | None, str]] = ()
+        self._withdrawn: Collection[tuple[str | None, str]] = ()
         """The (file name, title) of each item that an upload must not give back to its earlier readers."""
         if request.audience and request.audience != PRIVATE and scan.is_upload:
             self._withdrawn = withdrawn_items_outside(db, request.audience)
@@ -269,9 +270,11 @@ class FileScanner:
         parsed = read.parsed
         if scanned.export_match:
             return RETRACTED if scanned.source is None else None
-        if (parsed.name, parsed.title) in self._withdrawn and (
-            is_uploaded(read.file.path) or read.path in self._scan.team_files.by_path
-        ):
+        is_namesake = (parsed.name, parsed.title) in self._withdrawn
+        if self._withdrawn and is_generic_title(parsed.title):
+            # Its item may have its folder's name.
+            is_namesake = any(name == parsed.name for name, _ in self._withdrawn)
+        if is_namesake and (is_uploaded(read.file.path) or read.path in self._scan.team_files.by_path):
             return _WITHDRAWN
         if scanned.source is not None or self._retracted is None:
             return None

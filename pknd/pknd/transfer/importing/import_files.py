@@ -105,6 +105,7 @@ class Importer:
             self._make_job(request, ConvertedExports(), None),
             unmoved_paths=unmoved_paths,
             is_script_move=not current_consent().can_ask,
+            allows_secrets=current_consent().covers_all,
         )
         try:
             async with aclosing(self._plan(job, None)) as planning:

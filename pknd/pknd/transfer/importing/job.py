@@ -41,6 +41,8 @@ class ImportJob:
     """Set when a folder is to get more readers: the files whose items keep their readers in any case."""
     is_script_move: bool = False
     """Whether a script gives a folder more readers. The less certain findings do not stop it."""
+    allows_secrets: bool = False
+    """Whether the user gives a folder more readers whatever its files hold."""
     has_own_default: bool = False
     """Whether the user has set `default_audience`."""
 

@@ -117,7 +117,9 @@ def combine(
             case NoNewReaders() if not (is_attachment and limit.spares_attachments):
                 rules = replace(rules, unshown_reason=limit.reason)
             case ShownBy():
-                rules = replace(rules, embedding_audiences=limit.audiences)
+                rules = replace(
+                    rules, embedding_audiences=limit.audiences.union(rules.embedding_audiences or ())
+                )
     return Verdict(rules, old_audience, skip, wait, notice)
 
 

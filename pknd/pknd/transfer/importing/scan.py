@@ -23,7 +23,7 @@ from pknd.formats.capture.files.unreadable import unreadable_error
 from pknd.formats.capture.notes.drawings import is_canvas
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.hidden_content import Aside
-from pknd.library.contents.findings import Concern, Finding, findings_of_file
+from pknd.library.contents.findings import Concern, Finding, distinct, findings_of_fields, findings_of_file
 from pknd.library.links.file_names import FileNameIndex
 from pknd.library.links.targets import (
     outermost_folders,
@@ -227,7 +227,7 @@ class ImportScan:
 
     def list_findings(self, path: Path, parsed: ParsedContent, *, is_exported: bool) -> tuple[Finding, ...]:
         """List the findings that count for a file. `is_exported` means that pkn has exported it."""
-        findings = findings_of_file(parsed)
+        findings = tuple(distinct([*findings_of_file(parsed), *findings_of_fields(parsed)]))
         if not findings:
             return ()
         if path in self.converted.conversions.attachment_paths:

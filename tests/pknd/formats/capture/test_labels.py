@@ -12,6 +12,8 @@ from tests.support.secrets import TOKEN, WIFI, letters
 VALUE = "Quince4Jelly"
 LABELLED = [
     WIFI,
+    f"PrivateKey = /{letters(42)}=",
+    "Password: kT9(x2!mQ",
     "- **Password:** sunflower\r\n",
     f"The password for the router is {VALUE}.",
     f"WLAN-Passwort: {VALUE}",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ from tests.support.folders import imported, items, write
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join
 from tests.support.office import open_office
+from tests.support.secrets import TOKEN
 from tests.support.settling import settle
 
 pytestmark = pytest.mark.slow
@@ -18,7 +20,11 @@ CHOIR = {"Meetings/may.md": "# May\n", "Meetings/README.md": "We meet monthly.\n
 
 
 async def places(person: Inside) -> dict[str, list[str | None]]:
-    return {title: [item.folder for item in found] for title, found in (await items(person)).items()}
+    show = partial(person.daemon.library.items.show, fetch=False, timeout_s=0)
+    return {
+        title: [(await show(item.item)).folder for item in found]
+        for title, found in (await items(person)).items()
+    }
 
 
 async def test_each_new_folder_gets_its_own_place_and_keeps_it(tmp_path: Path) -> None:
@@ -73,9 +79,17 @@ async def test_a_file_with_more_readers_than_its_folder_lies_at_the_top(tmp_path
 async def test_a_colleagues_import_keeps_its_place(tmp_path: Path, own_place: bool) -> None:
     async with open_office(tmp_path) as office:
         anna, bruno, *_ = office.people
-        files = CHOIR | {"wifi.md": "# Wifi\n\nPassword: Quince4Jelly\n"}
+        files = CHOIR | {
+            "wifi.md": f"# Wifi\n\nPassword: Quince4Jelly\n\n{TOKEN} ![](a.png)\n",
+            "a.png": b"\x89PNG\r\n\x1a\n" + bytes(99),
+        }
         await imported(
-            anna, write(tmp_path / "choir", files), audience="aero", pages=True, own_place=own_place
+            anna,
+            write(tmp_path / "choir", files),
+            audience="aero",
+            pages=True,
+            own_place=own_place,
+            everything=True,
         )
         await settle()
         before = await places(bruno)

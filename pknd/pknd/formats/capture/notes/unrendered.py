@@ -10,7 +10,7 @@ import re
 from collections import Counter
 
 from pkn_protocol.patterns import lazy_pattern
-from pknd.formats.capture.syntax.code import without_code
+from pknd.formats.capture.syntax.code import blank_stretches, find_code, without_code
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.formats.capture.syntax.html import find_hidden_in_html
 from pknd.formats.capture.syntax.org import ORG, has_unselected_subtrees
@@ -27,8 +27,8 @@ _BRACKETED = lazy_pattern(r"\[([^\[\]]{1,999}+)\]")
 _GENERATED = lazy_pattern(r"(?i)auto-?generated|markdownlint|prettier-|SPDX-")
 _TABLE = lazy_pattern(r"^(?=[^\n]*\|)([ |:]*+-[ |:-]*+)\n((?>[^\n|]*+\|[^\n]*+\n?)++)", re.MULTILINE)
 _NO_SEPARATOR = lazy_pattern(r"\\\||\[\[[^\[\]\n]*+\]\]")
-_HIDING_MARKUP = lazy_pattern(r"<(?:script|template|style|\?)|<[a-z][^<>]{0,300}?(?:hidden|display: ?none)")
-_DROPPED_ELEMENT = lazy_pattern(r"<(?:script>|style>|\?)([^<>{}=]*+)(?:</|>)")
+_HIDING_MARKUP = lazy_pattern(r"<(?:script|template|style)|<[a-z][^<>]{0,300}?(?:hidden|display: ?none)")
+_DROPPED_ELEMENT = lazy_pattern(r"<(?:script|style)>([^<>{}=]*+)</")
 _ORG_KEYWORD = lazy_pattern(r"^[ \t]*+#\+(\w[\w-]*+):([^\n]*+)", re.MULTILINE)
 _ORG_SETTING = lazy_pattern(
     r"(?i)(?:sub)?title|author|description|caption|include|date|\w*tags|\w*todo|startup|options|property"
@@ -41,10 +41,17 @@ def has_unrendered_words(text: str, syntax: str | None) -> bool:
     """Tell whether a note has such words outside its hidden comments, which no reader gets."""
     if syntax == ORG:
         return _has_unrendered_org(without_comments(text, ORG))
-    if syntax != MARKDOWN or not ("]:" in text or "|" in text or _HIDING_MARKUP.search(text)):
+    if syntax != MARKDOWN:
         return False
-    prose = without_code(without_comments(text.replace("\r\n", "\n"), MARKDOWN))
-    return _has_unused_definition(prose) or _has_excess_cell(prose) or _has_hidden_html(prose)
+    text = text.replace("\r\n", "\n")
+    # Finding the code takes longer than this first look.
+    if not ("]:" in text or _has_excess_cell(text) or _HIDING_MARKUP.search(text)):
+        return False
+    text = without_comments(text, MARKDOWN)
+    prose = without_code(text)
+    if _has_unused_definition(prose) or _has_excess_cell(prose):
+        return True
+    return _has_hidden_html(blank_stretches(text, find_code(text)))
 
 
 def _has_unused_definition(prose: str) -> bool:

@@ -62,7 +62,7 @@ def find_hidden_in_text(text: str, name: str) -> tuple[HiddenContent, ...]:
         return (HiddenContent.SOURCE_COMMENTS,) if any(_remarks(pattern.finditer(text))) else ()
     if suffix in (".csv", ".tsv", ".svg") or (syntax != "data" and suffix):
         return ()
-    is_dump = suffix == ".sql" and _SQL_ROWS.search(text)
+    is_dump = suffix == ".sql" and _SQL_ROWS.search(text) is not None
     if suffix in (".yaml", ".yml"):
         is_dump = _is_generated_yaml(text)
     if suffix in _DATA_SUFFIXES or is_dump or _DATA_START.match(text):

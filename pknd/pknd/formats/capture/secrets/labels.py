@@ -28,7 +28,7 @@ _MARKERS = (
 _PASSWORD_LABEL = (
     r"pass(?:word|wort|wd|phrase|code)|(?<![a-z])pwd?|(?<=_)pass|kennwort|mot de passe|contraseña|senha"  # noqa: S105
     r"|wachtwoord|hasło|lösenord|пароль|密[码碼]|パスワード|비밀번호"
-    r"|(?<![a-z])psk|(?:wi-?fi|wlan|wpa2?)[ _-]key"
+    r"|(?<![a-z!:-])psk|(?:wi-?fi|wlan|wpa2?)[ _-]key"
 )
 _KEY_LABEL = (
     r"(?:api|private|secret|access|encryption|pre-?shared|signing|master|auth|app|recovery)[ _-]?key"
@@ -36,7 +36,7 @@ _KEY_LABEL = (
 )
 _LABEL = rf"(?:(?P<password>{_PASSWORD_LABEL})|{_KEY_LABEL})"
 _ASSIGNMENT = lazy_pattern(
-    _LABEL + r"""(?: (?:for|of|für) [\w .'-]{1,30}+| \([^()]{1,30}+\))?[\\"'*_`\]]{0,3}+"""
+    _LABEL + r"""(?: (?:for|of|für) [\w .'-]{1,30}?| \([^()]{1,30}+\))?[\\"'*_`\]]{0,3}+"""
     r"(?P<sign>[ \t\xa0]{0,20}+(?:=>|:=|::(?= )|[=:：])| (?:is|ist|lautet):?(?= ))"
     r"(?:\*\*|__)?[ \t\xa0]{0,20}+"
     r"""(?:\\?(?P<quote>["'`])(?P<quoted>[^"'`]{1,500}?)\\?(?P=quote)|(?P<bare>[^\s"'`;,]{1,500}+))""",
@@ -52,17 +52,18 @@ _NO_SECRET_BEFORE = lazy_pattern(
 )
 _PLACEHOLDER = lazy_pattern(
     r"p[a@][s$]{2}(?:w|phrase)|pwd|s[e3]cr[e3]t|token|example|sample|dummy|fake|your|placeholder|redacted"
-    r"|change.?(?:me|it|this)|replace|x{3}|\*{3}|\.\.\.|…|•|12345|abcd|a1b2c3|qwert|(.)\1{5}"
+    r"|change.?(?:me|it|this)|replace|x{3}|\*{3}|\.\.\.|…|•|12345|abcd|abc123|pass.word|a1b2c3|qwert|(.)\1{5}"
     r"|^(?:my|test|some|new|old|enter|insert)[_-]|[_-](?:here|key|pass|name|id)$|^(?:my|test|db|user)pass"
     # Variables, templates, paths, addresses and calls
-    r"|^[<{\[(/\\~=:|>-]|^\./|^\$(?:[{(]|\w+\$|(?-i:[A-Z_\d]+|[A-Za-z_:.]+)$)|^%.*[%s]$|^[!@&][a-z_]+$"
-    r"|\{\{|[$#]\{|://|^arn:|^[a-z_][\w.:]*+[(\[<]|^[a-z_]++(?:\.[a-z_]\w*+)+$",
+    r"|^[<{\[(\\~=:|>]|^--|^/(?![a-z\d+/]{20,}=)"
+    r"|^\./|^\$(?:[{(]|\w+\$|(?-i:[A-Z_\d]+|[A-Za-z_:.]+)$)|^%.*[%s]$|^[!@&][a-z_]+$"
+    r"|\{\{|[$#]\{|://|^arn:|^(?-i:[a-z_][a-z\d_.:]*+|[A-Za-z_.:]++)[(\[<]|^[a-z_]++(?:\.[a-z_]\w*+)+$",
     re.IGNORECASE,
 )
 _ORDINARY_VALUES = frozenset(
     """admin administrator root toor guest user username test testing demo default pass postgres mysql redis
     oracle tiger raspberry ubuntu vagrant alpine cisco ubnt minioadmin elastic grafana neo4j hunter letmein
-    foobar public private anonymous welcome true false null none empty blank unset unknown required optional
+    foobar insecure public private anonymous welcome true false null none empty blank unset unknown required optional
     enabled disabled string text varchar boolean bool integer number object value bytes same above below
     hidden encrypted hashed changed unchanged forgotten reset expired incorrect invalid wrong correct todo
     never always prompt done type description write read keins keines leer unbekannt""".split()  # noqa: SIM905
@@ -133,7 +134,9 @@ def _in_line(line: str) -> Iterator[tuple[str, str]]:
         value = match["quoted"] or _trim(match["bare"])
         if not match["password"]:
             is_cursor = _NO_SECRET_BEFORE.search(line, max(match.start() - 15, 0), match.start("sign"))
-            if _is_key(value) and not is_cursor:
+            # Links from newsletters and image hosts have such a parameter.
+            is_in_link = line[max(match.start() - 1, 0) : match.start("sign")] == "&token"
+            if _is_key(value) and not (is_cursor or is_in_link):
                 yield _KEY, value
         elif _is_real(value) and (_is_mixed(value) or _is_literal(match, value)):
             yield _PASSWORD, value
@@ -188,6 +191,8 @@ def _in_table(lines: Sequence[str], start: int) -> tuple[list[LabelledSecret], i
     if not labels or any(len(cell.split()) > _MAX_HEADER_WORDS for cell in header):
         return [], start
     first, *others = filter(None, header)
+    if not others:
+        return [], start
     if len(others) == 1 and _COLUMN.fullmatch(first) and _is_mixed(others[0]) and _is_real(others[0]):
         return [LabelledSecret(start + 1, _PASSWORD, others[0])], start
     # In the first column, the label may be one of a list of settings.
@@ -195,7 +200,10 @@ def _in_table(lines: Sequence[str], start: int) -> tuple[list[LabelledSecret], i
     secrets = []
     end = start + 1
     while end < len(lines) and (separator in lines[end] or not lines[end].strip()):
-        for column, value in enumerate(_split_row(lines[end], separator)):
+        row = _split_row(lines[end], separator)
+        if not lines[end - 1].strip() and any(map(_COLUMN.fullmatch, row)):
+            break  # The next table begins.
+        for column, value in enumerate(row):
             if column not in labels or " " in value or not _is_real(value):
                 continue
             if not labels[column]["password"]:

@@ -8,14 +8,15 @@ from __future__ import annotations
 import ctypes
 import re
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
-from typing import Any
+from typing import Any, TypeVar
 
 from pypdfium2 import PdfMatrix, PdfPage, PdfTextPage, raw  # type: ignore[import-untyped]
 
 from pknd.formats.hidden_content import HiddenContent
 
+_T = TypeVar("_T")
 _Box = tuple[float, float, float, float]
 """Left, bottom, right and top, in points."""
 
@@ -61,13 +62,21 @@ class HiddenTextFinder:
             self._hidden.add(HiddenContent.OFF_PAGE_TEXT)
         if HiddenContent.COVERED_TEXT in self._hidden:
             return
-        if self._seconds_left <= 0:
-            self._hidden.add(HiddenContent.UNREAD_PARTS)
-            return
-        began_at = time.process_time()
-        if _has_covered_word(page, text):
-            self._hidden.add(HiddenContent.COVERED_TEXT)
-        self._seconds_left -= time.process_time() - began_at
+        deadline = time.process_time() + self._seconds_left
+        try:
+            if _has_covered_word(page, text, deadline):
+                self._hidden.add(HiddenContent.COVERED_TEXT)
+        except TimeoutError:
+            self._hidden.add(HiddenContent.UNCHECKED_PAGES)
+        self._seconds_left = deadline - time.process_time()
+
+
+def _until(deadline: float, values: Iterable[_T]) -> Iterator[_T]:
+    """Pass values on, and raise TimeoutError at a CPU time. One page may have a million shapes."""
+    for index, value in enumerate(values):
+        if index % 100 == 0 and time.process_time() > deadline:
+            raise TimeoutError
+        yield value
 
 
 def _has_word(text: PdfTextPage, box: _Box) -> bool:
@@ -83,16 +92,16 @@ def _boxes_around(page: PdfPage) -> Iterator[_Box]:
     yield -far, top + _EDGE_POINTS, far, far
 
 
-def _has_covered_word(page: PdfPage, text: PdfTextPage) -> bool:
+def _has_covered_word(page: PdfPage, text: PdfTextPage, deadline: float) -> bool:
     annotations = list(_list_annotations(page))
     # A redaction that was marked, and never applied.
     if any(subtype == raw.FPDF_ANNOT_REDACT and _has_word(text, box) for subtype, box in annotations):
         return True
     objects = (raw.FPDFPage_GetObject(page.raw, index) for index in range(raw.FPDFPage_CountObjects(page)))
     boxes = [box for subtype, box in annotations if subtype in _COVERING_ANNOTATIONS]
-    boxes += _dark_shapes(objects, PdfMatrix())
-    boxes = [box for box in boxes if _has_word(text, box)]
-    return bool(boxes) and _renders_word_black(page, text, boxes)
+    boxes += _dark_shapes(objects, PdfMatrix(), deadline)
+    boxes = [box for box in _until(deadline, boxes) if _has_word(text, box)]
+    return bool(boxes) and _renders_word_black(page, text, boxes, deadline)
 
 
 def _list_annotations(page: PdfPage) -> Iterator[tuple[int, _Box]]:
@@ -107,16 +116,18 @@ def _list_annotations(page: PdfPage) -> Iterator[tuple[int, _Box]]:
             yield subtype, (left, bottom, right, top)
 
 
-def _dark_shapes(objects: Iterator[Any], matrix: PdfMatrix, depth: int = 0) -> Iterator[_Box]:
+def _dark_shapes(
+    objects: Iterator[Any], matrix: PdfMatrix, deadline: float, depth: int = 0
+) -> Iterator[_Box]:
     """Yield the places of the shapes and small pictures that may be black boxes."""
-    for shape in objects:
+    for shape in _until(deadline, objects):
         kind = raw.FPDFPageObj_GetType(shape)
         if kind == raw.FPDF_PAGEOBJ_FORM and depth < _MAX_FORM_DEPTH:
             inner = raw.FS_MATRIX()
             raw.FPDFPageObj_GetMatrix(shape, inner)
             indexes = range(raw.FPDFFormObj_CountObjects(shape))
             parts = (raw.FPDFFormObj_GetObject(shape, index) for index in indexes)
-            yield from _dark_shapes(parts, PdfMatrix.from_raw(inner).multiply(matrix), depth + 1)
+            yield from _dark_shapes(parts, PdfMatrix.from_raw(inner).multiply(matrix), deadline, depth + 1)
         elif (kind == raw.FPDF_PAGEOBJ_PATH and _is_dark(shape)) or (
             kind == raw.FPDF_PAGEOBJ_IMAGE and _is_small(shape)
         ):
@@ -148,7 +159,7 @@ def _read(getter: Any, shape: Any, number_type: Any, count: int) -> list[float]:
     return [number.value for number in numbers]
 
 
-def _renders_word_black(page: PdfPage, text: PdfTextPage, boxes: Sequence[_Box]) -> bool:
+def _renders_word_black(page: PdfPage, text: PdfTextPage, boxes: Sequence[_Box], deadline: float) -> bool:
     scale = _RENDERED_PIXELS / max(*page.get_size(), 1)
     with closing(page.render(scale, grayscale=True, may_draw_forms=False)) as bitmap:
         pixels = bytes(bitmap.buffer)
@@ -164,7 +175,7 @@ def _renders_word_black(page: PdfPage, text: PdfTextPage, boxes: Sequence[_Box])
             return max(levels) <= min(_MAX_DARK_LEVEL, min(levels) + _MAX_FLAT_CONTRAST)
 
         run_length = 0
-        for index in range(text.count_chars()):
+        for index in _until(deadline, range(text.count_chars())):
             if not chr(min(raw.FPDFText_GetUnicode(text, index), 0x10FFFF)).isalnum():
                 continue
             letter = text.get_charbox(index)

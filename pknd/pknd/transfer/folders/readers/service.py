@@ -256,7 +256,8 @@ class FolderReaders:
             except DomainError as error:
                 if error.code == ErrorCode.NO_ROOM:
                     raise
-                failed[item.id] = _unmoved(item, error.message)
+                reason = error.line() if error.code == ErrorCode.CONFIDENTIAL else error.message
+                failed[item.id] = _unmoved(item, reason)
         await store.erase_traces()
         yield failed
 

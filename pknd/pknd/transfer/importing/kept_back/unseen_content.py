@@ -25,12 +25,12 @@ from pknd.transfer.importing.job import ImportJob
 from pknd.transfer.importing.limits import AtMost, Cause, Limit, NoNewReaders, Wait, keep_as_shared
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
 
-_WAITS_WITH_FILE = "only a file that waits for your yes shows it"
+WAITS_WITH_FILE = Wait(Cause.NOTES, "only a file that waits for your yes shows it")
 
 
 def is_unextracted(finding: Finding) -> bool:
     """Tell whether a finding is about content that pkn neither shows nor searches."""
-    return not finding.is_secret and finding.words not in SEARCHED_KINDS
+    return not finding.is_secret and finding.kind not in SEARCHED_KINDS
 
 
 class ContentCheck:
@@ -51,12 +51,9 @@ class ContentCheck:
 
     def list_allowed_credentials(self) -> list[int]:
         """List the files that the user wants to share with their keys and tokens."""
+        allows_all = self._job.request.everything or self._job.allows_secrets
         numbers = (scanned.number for scanned in self._files)
-        return [
-            number
-            for number in numbers
-            if self._job.request.everything or self._scan.path(number) in self._forced
-        ]
+        return [number for number in numbers if allows_all or self._scan.path(number) in self._forced]
 
     def list_consents(self) -> list[int]:
         """List the files whose other findings the user has agreed to, or that a script shares unasked."""
@@ -76,8 +73,10 @@ class ContentCheck:
     def hold_changes(self, db: sqlite3.Connection, numbers: Iterable[int]) -> Iterator[tuple[int, Limit]]:
         """Check the files that have only now found their items."""
         for number in numbers:
-            if limit := self._hold_change(db, self._scan.files[number]):
-                yield number, limit
+            scanned = self._scan.files[number]
+            for limit in (self._limit_credentials(db, scanned), self._hold_change(db, scanned)):
+                if isinstance(limit, Wait):
+                    yield number, limit
 
     def hold_new_files(self) -> Iterator[tuple[int, Limit]]:
         """Let the new files of a followed folder wait for a yes. Call this after links are resolved."""
@@ -104,7 +103,7 @@ class ContentCheck:
                 pictures.difference_update(scanned.links, scanned.shown)
         for number, scanned in files.items():
             if number in pictures and scanned.source is None and scan.verdict(number).shown_by == {PRIVATE}:
-                yield number, Wait(Cause.NOTES, _WAITS_WITH_FILE)
+                yield number, WAITS_WITH_FILE
                 if unshown := self._select_unshown(scanned.findings, is_attachment=True):
                     yield number, Wait(Cause.UNSHOWN, _explain(unshown))
 
@@ -198,7 +197,7 @@ class ContentCheck:
 
     def _lacks_consent(self, scanned: ScannedFile) -> bool:
         request = self._job.request
-        if self._is_agreed(scanned):
+        if self._job.allows_secrets or self._is_agreed(scanned):
             return False
         return request.unshown is not None or (self._may_wait(scanned) and not request.everything)
 

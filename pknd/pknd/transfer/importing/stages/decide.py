@@ -17,6 +17,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.files.reading import format_path
 from pknd.library.sources.erased_words import ERASED_NOTICE
 from pknd.library.sources.planning import AudienceRules, FilePlan, plan_as_page, plan_file
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.source_files import (
     SourceFile,
@@ -27,7 +28,7 @@ from pknd.transfer.importing.kept_back.newly_private import find_unnamed_items
 from pknd.transfer.importing.kept_back.unseen_content import (
     ContentCheck,
 )
-from pknd.transfer.importing.limits import Cause
+from pknd.transfer.importing.limits import Cause, ShownBy
 from pknd.transfer.importing.matching.item_matching import keep_current_folders, match_existing_items
 from pknd.transfer.importing.reporting.left_behind import (
     find_replaced_versions,
@@ -108,6 +109,7 @@ def decide(job: ImportJob, read: ReadFiles, matched: MatchedFiles) -> ImportPlan
     """Decide on all files. Blocking.
 
     The notes come first, because they limit the readers of their attachments.
+    So a check may read the verdicts that the checks before it have led to, but changes none of their limits.
     """
     store = job.env.store
     scan = read.scan
@@ -151,20 +153,18 @@ class _Planner:
         self._matched = matched
         self._decisions: dict[int, FileDecision] = {}
         self._old_paths = set(matched.moves.values())
-        self._seeking = set(filter(self._may_have_shared_item, scan.files))
-        """The new files that lack a yes, and look for their items among the readers that a yes would give."""
+        self._seeking = self._find_seeking_files()
 
     def plan(self, doubted: Sequence[SourceFile], content_check: ContentCheck) -> ImportPlan:
         db = self._db
         job = self._job
         scan = self._scan
         for number in scan.files:
-            self._decisions[number] = self._decide_file(number, self._assumed_consents(number))
+            self._decisions[number] = self._decide_file(number, self._seeking.get(number, ()))
         # A file finds its item by the folder that it would get as a new one.
         folder_plan = self._plan_folders()
         continued, unconfirmed = self._continue_existing_items(folder_plan)
-        # A file that its readers already have needs a yes only for what is new in it.
-        scan.add_limits(content_check.hold_changes(db, continued))
+        self._recheck_matched_files(content_check)
         for number in self._seeking:
             if self._decisions[number].action is Action.PUBLISH:
                 self._decisions[number] = self._decide_file(number)
@@ -199,15 +199,56 @@ class _Planner:
             },
         )
 
-    def _may_have_shared_item(self, number: int) -> bool:
-        scan = self._scan
-        verdict = scan.verdict(number)
-        if not verdict.rules.unshown_reason or verdict.wait or scan.files[number].source is not None:
-            return False
-        return scan.is_upload or name_in(scan.verdict(number, assuming=[Cause.UNSHOWN]).audience) is not None
+    def _find_seeking_files(self) -> dict[int, Collection[Cause]]:
+        """Find the new files that lack a yes, and their attachments, each with the checks that hold it.
 
-    def _assumed_consents(self, number: int) -> Collection[Cause]:
-        return (Cause.UNSHOWN,) if number in self._seeking else ()
+        They look for their items among the readers that a yes would give, who may have them already.
+        """
+        scan = self._scan
+        content_causes = (Cause.CREDENTIAL, Cause.UNSHOWN)
+
+        def may_have_item(number: int, causes: Collection[Cause]) -> bool:
+            verdict = scan.verdict(number)
+            audience = scan.verdict(number, assuming=causes).audience
+            is_held = scan.files[number].source is None and not verdict.wait and audience != verdict.audience
+            return is_held and (scan.is_upload or name_in(audience) is not None)
+
+        held = [
+            file
+            for file in scan.files.values()
+            if file.findings and may_have_item(file.number, content_causes)
+        ]
+        seeking: dict[int, Collection[Cause]] = {file.number: content_causes for file in held}
+        for target in {target for file in held for target in self._attachments_of(file)}:
+            if may_have_item(target, (*content_causes, Cause.NOTES)):
+                seeking[target] = (*content_causes, Cause.NOTES)
+        return seeking
+
+    def _attachments_of(self, file: ScannedFile) -> list[int]:
+        targets = (target for target in (*file.links, *file.shown) if isinstance(target, int))
+        return [
+            target for target in targets if target in self._scan.files and self._scan.verdict(target).shown_by
+        ]
+
+    def _recheck_matched_files(self, content_check: ContentCheck) -> None:
+        """Let a file that has found its item need a yes only for what is new in it."""
+        scan = self._scan
+        files = [scan.files[number] for number in self._seeking if scan.files[number].source is not None]
+        scan.add_limits(content_check.hold_changes(self._db, (file.number for file in files)))
+        for file in files:
+            if scan.verdict(file.number).wait is None:
+                scan.add_consents(Cause.CREDENTIAL, [file.number])
+                shown_by = ShownBy(frozenset({file.old_audience or PRIVATE}))
+                scan.add_limits(
+                    (target, shown_by) for target in self._attachments_of(file) if target in self._seeking
+                )
+        for file in files:
+            if scan.verdict(file.number).shown_by != {PRIVATE}:
+                continue
+            if file.is_changed:
+                scan.add_limits([(file.number, WAITS_WITH_FILE)])
+            else:
+                scan.add_consents(Cause.NOTES, [file.number])
 
     def _decide_file(self, number: int, assuming: Collection[Cause] = ()) -> FileDecision:
         """Decide what happens to a file. The first rule that applies wins."""
@@ -295,7 +336,7 @@ class _Planner:
             blocked[number] = decisions[number].note
         continued = {}
         for number, note in matches.matched.items():
-            decisions[number] = self._decide_file(number, self._assumed_consents(number))
+            decisions[number] = self._decide_file(number, self._seeking.get(number, ()))
             if (plan := decisions[number].plan) is None:
                 blocked[number] = note
             elif plan.current_id is not None:

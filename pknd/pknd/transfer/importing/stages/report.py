@@ -19,7 +19,7 @@ from pkn_protocol.control.work import (
 from pkn_protocol.records.ids import parse_cid
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
-from pknd.formats.hidden_content import HiddenContent, hidden_content_warning
+from pknd.formats.hidden_content import hidden_content_warning
 from pknd.library.sources.erased_words import ERASED_NOTICE
 from pknd.library.sources.planning import FilePlan
 from pknd.social.trust.audiences import audience_label
@@ -209,9 +209,7 @@ def _with_one_unshown_warning(
     single_warnings = {
         (
             scanned.file.path.name,
-            hidden_content_warning(
-                [HiddenContent(found.words) for found in scanned.findings if not found.is_secret]
-            ),
+            hidden_content_warning([found.kind for found in scanned.findings if found.kind]),
         )
         for scanned in scan.files.values()
         if scanned.findings

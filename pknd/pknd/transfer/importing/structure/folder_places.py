@@ -17,6 +17,7 @@ from pknd.storage.store.records.items.places import folder_key, path_of_folder_k
 from pknd.storage.store.sources.source_files import sources_of
 
 _MAX_GUESSED_PLACES = 3
+_MAX_BOILERPLATE_FILES = 10
 _MIN_NAMESAKES = 3
 """Two unrelated folders may have fewer equal paths than this, such as a README and a licence."""
 
@@ -52,9 +53,12 @@ class TreePlaces:
         self._tree = audience if self.is_team else me
 
     def has_items(self, path: str) -> bool:
+        return self._count_items(path, 1) > 0
+
+    def _count_items(self, path: str, limit: int) -> int:
         key = folder_key(path)
         query = f"SELECT 1 FROM item_state WHERE {self._tree_sql} AND folder >= ? AND folder < ? AND live"  # noqa: S608
-        return self._db.execute(query, (self._tree, key, key[:-1] + "0")).fetchone() is not None
+        return len(self._db.execute(f"{query} LIMIT ?", (self._tree, key, key[:-1] + "0", limit)).fetchall())
 
     def find_free(self, name: str, taken: Container[str]) -> str:
         """Return a new folder with this name, numbered if the tree or `taken` has the name already."""
@@ -69,7 +73,8 @@ class TreePlaces:
         With `anywhere`, other folders count too.
         """
         own_place = named_place(name)
-        for place in dict.fromkeys((own_place, TOP, *(self._guess_places(files) if anywhere else ()))):
+        guesses = self._guess_places(files) if anywhere else []
+        for place in dict.fromkeys([own_place, TOP, *guesses]):
             min_count = 1 if place == own_place or (place == TOP and self.is_team) else _MIN_NAMESAKES
             if self._has_files_at(place, files, min_count):
                 return place
@@ -95,13 +100,15 @@ class TreePlaces:
             index: (typed_path("/".join((place, *file.subfolders))), file.name)
             for index, file in enumerate(files)
         }
-        # In another place, the file of an erased page would not be recognised.
-        if self.is_team and find_ended_files(db, self._audience, paths):
-            return True
         matches = {}
         for audience in (self._audience,) if self.is_team else AUDIENCES:
             matches.update(match_files(db, audience, paths))
-        if len(matches) < min_count or 2 * len(matches) < len(files):
+        known = len(matches.keys() | (find_ended_files(db, self._audience, paths) if self.is_team else set()))
+        # The folder may have grown since.
+        fills_place = known > 1 and self._count_items(place, 2 * known + 1) <= 2 * known
+        if known < min_count or not (
+            2 * known >= len(files) or fills_place or known > _MAX_BOILERPLATE_FILES
+        ):
             return False
         # Another folder of this computer is the same only if it is a copy.
         are_equal = [
