@@ -33,12 +33,12 @@ OTHER_ROUTES = {
         work.IMPORT folders.FOLLOW folders.SHARE_KEPT readers.FOLDER_READERS""",
     "They need a relayed answer, as in the last test.": "enclosures.INTRODUCE questions.KEEP",
     "They give peers no content.": """
-        enclosures.PREVIEW_ENCLOSURE folders.UNFOLLOW work.RETRACT feeds.ADD_FEED collections.MOVE""",
+        enclosures.PREVIEW_ENCLOSURE folders.UNFOLLOW work.RETRACT_ALL feeds.ADD_FEED collections.MOVE""",
 }
 
 
 async def call(person: Inside, name: str, *refs: str, consent: str = "", **body: Any) -> dict[str, Any]:
-    route = all_routes()[name]
+    route: Any = all_routes()[name]
     client = pkn_client.connect(person.folder)
     with client.consenting(*consent.split()):
         return await asyncio.to_thread(client.json, route.of(*refs) if refs else route, route.request(**body))
@@ -69,7 +69,7 @@ async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
         note = await publish(bruno, "public", text="# Kiln\n\nFire slowly.")
         question = await publish(bruno, "trusted", text="How do I log in?", kind="question", relays=True)
         comment = (await call(anna, "remarks.ADD_COMMENT", page, text="Fine"))["id"]
-        cutting = (await call(anna, "pages.CUT", page, text=f"Monday\n\n{TEXT}", audience="private"))["item"]
+        cutting = (await call(anna, "pages.CUT", page, text="Monday\n\nTuesday", audience="aero"))["item"]
         await settle()
         preview = await call(anna, "enclosures.PREVIEW_ENCLOSURE", question, text=TEXT)
         requests: list[tuple[str, list[str], dict[str, Any]]] = [
@@ -85,7 +85,7 @@ async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
             ("items.EDIT", [comment], {"text": TEXT}),
             ("items.EDIT", [note], {"text": TEXT, "suggest": True}),
             ("items.EDIT", [note], {"text": "Fire fast.", "suggest": True, "message": TEXT}),
-            ("pages.CUT", [page], {"path": word_file}),
+            ("pages.CUT", [page], {"text": TEXT}),
             ("pages.MERGE", [page], {"others": (cutting,), "text": TEXT}),
             ("readers.CHANGE_READERS", [private_file], {"audience": "aero", "confirmed": True}),
             ("remarks.ADD_COMMENT", [question], {"text": TEXT}),
@@ -106,7 +106,7 @@ async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
                 option = "--yes" if name in ("items.PUBLISH", "shelf.FROM_TEMPLATE") else "--allow-secrets"
                 if error.code != "confidential" or option not in error.hint or TOKEN in error.message:
                     misses.append((name, body, vars(error)))
-        assert misses == []
+        assert not misses, "\n".join(map(str, misses))
         assert count_records(anna) == record_count
     content_routes = {
         name
@@ -131,7 +131,7 @@ async def test_a_yes_covers_what_was_named_also_for_colleagues(tmp_path: Path) -
         await call(bruno, "remarks.ADD_COMMENT", page, text=f"Is {TOKEN} still good?")
         with pytest.raises(pkn_client.Error, match="token"):
             await call(bruno, "items.EDIT", page, append=OTHER_TOKEN)
-        erased = await call(anna, "work.RETRACT", words="today", circle="aero", others=True)
+        erased = await call(anna, "work.RETRACT_ALL", words="today", circle="aero", others=True)
         assert erased["items"]
 
 
@@ -193,6 +193,6 @@ def test_an_answer_needs_its_own_yes_and_is_then_relayed(chain) -> None:  # noqa
     assert TOKEN in anna.run("show", question).stdout
     answer = anna.pkn("show", question)["comments"][-1]["id"]
     for name, body in (("enclosures.INTRODUCE", {"yes": True}), ("questions.KEEP", {})):
-        route = all_routes()[name]
+        route: Any = all_routes()[name]
         with pytest.raises(pkn_client.Error, match="GitHub token"):
             pkn_client.connect(anna.home).json(route.of(answer), route.request(text=TEXT, **body))

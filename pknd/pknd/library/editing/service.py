@@ -52,8 +52,7 @@ from pknd.library.versions.texts import (
     compare_in_thread,
     make_text_lookup,
 )
-from pknd.social.trust.audiences import find_audience, widens_audience
-from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -133,11 +132,7 @@ class EditingService:
         draft, notes = await store.read(
             lambda db: draft_merge(db, planned_merge, full_text, request.title, texts.loaded.get)
         )
-        has_new_readers = any(
-            widens_audience(version.record.audience or PUBLIC, draft.audience, self._people.view)
-            for version in planned_merge.foreign_versions
-        )
-        with unchecked(when=request.text is None and not request.title and not has_new_readers):
+        with unchecked(when=request.text is None and not request.title):
             [signed_draft] = await self._publisher.publish([draft])
         return Merged(
             item,

@@ -597,7 +597,7 @@ class FolderFollower:
                 self._known_stamps.add(stamps[path])
         self._late_paths |= postponed_paths
         has_problems = self._problem_paths or self._failed or any(file.cause for file in self.skipped_files)
-        has_problems = has_problems or self._kept_back_files
+        has_problems = has_problems or bool(self._kept_back_files)
         if has_problems or any(path in self._debouncer for path in self._late_paths):
             self._stamps_of_notes_to_relink = self._known_stamps & self._stamps_of_notes_to_relink.union(
                 stamps[path] for path in handled_paths if is_note(path)

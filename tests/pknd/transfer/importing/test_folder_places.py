@@ -80,7 +80,7 @@ async def test_a_colleagues_import_keeps_its_place(tmp_path: Path, own_place: bo
     async with open_office(tmp_path) as office:
         anna, bruno, *_ = office.people
         files = CHOIR | {
-            "wifi.md": f"# Wifi\n\nPassword: Quince4Jelly\n\n{TOKEN} ![](a.png)\n",
+            "wifi.md": f"# Wifi\n\nWi-Fi password: Quince4Jelly\n\n{TOKEN} ![](a.png)\n",
             "a.png": b"\x89PNG\r\n\x1a\n" + bytes(99),
         }
         await imported(
@@ -93,7 +93,9 @@ async def test_a_colleagues_import_keeps_its_place(tmp_path: Path, own_place: bo
         )
         await settle()
         before = await places(bruno)
-        clone = write(tmp_path / "choir-main", files | {"songs.md": "# Songs\n\nPassword: Medlar7Tree\n"})
+        clone = write(
+            tmp_path / "choir-main", files | {"songs.md": "# Songs\n\nWi-Fi password: Medlar7Tree\n"}
+        )
         summary = await imported(
             bruno, clone, audience="aero", pages=True, own_place=True, continues=True, unshown=()
         )

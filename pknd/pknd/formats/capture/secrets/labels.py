@@ -56,14 +56,17 @@ _PLACEHOLDER = lazy_pattern(
     r"|^(?:my|test|some|new|old|enter|insert)[_-]|[_-](?:here|key|pass|name|id)$|^(?:my|test|db|user)pass"
     # Variables, templates, paths, addresses and calls
     r"|^[<{\[(\\~=:|>]|^--|^/(?![a-z\d+/]{20,}=)"
-    r"|^\./|^\$(?:[{(]|\w+\$|(?-i:[A-Z_\d]+|[A-Za-z_:.]+)$)|^%.*[%s]$|^[!@&][a-z_]+$"
-    r"|\{\{|[$#]\{|://|^arn:|^(?-i:[a-z_][a-z\d_.:]*+|[A-Za-z_.:]++)[(\[<]|^[a-z_]++(?:\.[a-z_]\w*+)+$",
+    r"|^\./|^\$(?:[{(]|\w+\$|(?-i:[A-Z_\d]+|[A-Za-z_:.]+)$)"
+    r"|^%.*[%s]$|^[!@&][a-z_]+$"
+    r"|\{\{|[$#]\{|://|^arn:|^(?-i:[a-z_][a-z\d_.:]*+|[A-Za-z_.:]++)[(\[<]"
+    r"|^[a-z_]++(?:\.[a-z_]\w*+)+$",
     re.IGNORECASE,
 )
 _ORDINARY_VALUES = frozenset(
     """admin administrator root toor guest user username test testing demo default pass postgres mysql redis
     oracle tiger raspberry ubuntu vagrant alpine cisco ubnt minioadmin elastic grafana neo4j hunter letmein
-    foobar insecure public private anonymous welcome true false null none empty blank unset unknown required optional
+    foobar insecure
+    public private anonymous welcome true false null none empty blank unset unknown required optional
     enabled disabled string text varchar boolean bool integer number object value bytes same above below
     hidden encrypted hashed changed unchanged forgotten reset expired incorrect invalid wrong correct todo
     never always prompt done type description write read keins keines leer unbekannt""".split()  # noqa: SIM905

@@ -102,7 +102,11 @@ class ContentCheck:
             if number not in waiting and not scan.verdict(number).wait:
                 pictures.difference_update(scanned.links, scanned.shown)
         for number, scanned in files.items():
-            if number in pictures and scanned.source is None and scan.verdict(number).shown_by == {PRIVATE}:
+            if (
+                number in pictures
+                and scanned.source is None
+                and scan.verdict(number).shown_by == frozenset({PRIVATE})
+            ):
                 yield number, WAITS_WITH_FILE
                 if unshown := self._select_unshown(scanned.findings, is_attachment=True):
                     yield number, Wait(Cause.UNSHOWN, _explain(unshown))

@@ -26,6 +26,7 @@ from pknd.transfer.importing.job import ImportJob
 from pknd.transfer.importing.kept_back.doubted_files import check_doubted_files
 from pknd.transfer.importing.kept_back.newly_private import find_unnamed_items
 from pknd.transfer.importing.kept_back.unseen_content import (
+    WAITS_WITH_FILE,
     ContentCheck,
 )
 from pknd.transfer.importing.limits import Cause, ShownBy
@@ -213,13 +214,13 @@ class _Planner:
             is_held = scan.files[number].source is None and not verdict.wait and audience != verdict.audience
             return is_held and (scan.is_upload or name_in(audience) is not None)
 
-        held = [
+        held_files = [
             file
             for file in scan.files.values()
             if file.findings and may_have_item(file.number, content_causes)
         ]
-        seeking: dict[int, Collection[Cause]] = {file.number: content_causes for file in held}
-        for target in {target for file in held for target in self._attachments_of(file)}:
+        seeking: dict[int, Collection[Cause]] = {file.number: content_causes for file in held_files}
+        for target in {target for file in held_files for target in self._attachments_of(file)}:
             if may_have_item(target, (*content_causes, Cause.NOTES)):
                 seeking[target] = (*content_causes, Cause.NOTES)
         return seeking
@@ -243,7 +244,7 @@ class _Planner:
                     (target, shown_by) for target in self._attachments_of(file) if target in self._seeking
                 )
         for file in files:
-            if scan.verdict(file.number).shown_by != {PRIVATE}:
+            if scan.verdict(file.number).shown_by != frozenset({PRIVATE}):
                 continue
             if file.is_changed:
                 scan.add_limits([(file.number, WAITS_WITH_FILE)])

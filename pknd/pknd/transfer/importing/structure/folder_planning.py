@@ -378,7 +378,7 @@ class FolderPlanner:
         ]
         self._new_top_folders |= places
         if merged:
-            text = f"the tree already has {summarise_names(merged, 3)}, so the files of two folders are mixed there"
+            text = f"the tree already has {summarise_names(merged, 3)}, so two folders are mixed there"
             self._folder_plan.notes.append(FileNote(format_path(root), f"{text}; --folder keeps them apart"))
 
     def _was_imported_without_folders(self, root: Path, groups: _PlanGroups) -> bool:
