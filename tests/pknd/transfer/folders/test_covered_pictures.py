@@ -27,7 +27,7 @@ async def test_covered_slides_raise_an_alert_until_the_user_has_looked(tmp_path)
         async def alert_codes() -> list[str]:
             return [alert.code for alert in await folders.list_alerts()]
 
-        await until_so("the alerts", alert_codes, ["folder-covered-picture"])
+        await until_so("the alerts", alert_codes, ["folder-covered-picture", "folder-unasked"])
         notes = " ".join(note.note for note in (await garden.state()).notes)
         assert "picture 1 on slide 1" in notes and "hidden slides" in notes
         assert not await alert_codes()
