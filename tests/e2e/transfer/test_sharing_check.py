@@ -17,7 +17,9 @@ from tests.support import machines
 from tests.support.chain import chain, on_terminal  # noqa: F401
 from tests.support.documents import docx
 from tests.support.folders import write
+from tests.support.harness import running
 from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
 from tests.support.inside_node import settle as settle_nodes
 from tests.support.office import open_office
 from tests.support.page import browser_of
@@ -172,6 +174,18 @@ async def test_a_refused_form_keeps_its_text_and_needs_a_tick(tmp_path: Path) ->
             )
             status, _ = await browser.send(path, **form, secret=box.get("value"))
             assert status == 200 and count_records(anna) > record_count
+
+
+def test_an_import_takes_a_yes_for_some_of_its_files(tmp_path: Path) -> None:
+    notes = write(
+        tmp_path / "notes",
+        {"bank.md": "# Bank\n\nMy password: Medlar7Tree", "guests.md": f"# Guests\n\n{WIFI}"},
+    )
+    anna = InsideNode("Anna", tmp_path)
+    with running(anna):
+        on_terminal(anna, "import", str(notes), "--to", "trusted", typed="s\n\ny\ny")
+        audiences = {item["title"]: item["audience"] for item in anna.pkn("list")["items"]}
+        assert audiences == {"Bank": "private", "Guests": "trusted"}
 
 
 def test_an_answer_needs_its_own_yes_and_is_then_relayed(chain) -> None:  # noqa: F811

@@ -14,10 +14,13 @@ import pkn_client
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.readers import FOLDER_READERS, FolderReadersRequest
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
 from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.missing_text import ExtractionProblem
+from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.settings import OLD_RULES_UNTIL
 from tests.support.folders import imported, items, write
 from tests.support.following import REST, Garden, following
@@ -270,3 +273,31 @@ async def test_a_moved_folder_names_its_passwords_and_attachments(tmp_path: Path
         report = str(result.warnings if is_script else result.staying)
         assert "hidden rows" in report and "a password" in report
         assert await shared(ann) == ({"Minutes", "rent.xlsx", "Guests"} if is_script else {"Minutes"})
+
+
+@pytest.mark.parametrize("is_there_at_first", [False, True])
+async def test_a_note_gets_its_link_when_its_attachment_gets_a_yes(
+    tmp_path: Path, is_there_at_first: bool
+) -> None:
+    ann = Inside("Ann", tmp_path)
+    garden = Garden(ann, write(tmp_path / "notes", {"leek.md": "# Leek\n"}))
+    async with ann.running() as daemon:
+        async for _ in daemon.transfer.folders.follow(
+            FollowRequest(str(garden.folder), "trusted", REST, unshown=())
+        ):
+            pass
+        write(garden.folder, {"rent.xlsx": workbook("May", hidden_row=True)})
+        if is_there_at_first:
+            await until_so("the waiting files", garden.kept, {"rent.xlsx"})
+        write(garden.folder, {"minutes.md": "# Minutes\n\n[Rent](rent.xlsx)"})
+        await until_so("the waiting files", garden.kept, {"rent.xlsx"})
+        await until_so("the note", garden.shared, {"Leek", "Minutes"})
+        await garden.share("rent.xlsx")
+        note = parse_cid((await garden.items())["Minutes"].item)
+
+        async def count_links() -> int:
+            version = await ann.env.store.read(partial(current_version, item=note))
+            return len(body_of(version.record).links) if version else 0
+
+        await until_so("the link", count_links, 1)
+        assert "rent.xlsx" in await garden.shared()

@@ -208,7 +208,9 @@ export class Threads {
     this.say(form, saved ? "" : message);
     if (consent) {
       const box = element("input", { type: "checkbox", name: "secret", value: consent });
-      form.lastElementChild?.append(element("label", { className: "choice" }, box, "Publish it all the same"));
+      form.lastElementChild?.append(
+        element("label", { className: "choice" }, box, "Publish it all the same"),
+      );
     }
     if (!saved) return;
     if (message) this.margin.attachments.say(message);
