@@ -133,6 +133,12 @@ HABITUAL_NAMES: dict[str, str] = {"search": "query", "rm": "retract", "cat": "ge
 # Hints for words that are not commands. Each names the command that does the job.
 COMMAND_HINTS = {
     **dict.fromkeys(("note", "jot"), "pkn publish -m TEXT writes a note in one line"),
+    **dict.fromkeys(("keep", "copy", "fork"), "pkn cut ITEM makes your own copy of an item"),
+    "bookmark": "pkn publish URL adds a bookmark, pkn bookmarks lists them, and pkn cut ITEM copies an item",
+    "save": "pkn cut ITEM makes your own copy of an item, and pkn get ITEM saves it as a file",
+    **dict.fromkeys(
+        ("pin", "star"), "pkn cut ITEM keeps your own copy of an item, and pkn web has favourites and pins"
+    ),
     "append": "pkn edit ITEM --append TEXT adds a line to a note",
     "sign": "pkn signoff sign ITEM signs that you have read an item",
     "approve": "pkn signoff approve ITEM approves a version",

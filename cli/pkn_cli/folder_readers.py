@@ -19,6 +19,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.work import run_with_progress
 from pkn_protocol.amounts import summarise_names
+from pkn_protocol.control.audiences import on_one_line
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.readers import FOLDER_READERS, FolderReadersChanged, FolderReadersRequest
 
@@ -45,7 +46,8 @@ def change_folder_readers(app: App, folder: str, audience: str, *, yes: bool) ->
     else:
         staying_clause = f", {len(result.staying)} kept theirs" if result.staying else ""
         app.say(
-            f"{count(len(result.titles), 'item')} got the new readers ({sanitized(audience)}){staying_clause}"
+            f"{count(len(result.titles), 'item')} got the new readers "
+            f"({sanitized(on_one_line(audience))}){staying_clause}"
         )
         if not should_ask:
             for disk_folder in result.folders:

@@ -8,11 +8,13 @@ from typing import Any
 
 import click
 
+from pkn_protocol.control.audiences import NAME_SEPARATOR
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.moments import minutes_of
 
 KINDS = tuple(kind.value for kind in Kind)
-AUDIENCE_HELP = "AUDIENCE is trusted, public, private, a team or a person."
+AUDIENCE_HELP = "AUDIENCE is trusted, public, private, a team or a person; repeat --to for up to ten people."
+_BUILT_IN_AUDIENCES = frozenset({"trusted", "public", "private"})
 _PUBLIC_HELP = "If it is public, your friends' friends can find it, and strangers can read it."
 _MAX_TIMEOUT_SECONDS = 600.0
 _Decorator = Callable[[Callable[..., None]], Callable[..., None]]
@@ -105,18 +107,19 @@ def audience_filter(help_text: str) -> _Decorator:
 def to(name: str, *, default: str | None = None, **option_settings: Any) -> _Decorator:
     """Add the option --to as the parameter `name`.
 
-    Giving two different audiences is a usage error. By default, click would silently take the last one.
+    Several people become one audience. Any other pair is a usage error, where click would take the last.
     """
 
-    def single_audience(context: click.Context, _: click.Parameter, audiences: tuple[str, ...]) -> str | None:
-        if len(distinct_audiences := dict.fromkeys(audiences)) > 1:
-            quoted_names = " and ".join(f"'{name}'" for name in distinct_audiences)
+    def join_audiences(context: click.Context, _: click.Parameter, audiences: tuple[str, ...]) -> str | None:
+        names = dict.fromkeys(audiences)
+        if len(names) > 1 and any(name in _BUILT_IN_AUDIENCES or not name.strip() for name in names):
+            quoted_names = " and ".join(f"'{name}'" for name in names)
             raise click.UsageError(
-                f"--to takes one audience, not {quoted_names}; a team can hold several people", context
+                f"--to takes one audience, not {quoted_names}; only people can be named together", context
             )
-        return audiences[0] if audiences else default
+        return NAME_SEPARATOR.join(names) if names else default
 
-    return combined(click.option("--to", name, multiple=True, callback=single_audience, **option_settings))
+    return combined(click.option("--to", name, multiple=True, callback=join_audiences, **option_settings))
 
 
 def team(help_text: str = "Only what is in this team.") -> _Decorator:

@@ -70,6 +70,8 @@ def action_of(line: NewsLine) -> str:
         return "made the folder"
     if line.remark:
         return REMARK_ACTS.get(line.remark, _ACTIONS[NewsReason.COMMENT])
+    if line.addressed and not line.item.speaker:
+        return _sending_action(line)
     # The line names the writer of a note that came with an answer, who neither copied nor published it.
     is_sent_note = line.item.speaker and line.item.kind == "note"
     if is_sent_note and not line.changed and line.reason in (NewsReason.CUTTING, NewsReason.PUBLISHED):
@@ -79,6 +81,10 @@ def action_of(line: NewsLine) -> str:
     if line.item.kind == Kind.QUESTION and not line.changed:
         return _ACTIONS[NewsReason.QUESTION]
     return publishing_action(is_change=line.changed)
+
+
+def _sending_action(line: NewsLine) -> str:
+    return "changed" if line.changed else "sent you"
 
 
 def publishing_action(*, is_change: bool) -> str:
@@ -122,6 +128,8 @@ def _bundle_pattern(line: NewsLine) -> str:
         return "wrote or changed {:,} items"
     if line.remark == "share":
         return "shared {:,} items"
+    if line.addressed:
+        return _sending_action(line) + " {:,} items"
     return _BUNDLE_ACTIONS.get(line.reason, publishing_action(is_change=line.changed) + " {:,} items")
 
 

@@ -33,7 +33,9 @@ class ReaderWords(NamedTuple):
     deleted_item: str = "deleted item"
     deleted_items: str = "deleted items"
 
-    def describe(self, readership: Readership, *, is_edited: bool, in_full: bool = False) -> str:
+    def describe(
+        self, readership: Readership, *, is_edited: bool, is_file: bool = False, in_full: bool = False
+    ) -> str:
         """Say who has a version, as in "Anna and Carla have it. Not confirmed for Ben, online now."."""
         readers = readership.readers
         confirmed = [reader for reader in readers if reader.confirmed]
@@ -44,7 +46,10 @@ class ReaderWords(NamedTuple):
             if in_full or len(confirmed) <= MAX_NAMED_READERS:
                 subject = join_with_and(self._names(confirmed))
             verb = "has" if len(confirmed) == 1 else "have"
-            sentences.append(f"{subject} {verb} {'this version' if is_edited else 'it'}.")
+            what = "this version" if is_edited else "it"
+            if is_file:
+                what = "the summary of this version" if is_edited else "its summary"
+            sentences.append(f"{subject} {verb} {what}.")
         if unconfirmed:
             group = f"the other {len(unconfirmed)}" if confirmed else f"any of its {len(unconfirmed)} readers"
             if in_full or len(unconfirmed) <= MAX_NAMED_READERS:

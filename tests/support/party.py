@@ -97,6 +97,7 @@ class Party:
         record = sign_record(author=self.author, key=author_key, time=TIME, kind="device", body=body)
         self.device_record = record.block
         self.network = Network(
+            now=lambda: 0,
             author=self.author,
             device_key=self.device_key,
             device_record=record.block,

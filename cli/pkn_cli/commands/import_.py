@@ -262,9 +262,20 @@ def _plan_import(app: App, request: ImportRequest) -> dict[str, object]:
 def confirm_plan(app: App, plan: ImportSummary, request: ImportRequest, question: str = "Import?") -> None:
     """Show a plan with its notes, and fail unless the user agrees."""
     show_plan(app, plan, request.paths, pages=request.pages, is_unshown_named=True)
-    _print_notes(app, plan)
+    _print_notes(app, _with_dead_links_counted(plan))
     _print_import_report(app, plan, pages=request.pages)
     confirm_import(plan, question)
+
+
+def _with_dead_links_counted(plan: ImportSummary) -> ImportSummary:
+    """Replace many notes on broken links by one, so that they do not push the readers off the screen."""
+    broken = [file for file in plan.notes if file.names_dead_links]
+    if len(broken) <= _MAX_REPEATED_NOTES:
+        return plan
+    summary = FileNote(
+        broken[0].path, f"it and {len(broken) - 1} more have broken links; --dry-run names them"
+    )
+    return replace(plan, notes=(*(file for file in plan.notes if not file.names_dead_links), summary))
 
 
 def resolve_import_path(path: str) -> str:

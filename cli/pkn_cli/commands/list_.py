@@ -19,6 +19,7 @@ from pkn_cli.output.items import listed_id, print_items, title_of
 from pkn_cli.output.references import item_ref, name_of
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table, team_column_header
+from pkn_cli.output.terminal import terminal_height
 from pkn_cli.trees import show_tree
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
@@ -27,6 +28,8 @@ from pkn_protocol.control.summaries import ITEMS, ItemList, ListFilter
 
 DEFAULT_LIMIT = 50
 MAX_ITEMS = 1_000_000
+_FRAME_ROWS = 4
+"""The rows of the typed command, the table's header, the note below it and the next prompt."""
 # Limit on the items in one reply of the control API. A longer list takes several requests.
 _PAGE_SIZE = 1_000
 
@@ -82,7 +85,7 @@ def list_items(
     """List items, newest first.
 
     PERSON is short for --author, and FOLDER/ for --folder. The table leaves out the pictures and files that
-    belong to a note; --kind and --json include them.
+    belong to a note; --kind and --json include them. A terminal gets one screenful, unless you give --limit.
     """
     for place in places:
         filters = _narrow_to(filters, place)
@@ -104,6 +107,9 @@ def list_items(
     if tree or filters.folder is not None:
         show_tree(app, _tree_request(item_filter, limit))
         return
+    height = None if app.json else terminal_height()
+    if height is not None and _has_default_limit():
+        limit = min(limit, max(height - _FRAME_ROWS, 1))
     try:
         reply = _fetch_pages(
             app, replace(item_filter, attachments=app.json or filters.kind is not None), limit
@@ -122,6 +128,10 @@ def list_items(
     print_items(listing.items, numbered=remember_items(app.home, ids))
     if listing.cursor is not None:
         app.note(f"--limit N shows more than the newest {len(listing.items)}")
+
+
+def _has_default_limit() -> bool:
+    return click.get_current_context().get_parameter_source("limit") is click.core.ParameterSource.DEFAULT
 
 
 def _narrow_to(filters: Filters, place: str) -> Filters:
@@ -161,10 +171,9 @@ def _tree_request(item_filter: ListFilter, limit: int) -> TreeRequest:
     if item_filter.unanswered or item_filter.unconfirmed:
         flag = "--unanswered" if item_filter.unanswered else "--unconfirmed"
         raise click.UsageError(f"--tree and {flag} cannot be used together", context)
-    has_default_limit = context.get_parameter_source("limit") is click.core.ParameterSource.DEFAULT
     author = item_filter.author or ("me" if item_filter.mine else None)
     filters = replace(Filters.of(item_filter), author=author, folder=item_filter.folder or None)
-    return filters.applied_to(TreeRequest(limit=MAX_ITEMS if has_default_limit else limit))
+    return filters.applied_to(TreeRequest(limit=MAX_ITEMS if _has_default_limit() else limit))
 
 
 def _fetch_pages(app: App, item_filter: ListFilter, limit: int) -> JsonObject:

@@ -25,8 +25,10 @@ from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.text_input import text_from_arguments, text_from_stdin, text_from_stream
 from pkn_protocol.amounts import count
+from pkn_protocol.control.audiences import on_one_line
+from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
+from pkn_protocol.control.items import PUBLISH, PUBLISHED_WITHOUT, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ITEMS, ListFilter
 
@@ -47,6 +49,7 @@ _FATAL_ERROR_CODES = frozenset(
     examples=[
         "pkn publish -m 'Call the plumber' --to private",
         "pkn publish notes.md --tag physics",
+        "pkn publish picnic.md --to Ben --to Carla",
         "pkn publish https://www.rfc-editor.org/rfc/rfc8032 --note 'Test vectors in 7.1'",
         "echo 'Drag falls when the layer turns turbulent.' | pkn publish - --to public",
     ],
@@ -64,6 +67,11 @@ _FATAL_ERROR_CODES = frozenset(
 @click.option("--offline", is_flag=True, help="Do not fetch the page of a bookmark.")
 @click.option("--replace-page", is_flag=True, help="Replace a saved page even by a much shorter one.")
 @options.audience("Who may read it (default: the setting default_audience).")
+@click.option(
+    "--pictures/--no-pictures",
+    default=None,
+    help="Attach the pictures that a note shows from its folder (default: ask on a terminal, else no).",
+)
 @options.keep_metadata
 @options.yes("Do not ask about more readers, or about keys and passwords.")
 def publish(
@@ -79,6 +87,7 @@ def publish(
     offline: bool,
     replace_page: bool,
     audience: str | None,
+    pictures: bool | None,
     keep_metadata: bool,
     yes: bool,
 ) -> None:
@@ -125,12 +134,13 @@ def publish(
             app,
             base_request,
             _parse_source(what[0], what) if what else {"text": text or text_from_arguments((), "text")},
+            pictures=pictures,
         )
         return
     failed_count = 0
     for name in what:
         try:
-            _publish_source(app, base_request, _parse_source(name, what))
+            _publish_source(app, base_request, _parse_source(name, what), pictures=pictures)
         except Failure as failure:
             # Wrong usage is wrong for all of them.
             if failure.code in _FATAL_ERROR_CODES or failure.status is Exit.WRONG_USAGE:
@@ -184,18 +194,48 @@ def _is_audience(app: App, word: str) -> bool:
     return True
 
 
-def _publish_source(app: App, request: PublishRequest, source: dict[str, str]) -> None:
+def _publish_source(
+    app: App, request: PublishRequest, source: dict[str, str], *, pictures: bool | None
+) -> None:
     if source.get("text") == "-":
         source["text"] = text_from_stdin()
     reply = send_confirming_readers(
         lambda widen: _send_with_confirmation(app, replace(request, widen=widen or None), source),
         yes=request.secret,
     )
-    if app.json:
+    published = read(Published, reply)
+    should_ask = pictures is None and can_ask() and not (request.secret or app.json)
+    if published.pictures and (pictures or should_ask):
+        _finish_with_pictures(app, request, source["path"], published, should_ask=should_ask)
+    elif app.json:
         # More files may follow, so the command goes on.
         app.print_json(reply)
+    else:
+        _print_outcome(app, published)
+        if published.pictures and pictures is None:
+            app.note("to attach its pictures, repeat the command with --pictures")
+
+
+def _finish_with_pictures(
+    app: App, request: PublishRequest, note: str, published: Published, *, should_ask: bool
+) -> None:
+    from pkn_cli.note_pictures import ask_to_attach, attach_pictures
+
+    # The import names the files that are still missing afterwards.
+    warnings = tuple(warning for warning in published.warnings if not warning.startswith(PUBLISHED_WITHOUT))
+    published = replace(published, warnings=warnings)
+    if not app.json:
+        _print_outcome(app, published)
+    if should_ask and not ask_to_attach(app, published):
         return
-    published_item = read(Published, reply)
+    summary = attach_pictures(app, note, published, request)
+    if app.json:
+        app.print_json(to_json(published) | {"import": to_json(summary)})
+    else:
+        app.note(f"{count(summary.by_audience.get(published.audience, 0), 'picture')} attached")
+
+
+def _print_outcome(app: App, published_item: Published) -> None:
     print_published(app, published_item)
     if published_item.item != published_item.id and not published_item.unchanged:
         history_command = typed("history {}", item_ref(published_item.item))
@@ -250,7 +290,9 @@ def _parse_source(argument: str, all_arguments: tuple[str, ...]) -> dict[str, st
     note_text = argument if any(map(os.path.lexists, all_arguments)) else " ".join(all_arguments)
     audience = click.get_current_context().params["audience"]
     note_command = (
-        typed("publish -m {} --to {}", note_text, audience) if audience else typed("publish -m {}", note_text)
+        typed("publish -m {} --to {}", note_text, on_one_line(audience))
+        if audience
+        else typed("publish -m {}", note_text)
     )
     raise missing_file_failure(argument, f"to publish these words as a note: {note_command}")
 

@@ -28,6 +28,7 @@ def prepare(anna: Person, carla: Person, bea: Person) -> None:
         friend.pkn("connect", address, show=False)
 
     run_in_parallel((anna, bea), befriend_carla)
+    wait_for("the first sync", lambda: _count_peers_in_step(carla) == len(NAMES) - 1)
 
 
 def play(
@@ -46,6 +47,10 @@ def play(
 def _start_with_sample_notes(person: Person) -> None:
     person.start(show=False)
     person.import_sample_notes(_GARDEN_BY_NAME[person.name], show=False)
+
+
+def _count_peers_in_step(person: Person) -> int:
+    return sum(bool(peer["in_step"]) for peer in person.json("peers")["peers"])
 
 
 def _has_note(person: Person) -> bool:

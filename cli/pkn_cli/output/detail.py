@@ -178,6 +178,9 @@ def _state_lines(item: ItemDetail) -> Iterator[str]:
     """Yield a line for each thing that a reader must know before the text, such as a conflict."""
     reference = shown_version_ref(item)
     is_own = item.trust is Trust.SELF
+    if item.changed_original:
+        command = typed("show {}", item_ref(item.changed_original))
+        yield from _wrap_to_terminal(f"the original has changed since you copied it: {command}")
     for verdict in item.verdicts:
         yield from _wrap_to_terminal(
             describe_verdict(verdict) + (f" · {item_ref(verdict.id)}" if verdict.own else "")

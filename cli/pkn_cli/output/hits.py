@@ -14,7 +14,7 @@ from pkn_cli.output.amounts import ago, size
 from pkn_cli.output.items import age_of, describe_verdict, ref_of, title_of, writers_of
 from pkn_cli.output.passages import INDENT, passage_on_one_line, passage_rows
 from pkn_cli.output.piped import wording
-from pkn_cli.output.references import relationship_labels, worded
+from pkn_cli.output.references import item_ref, relationship_labels, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import (
     accent,
@@ -130,6 +130,8 @@ def _passage_rows(found: Hit | FurtherPassage | FoundComment, prefix: str, max_r
 
 def _list_hit_details(hit: Hit) -> list[str]:
     parts = [writers_of(hit), *relationship_labels(hit)]
+    if hit.changed_original:
+        parts.append(f"a copy; its original {item_ref(hit.changed_original)} has changed")
     if hit.sent:
         parts.append("sent with an answer")
     if hit.doubted:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 
 import click
@@ -9,10 +10,12 @@ import click
 from pkn_cli.output.amounts import format_date
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import author_of, ref_of, title_of
+from pkn_cli.output.wrapping import print_below
 from pkn_cli.output.references import worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import accent, bold, dim
+from pkn_cli.output.wrapping import wrap_for_stream
 from pkn_protocol.control.looking import OngoingSearch, SearchNews
 from pkn_protocol.control.query import QueryResult
 from pkn_protocol.naming import name_go_between
@@ -45,16 +48,22 @@ def print_search_news(line: SearchNews, number: str = "") -> None:
     if item := line.item:
         go_between = name_go_between(item)
         through = f", through {worded(go_between)}" if go_between else ""
-        credit = dim(f"(by {author_of(item)}{through})")
-        click.echo(f"{dim(number)}{accent(ref_of(item))}  {headline} {bold(title_of(item.title))}  {credit}")
+        credit = f"(by {author_of(item)}{through})"
+        styled = (
+            f"{dim(number)}{accent(ref_of(item))}  {headline} {bold(title_of(item.title))}  {dim(credit)}"
+        )
+        wrapped = wrap_for_stream(sys.stdout, click.unstyle(styled))
+        click.echo(wrapped if "\n" in wrapped else styled)
     else:
-        click.echo(headline)
+        click.echo(wrap_for_stream(sys.stdout, headline))
+    if search.never_asked():
+        print_below(sanitized(search.never_asked()), number)
     if not (item or search.found):
         audience = search.filters.circle
         question = read_query(as_text(search.query)).shared_words or "QUESTION"
         ask = typed("ask {} --to {}", question, audience) if audience else typed("ask {}", question)
         step = f"to ask people instead: {ask}"
-    click.echo(dim(f"{' ' * len(number)}  {step}"))
+    print_below(step, number)
 
 
 def print_searches(searches: Sequence[OngoingSearch]) -> None:
@@ -72,4 +81,5 @@ def print_searches(searches: Sequence[OngoingSearch]) -> None:
         ],
         flexible=4,
         shrinkable=(0,),
+        repeats_header=True,
     )

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from pkn_cli.output.wrapping import print_below
+from collections.abc import Callable
+
 import click
 
 from pkn_cli.output.amounts import format_age
@@ -19,6 +22,7 @@ from pkn_cli.output.references import (
 from pkn_cli.output.referrals import passing_lines
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
+from pkn_cli.output.wrapping import wrap
 from pkn_protocol import news_words
 from pkn_protocol.control.news import NewsLine, NewsReason
 from pkn_protocol.control.people import Trust
@@ -48,11 +52,11 @@ def print_news(line: NewsLine, number: str = "") -> None:
         title = f"{clip(title, _TITLE_WIDTH_BESIDE_COMMENT)}: {clip(title_of(quote), _COMMENT_WIDTH)}"
     _print_line(line.item, title, _describe_action(line), _list_news_details(line), number)
     if is_quote_below:
-        click.echo(f"{' ' * len(number)}  {sanitized(quote, prose=True)}")
+        print_below(sanitized(quote, prose=True), number, style=str)
     for hint in passing_lines(line.passing, ref_of(line.item)):
-        click.echo(dim(f"{' ' * len(number)}  {hint}"))
+        print_below(hint, number)
     if line.event and (detail := line.event_words[1]):
-        click.echo(dim(f"{' ' * len(number)}  {detail}"))
+        print_below(detail, number)
 
 
 def print_match(item: ItemSummary, *, confirmed: bool) -> None:
@@ -137,7 +141,20 @@ def _print_line(item: ItemSummary, title: str, action: str, details: list[str], 
     reference = ref_of(item)
     details_text = f"({sanitized(', '.join(details))})"
     width = terminal_width()
-    if width is not None:
-        used_width = display_width(f"{number}{reference}  {action}   {details_text}")
-        title = clip(title, max(width - used_width, _MIN_TITLE_WIDTH))
-    click.echo(f"{dim(number)}{accent(reference)}  {action} {bold(title)}  {dim(details_text)}")
+    headline = f"{dim(number)}{accent(reference)}  {action}"
+    if width is None:
+        click.echo(f"{headline} {bold(title)}  {dim(details_text)}")
+        return
+    room = width - display_width(f"{number}{reference}  {action} ")
+    room_beside_details = room - display_width(f"  {details_text}")
+    least_width = min(display_width(title), _MIN_TITLE_WIDTH)
+    if room_beside_details >= least_width:
+        click.echo(f"{headline} {bold(clip(title, room_beside_details))}  {dim(details_text)}")
+        return
+    if room >= least_width:
+        click.echo(f"{headline} {bold(clip(title, room))}")
+    else:
+        first_row, *further_rows = wrap(action, width - display_width(f"{number}{reference}  "))
+        click.echo(f"{dim(number)}{accent(reference)}  {first_row}")
+        print_below(" ".join([*further_rows, clip(title, _COMMENT_WIDTH)]), number, style=str)
+    print_below(details_text, number)

@@ -36,9 +36,11 @@ def describe_step(peer: Peer) -> str:
         return ""
     if peer.in_step:
         return "yes"
+    if peer.state is PeerState.ONLINE:
+        return "syncing"
     if peer.last_in_step is not None:
         return f"until {short_ago(peer.last_in_step)}"
-    return "not yet" if peer.state is PeerState.ONLINE else "unknown"
+    return "unknown"
 
 
 def advice_on_missing_trust(peers: Sequence[Peer]) -> str:

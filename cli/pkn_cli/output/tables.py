@@ -36,6 +36,7 @@ def print_table(
     shrinkable: Sequence[int] = (),
     droppable: Sequence[int] = (),
     numbered: bool = False,
+    repeats_header: bool = False,
 ) -> None:
     """Print rows under headers, with all cells sanitized.
 
@@ -50,6 +51,7 @@ def print_table(
     Without a terminal, nothing is truncated, so an unusually long row is wider than the others.
 
     `numbered` adds line numbers, but only on a terminal, and not in a table with prose.
+    With `repeats_header`, prose that has to stand below its row begins with its header.
     """
     cells = [[sanitized("" if cell is None else str(cell)) for cell in row] for row in (headers, *rows)]
     total_width = terminal_width()
@@ -61,7 +63,7 @@ def print_table(
         )
         _print_rows(cells, widths)
     elif flexible == len(headers) - 1:
-        _print_wrapped_rows(cells, total_width)
+        _print_wrapped_rows(cells, total_width, label=f"{headers[-1]} " if repeats_header else "")
     else:
         margin = len(line_number(1, len(rows))) if numbered else 0
         fitted_widths = _fit_columns(
@@ -124,7 +126,7 @@ def _format_row(row: Sequence[str], widths: Sequence[int], *, header: bool) -> s
     )
 
 
-def _print_wrapped_rows(cells: Sequence[Sequence[str]], total_width: int) -> None:
+def _print_wrapped_rows(cells: Sequence[Sequence[str]], total_width: int, label: str) -> None:
     """Print rows, and wrap the last cell of each row.
 
     The last cell stands beside the other cells. If there is too little room there, it stands below them.
@@ -140,7 +142,9 @@ def _print_wrapped_rows(cells: Sequence[Sequence[str]], total_width: int) -> Non
             indent = " " * prefix_width
         else:
             click.echo(prefix.rstrip())
-            other_lines = wrap(prose_cell, total_width - len(_PROSE_INDENT)) if number else []
+            other_lines = (
+                wrap(label + prose_cell, total_width - len(_PROSE_INDENT)) if number and prose_cell else []
+            )
             indent = _PROSE_INDENT
         for text in filter(None, other_lines):
             click.echo(indent + text)

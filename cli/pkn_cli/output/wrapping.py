@@ -6,6 +6,9 @@ spaces. A command that a message suggests is never broken, so that the user can 
 
 from __future__ import annotations
 
+from pkn_cli.output.terminal import dim
+from collections.abc import Callable
+import click
 import re
 from itertools import accumulate, pairwise
 from typing import TextIO
@@ -56,6 +59,14 @@ def wrap_for_stream(stream: TextIO, text: str) -> str:
     """Wrap a message if `stream` is a terminal."""
     max_width = terminal_width(stream)
     return text if max_width is None else "\n".join(wrap(text, max_width))
+
+
+def print_below(text: str, number: str, style: Callable[[str], str] = dim) -> None:
+    """Print indented words below a line of news. A terminal breaks them between words."""
+    indent = " " * len(number) + "  "
+    width = terminal_width()
+    for row in [text] if width is None else wrap(text, width - len(indent)):
+        click.echo(style(indent + row))
 
 
 def visible_width(text: str) -> int:

@@ -63,7 +63,7 @@ function marker(view: EditorView, host: Host): PluginView {
 
   const onChange = ({ target }: Event) => {
     // Only readers can be mentioned.
-    if (!(target as Element).matches("[name=to]")) return;
+    if (!(target as Element).matches("[name=to], [name=to_person]")) return;
     known = new Map();
     later();
   };

@@ -8,6 +8,7 @@ from pknd.base.tasks import Loop
 from pknd.finding.copies.go_between import GoBetween
 from pknd.finding.copies.service import Copies
 from pknd.finding.looking.arrivals import ArrivalMatcher
+from pknd.finding.looking.first_sync import FirstSync
 from pknd.finding.looking.late_queries import LateQueries
 from pknd.finding.looking.results import LateResults
 from pknd.finding.looking.service import OngoingSearches
@@ -167,7 +168,10 @@ class FindingWing:
         self._late_results = results
         self._late_queries = LateQueries(env, people, network.channel, network.sync, queries, results)
         self._arrival_matcher = ArrivalMatcher(env, people, network.sync, queries, self._matchers, results)
-        self.ongoing_searches = OngoingSearches(env, people, queries, self.copies, self.news, results)
+        first_sync = FirstSync(env.store, network.channel, network.sync, network.fetcher)
+        self.ongoing_searches = OngoingSearches(
+            env, people, queries, self.copies, self.news, results, first_sync
+        )
 
     def _wire_lower_wing_callbacks(self, storage: StorageWing) -> None:
         """Give the lower wings the handlers and callbacks that need this wing's services."""

@@ -100,7 +100,10 @@ from pknd.library.remarks.unanswered import list_unanswered
 from pknd.library.remarks.verdicts import find_texts_to_review
 from pknd.library.remarks.views import describe_comments, with_remark_details
 from pknd.library.sign_offs.ledger import read_sign_off_status
+from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.files import find_source_path, warn_of_source_file
+from pknd.library.sources.note_pictures import find_pictures, is_picture_due
+from pknd.library.sources.older_copies import warn_of_older_copies
 from pknd.library.sources.publish import UnchangedItem, prepare_publication
 from pknd.library.versions.author_view import read_author_payload, with_hidden_comments
 from pknd.library.versions.editors import check_may_edit, check_not_ended, editing_mode, may_correct
@@ -118,10 +121,12 @@ from pknd.network.contents.fetcher import Fetcher
 from pknd.social.people.petnames import warn_of_lost_key
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.social.trust.own_sets import notices_on_readers
 from pknd.social.trust.references import find_person
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.items.item_names import titles_with_prefix
 from pknd.storage.store.records.items.late_versions import is_concealed
 from pknd.storage.store.records.items.states import current_version, state_of
@@ -129,6 +134,7 @@ from pknd.storage.store.records.items.version_list import VersionIds, distinct_v
 from pknd.storage.store.records.lookup import (
     ItemFilter,
     StoredRecord,
+    get_record,
     item_counts_by_author,
     list_items,
     tag_counts,
@@ -209,7 +215,38 @@ class Items:
         """Publish an item. A file or URL that was published before gets a new version if it has changed."""
         # `pkn ask` has no --yes.
         with publishing_consent(is_given=request.secret, has_option=request.kind is not Kind.QUESTION):
-            return await retry_on_conflict(partial(self._publish, request))
+            published = await retry_on_conflict(partial(self._publish, request))
+        if request.path is None or request.copy:
+            return published
+        return await asyncio.to_thread(self._add_file_details, published, Path(request.path))
+
+    def _add_file_details(self, published: Published, file: Path) -> Published:
+        """Add to a reply the file's older copies, and the pictures that its readers lack. Blocking."""
+        store = self._env.store
+        view = self._people.view
+        path = canonical_path(file)
+        version = store.read_blocking(partial(get_record, cid=parse_cid(published.id)))
+        if version is None:
+            return published
+        pictures = {}
+        if is_note_name(path.name):
+            text = store.read_blocking(
+                lambda db: read_text(db, store.files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+            )
+            pictures = find_pictures(path, text or "")
+
+        def complete(db: sqlite3.Connection) -> Published:
+            is_due = partial(is_picture_due, db, view, version.record.audience or PUBLIC)
+            warnings = (
+                () if published.unchanged else warn_of_older_copies(db, store.files, view, version, path)
+            )
+            return replace(
+                published,
+                warnings=(*published.warnings, *warnings),
+                pictures=tuple(str(picture) for picture, time in pictures.items() if is_due(picture, time)),
+            )
+
+        return store.read_blocking(complete)
 
     async def _publish(self, request: PublishRequest) -> Published:
         default_audience = self._config.config.default_audience
@@ -755,6 +792,8 @@ class Items:
                 warnings += warn_of_outdated_copies(db, self._people.view, record)
             if not unchanged:
                 warnings += warn_of_lost_key(db, self._people.view, record.audience, online)
+            if record.item is None and not unchanged:
+                warnings += notices_on_readers(self._people.view, audience)
             return warnings if unchanged else warnings + self.mentions.check_published(db, record)
 
         warnings = await self._env.store.read(collect_warnings)

@@ -9,8 +9,10 @@ from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK, split_version, without_address
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import CID_BYTES, Cid, cid_text
+from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.ids import CID_BYTES, AuthorId, Cid, cid_text
 from pkn_protocol.records.model import ABOUT_KINDS, Record
+from pkn_protocol.records.reader_sets import is_for_named_people
 from pkn_protocol.records.referrals import is_enclosure, referral_in
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
@@ -26,6 +28,9 @@ from pknd.storage.store.records.items.late_versions import is_concealed
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.items.version_list import numbered_versions
 from pknd.storage.store.records.lookup import StoredRecord, current_record, get_record, ids_in_range
+from pknd.storage.store.settings import OWNER
+from pknd.storage.store.social.people import opinions
+from pknd.storage.store.social.reader_sets import reader_sets
 
 _CID_PREFIX = "bafyrei"
 _MIN_PREFIX_CHARS = 4
@@ -154,6 +159,19 @@ def _find_by_title(db: sqlite3.Connection, ref: str, *, trashed: bool = False) -
     return current_version(db, matches[0].record.item_id) if matches else None
 
 
+def _name_addressees(db: sqlite3.Connection, audience: str) -> str:
+    """Name the people whom an item is for, or count them if one has no petname."""
+    me = AuthorId(OWNER.get(db) or b"")
+    names = {person: opinion.petname for person, opinion in opinions(db).items() if opinion.petname}
+    names[me] = "you"
+    if person := only_member(audience):
+        return f"for {names.get(person, 'one person')}"
+    reader_set = reader_sets(db, me).get(audience)
+    if reader_set is None or not reader_set.readers <= names.keys():
+        return "for several people"
+    return "for " + " and ".join(sorted(names[reader] for reader in reader_set.readers))
+
+
 def _describe_title_match(db: sqlite3.Connection, version: StoredRecord) -> Candidate:
     """Describe an item by its folder, author and audience, to tell it from others with the same title."""
     record = version.record
@@ -162,7 +180,7 @@ def _describe_title_match(db: sqlite3.Connection, version: StoredRecord) -> Cand
     distinguishing_details = (
         (state_of(db, record.item_id).path or "").strip("/"),
         "" if profile is None else f"by {getattr(profile.record.body, 'name', '')}",
-        name_in(audience) or (audience if audience.isalpha() else "for one person"),
+        _name_addressees(db, audience) if is_for_named_people(audience) else name_in(audience) or audience,
     )
     label = f"{getattr(record.body, 'title', '')} ({', '.join(filter(None, distinguishing_details))})"
     return Candidate(cid_text(record.item_id).removeprefix(_CID_PREFIX)[:_SHOWN_CANDIDATE_ID_CHARS], label)

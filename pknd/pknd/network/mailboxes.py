@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from pknd.network.mailbox.box import Mailbox
     from pknd.network.mailbox.service import MailboxService
 
+_NO_SET_READER = "since a mailbox carries it only to members with pkn 0.11 or later"
 _NO_PARCEL_READER = "has not used the mailbox with pkn 0.9 or later, so this needs a connection"
 
 
@@ -114,6 +115,10 @@ class Mailboxes:
             carriers = [box for box in carriers if person in box.status.parcel_readers]
             if not carriers:
                 return f"{view.label(person)} {_NO_PARCEL_READER}"
+        if view.reader_set(audience) and carriers:
+            unserved = view.readers(audience).difference(*(box.status.set_readers for box in carriers))
+            if unserved:
+                return f"it waits for a connection to {view.join_names(unserved, ' and ')}, {_NO_SET_READER}"
         if carriers:
             obstacles = [_explain_box_obstacle(box, audience, is_posted=is_posted) for box in carriers]
             return obstacles[0] if all(obstacles) else None

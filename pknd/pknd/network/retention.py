@@ -20,10 +20,12 @@ from pknd.base.errors import DomainError
 from pknd.base.sizes import rounded_size
 from pknd.base.tasks import record_failure
 from pknd.network.expiry import ExpiryClock
+from pknd.network.friends_files import FILES_DISK_FRACTION, count_friends_file_bytes
 from pknd.social.circles.quota import circle_quota
 from pknd.social.trust.leads import lead_quota
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
+from pknd.storage.store.contents.requested import forget_ended_requests
 from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.deleting.removal import remove_expired
 from pknd.storage.store.records.quotas.floors import all_floors
@@ -57,6 +59,8 @@ _MAX_RECORD_HALVING_PASSES = 4
 
 The index frees its disk pages only later, so the measured usage lags. More rounds could delete too much.
 """
+_DOCUMENTS_DISK_FRACTION = 0.5
+"""Share of `max_disk` up to which documents are fetched. The rest is for notes and what the user opens."""
 _PREFETCH_DISK_FRACTION = 0.9
 """Fraction of `max_disk` at which prefetching stops. Above it, only what the user asks for is fetched."""
 
@@ -108,6 +112,7 @@ class Retention:
                 expire_copies, known=view.known_people, leads=view.leads, now=now, max_bytes=max_copies_bytes
             )
         )
+        await self._env.store.write(partial(forget_ended_requests, now=now))
         tombstone_sizes = await self._env.store.read(tombstone_bytes)
         await self._trim_blocked_and_tombstones(tombstone_sizes)
         forgotten_count = await self._forget_strangers(tombstone_sizes, now)
@@ -133,6 +138,21 @@ class Retention:
         threshold = self._max_disk() * share - size
         fits = (await self._read_usage()).others < threshold
         return fits and await self._read_free_bytes() > MIN_FREE_DISK_BYTES + size
+
+    async def has_room_for_document(self, size: int) -> bool:
+        """Tell whether a document may be prefetched. Friends' pictures and files take none of that room."""
+        if await self.has_room(size, _DOCUMENTS_DISK_FRACTION):
+            return True
+        files_share = await self._env.store.read(count_friends_file_bytes) / max(self._max_disk(), 1)
+        return await self.has_room(size, _DOCUMENTS_DISK_FRACTION + min(files_share, FILES_DISK_FRACTION))
+
+    async def room_for_files(self) -> int:
+        """Return how many more bytes of friends' pictures and files may be prefetched."""
+        own_room = self._max_disk() * FILES_DISK_FRACTION - await self._env.store.read(
+            count_friends_file_bytes
+        )
+        shared_room = self._max_disk() * _DOCUMENTS_DISK_FRACTION - (await self._read_usage()).others
+        return int(min(own_room, shared_room, await self._read_free_bytes() - MIN_FREE_DISK_BYTES))
 
     async def make_room(self, size: int) -> None:
         """Free disk space for `size` bytes that the user has asked for.

@@ -35,6 +35,7 @@ from pknd.network.deliveries.service import Deliveries
 from pknd.network.devices.catching_up import caught_up_with_devices
 from pknd.network.devices.exchange import StateExchange
 from pknd.network.devices.inviting import DeviceInvitations
+from pknd.network.devices.stray_records import StrayRecords
 from pknd.network.invitations.accepting import JoinService
 from pknd.network.invitations.addresses import own_addresses
 from pknd.network.invitations.admission import InvitationHost, PersonAdmission
@@ -249,6 +250,7 @@ class NetworkWing:
             discovery_timer=self._discovery_timer,
         )
         self.exchange = StateExchange(env, self._config, self._on_own_state_changed)
+        self._stray_records = StrayRecords(env, people, self.channel, self.exchange, self.sync.announce)
         self.caught_up_with_devices = partial(
             caught_up_with_devices, env, self.channel, self.dialer, self.sync, self.exchange
         )
@@ -356,6 +358,7 @@ class NetworkWing:
             "mailboxes": self.mailboxes.run,
             "seats": writing_loop(self._people, self.seats.run),
             "own state": self.exchange.run,
+            "reseal": writing_loop(self._people, self._stray_records.run),
             "redate": writing_loop(self._people, self.redating.run),
             "lookout": partial(self._discovery_timer.run, self._search_for_peers, self._expects_guests),
             "listen": self._listen_when_possible,
@@ -568,5 +571,6 @@ async def _create_channel(storage: StorageWing) -> Network:
         agent=PEER_AGENT,
         random_bytes=env.random_bytes,
         clock=env.monotonic,
+        now=env.now,
         routes=storage.routes,
     )

@@ -58,6 +58,7 @@ from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import get_by_rowid, store_counts
 from pknd.storage.store.settings import OWN_STATE
 from pknd.storage.store.social.circles import end_epoch
+from pknd.storage.store.social.reader_sets import end_set_epochs
 from pknd.storage.store.social.recovery import begin_recovery, recovery_progress, restore_state
 from pknd.storage.store.store import BLOCKS_NAME
 
@@ -200,6 +201,7 @@ def _fill_new_database(
             if me is not None:
                 # The backup's key may be known to a person whom the user no longer trusts.
                 end_epoch(target, me, TRUSTED)
+                end_set_epochs(target, me)
             # So the next start asks friends for a newer own state.
             OWN_STATE.remove(target)
             if owner is not None and owner.device_key is not None:

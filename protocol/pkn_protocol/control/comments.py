@@ -167,6 +167,8 @@ class Comment:
     """The friend or colleague who supplied this comment with a stranger's item, or who named its writer."""
     item: str | None = field(default=None, kw_only=True)
     """The item that the comment is on."""
+    named_reader: bool = field(default=False, kw_only=True)
+    """Whether the item is for several named people, and the writer is one of them or its author."""
     tells: bool = field(default=False, kw_only=True)
     """Whether the writer has agreed to be named to the item's owner, a friend's friend."""
     words: str | None = field(default=None, kw_only=True)

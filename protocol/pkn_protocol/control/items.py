@@ -143,6 +143,10 @@ class EditRequest:
     """For a suggestion: as in `CommentRequest`."""
 
 
+PUBLISHED_WITHOUT = "it was published without "
+"""The beginning of the warning that names the linked files which a text lacks."""
+
+
 @dataclass(frozen=True, slots=True)
 class Published:
     """The version that was published.
@@ -163,6 +167,8 @@ class Published:
     warnings: tuple[str, ...] = ()
     unchanged: bool = False
     undelivered: Undelivered | None = None
+    pictures: tuple[str, ...] = ()
+    """The paths of a note's pictures that its readers lack. An import of the note with them attaches them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -418,6 +424,12 @@ class ItemDetail:
     pages: int | None = None
     cover: bool = False
     cut_from: Cutting | None = None
+    changed_original: str | None = field(default=None, kw_only=True)
+    """For the user's copy of another person's item, that item's id if its content has changed since."""
+    file_stage: str | None = field(default=None, kw_only=True)
+    """The `stage` of `Undelivered`, while no reader has this file or one of the files in this text."""
+    named_readers: tuple[Contributor, ...] = field(default=(), kw_only=True)
+    """The readers of an item for several named people, without its author. `audience` joins their names."""
     has_page: bool = False
     page_text: str | None = None
     from_feed: bool = False

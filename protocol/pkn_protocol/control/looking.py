@@ -45,6 +45,18 @@ class OngoingSearch:
     computers: int
     most_computers: int
     paused: bool = False
+    unasked: tuple[str, ...] = ()
+    """Those of `awaited` whom the search has not reached even once."""
+    awaits_sync: bool = False
+    """Whether the search's time is over, but it has yet to judge the notes of the first sync since."""
+
+    def never_asked(self) -> str:
+        """Return a clause that names the people whom an ended search has missed, if any."""
+        if not (self.ended and self.unasked):
+            return ""
+        return (
+            f"{summarise_names(self.unasked, _MAX_NAMES)} {'were' if self.unasked[1:] else 'was'} never asked"
+        )
 
     def progress(self) -> list[str]:
         """Return clauses that say who has been asked, and who is still awaited."""
@@ -58,7 +70,10 @@ class OngoingSearch:
             return [*clauses, f"{nobody_left}, and new notes still count"]
         awaited = summarise_names(self.awaited, _MAX_NAMES)
         if self.ended:
-            clauses.append(f"{awaited} never answered")
+            if silent := [name for name in self.awaited if name not in self.unasked]:
+                clauses.append(f"{summarise_names(silent, _MAX_NAMES)} never answered")
+            if self.unasked:
+                clauses.append(self.never_asked())
         elif self.computers >= self.most_computers:
             clauses.append(
                 f"{awaited} will not be asked, since the limit of {self.most_computers} computers is reached"
@@ -98,6 +113,8 @@ class SearchNews:
     def outcome(self) -> str:
         """The words for what the search did. If the line has an item, its title follows."""
         search = self.search
+        if self.item is None and search.awaits_sync:
+            return "has run out, and still checks the notes of the next sync"
         if self.item is None:
             results = count(search.found, "late result") if search.found else "nothing new"
             return f"has ended, and found {results}"

@@ -209,6 +209,8 @@ class NewsLine:
     new_folder: bool = False
     passing: Passing | None = None
     state: str = ""
+    addressed: bool = False
+    """Whether the item is for the user by name, alone or with a few others. `reason` is then `published`."""
 
     @property
     def event_words(self) -> tuple[str, str]:

@@ -8,6 +8,7 @@ from pkn_protocol.values import dataclass
 
 _READERS_TEMPLATES = {
     "asker": "{0}",
+    "named": "{0} and the people whom {0} has asked",
     "trusted": "{0} and all whom {0} trusts",
     "circle": "{0} and {0}'s team",
 }

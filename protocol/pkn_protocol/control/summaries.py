@@ -109,6 +109,10 @@ class ItemSummary:
     """Whether this note or a copy went with an answer, so that people outside `audience` have its words."""
     in_circle: bool = field(default=False, kw_only=True)
     """Whether `audience` is one of the user's circles."""
+    changed_original: str | None = field(default=None, kw_only=True)
+    """For the user's copy of another person's item, that item's id if its content has changed since."""
+    named_readers: tuple[Contributor, ...] = field(default=(), kw_only=True)
+    """The readers of an item for several named people, without its author. `audience` joins their names."""
 
 
 @dataclass(frozen=True, slots=True)

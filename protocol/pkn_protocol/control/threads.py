@@ -62,7 +62,7 @@ def unfolded(ordered: Sequence[Comment]) -> set[str]:
     vouched_comments = [comment for comment in ordered if comment.voucher is not None]
     visible_ids = set[str]()
     for comment in ordered:
-        if is_by_stranger(comment) or comment.voucher is not None:
+        if is_by_stranger(comment) or (comment.voucher is not None and not comment.named_reader):
             continue
         ancestor: Comment | None = comment
         while ancestor is not None and ancestor.id not in visible_ids:
@@ -107,7 +107,9 @@ def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
 
 
 def is_by_stranger(comment: Comment) -> bool:
-    return comment.distance is None and not (comment.own or comment.in_circle or comment.through)
+    return comment.distance is None and not (
+        comment.own or comment.in_circle or comment.through or comment.named_reader
+    )
 
 
 def _sort_distance(comment: Comment) -> int:

@@ -107,7 +107,12 @@ class FileNote:
     def lacks_text(self) -> bool:
         return self.note.startswith((NO_TEXT, PART_OF_TEXT))
 
+    @property
+    def names_dead_links(self) -> bool:
+        return DEAD_LINKS in self.note
 
+
+DEAD_LINKS = "to no imported file:"
 HIDDEN = "hidden"
 """The reason for ignoring a file whose name begins with a dot. Such a file is not worth reporting."""
 

@@ -23,12 +23,14 @@ from pkn_protocol.values import value_class
 
 FIRST_RELEASE = (0, 9)
 """The first release that reads parcels."""
+FIRST_RELEASE_FOR_SETS = (0, 11)
+"""The first release that takes the records of reader sets from parcels."""
 _RELEASE_IN_AGENT = re.compile(r"pkn/([0-9]+)\.([0-9]+)")
 
 
 @value_class
 class ParcelState:
-    """A machine's knowledge of the circles of one between the user and the members of a team."""
+    """A machine's knowledge of what the user and the members of a team write for each other by name."""
 
     secret: bytes
     """A secret of this device, which keys the digests of its parcels."""
@@ -44,6 +46,17 @@ class ParcelState:
     blocked: Collection[AuthorId] = ()
     without_keys: Collection[AuthorId] = ()
     """The members who get no key while this device is paused after a restore."""
+    circles: Mapping[AuthorId, Collection[str]] = field(default_factory=dict)
+    """The audiences of the `outgoing` records, by recipient."""
+    is_for_sets: bool = False
+    """Whether `outgoing` has the records of reader sets, and not those of circles of one.
+
+    The two never share a parcel, since an earlier release confirms no parcel with a record that it refuses.
+    """
+
+    @property
+    def label_secret(self) -> bytes:
+        return derive_key(b"parcel sets", self.secret) if self.is_for_sets else self.secret
 
 
 @value_class
@@ -57,10 +70,11 @@ class ParcelPlan:
     replaces: tuple[str, ...]
 
 
-def reads_parcels(agent: str | None) -> bool:
+def reads_parcels(agent: str | None, *, of_sets: bool = False) -> bool:
     """Tell whether a receipt's `agent` names a release that reads parcels."""
     release = _RELEASE_IN_AGENT.match(agent or "")
-    return release is not None and (int(release[1]), int(release[2])) >= FIRST_RELEASE
+    first_release = FIRST_RELEASE_FOR_SETS if of_sets else FIRST_RELEASE
+    return release is not None and (int(release[1]), int(release[2])) >= first_release
 
 
 class Inbox:
@@ -160,7 +174,7 @@ class Outbox:
         readers = {
             file.cover.author
             for file, receipt in receipts
-            if reads_parcels(receipt.agent) and not receipt.given_up_seats
+            if reads_parcels(receipt.agent, of_sets=self._state.is_for_sets) and not receipt.given_up_seats
             if file.cover.device in slot_devices(local_state, file.cover.author)
         }
         # A sync client may carry the deletion of a receipt before its replacement.
@@ -176,7 +190,7 @@ class Outbox:
         """Find the person for whom this device has written a parcel."""
         team = self._local_state.team
         for person in team.people | team.former:
-            if label_in(cover) == recipient_label(self._state.secret, person):
+            if label_in(cover) == recipient_label(self._state.label_secret, person):
                 return person
         return None
 
@@ -367,10 +381,10 @@ class Outbox:
 
     def _digest_prefix(self, person: AuthorId) -> bytes:
         devices = slot_devices(self._local_state, person)
-        return digest_prefix(self._state.secret, person, devices, self._state.grants.get(person, ()))
+        return digest_prefix(self._state.label_secret, person, devices, self._state.grants.get(person, ()))
 
     def _parcels_for(self, person: AuthorId) -> list[SignedFile]:
-        return self._own_parcels_by_label.get(recipient_label(self._state.secret, person), [])
+        return self._own_parcels_by_label.get(recipient_label(self._state.label_secret, person), [])
 
     def _stored_records(self, person: AuthorId, parcel: SignedFile) -> dict[Cid, LocalRecord]:
         records = self._state.outgoing[person]

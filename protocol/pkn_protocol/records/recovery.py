@@ -22,6 +22,7 @@ from pkn_protocol.records.codec import sign_record  # noqa: TID251
 from pkn_protocol.records.fields import BadField, Fields, checked_list
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record, Unknown
+from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.records.signing import Ed25519Key, SigningKey
 from pkn_protocol.values import value_class
 
@@ -65,6 +66,8 @@ class KnownEpoch:
     secret: bytes
     circle: str
     made: int
+    readers: bytes = b""
+    """For a reader set, the keys of its readers. Only they may be asked for its records."""
 
 
 @value_class
@@ -197,7 +200,10 @@ def divided(state: SelfState) -> list[SelfState]:
     parts: list[tuple[list[KnownPerson], list[KnownEpoch]]] = [([], [])]
     bytes_left = _MAX_ENTRIES_BYTES
     # Keys first: without them nothing can be read, whoever is trusted.
-    entries: tuple[KnownEpoch | KnownPerson, ...] = (*state.epochs, *state.people)
+    main_keys = [epoch for epoch in state.epochs if not is_reader_set(epoch.circle)]
+    # Reader sets may have many keys, which must not displace trust or blocks.
+    set_keys = [epoch for epoch in state.epochs if is_reader_set(epoch.circle)]
+    entries: tuple[KnownEpoch | KnownPerson, ...] = (*main_keys, *state.people, *set_keys)
     for entry in entries:
         size = len(encode(_write_entry(entry)))
         if size > bytes_left:
@@ -247,7 +253,7 @@ def _associated_data(author: AuthorId, time: int) -> bytes:
 def _write_entry(entry: KnownPerson | KnownEpoch) -> list[Value]:
     if isinstance(entry, KnownPerson):
         return [entry.author, entry.trust, entry.petname or "", entry.since]
-    return [entry.secret, entry.circle, entry.made]
+    return [entry.secret, entry.circle, entry.made, *([entry.readers] if entry.readers else [])]
 
 
 def _write_state(state: SelfState) -> dict[str, Value]:
@@ -266,7 +272,8 @@ def _read_state(value: Value) -> SelfState:
         for entry in _read_list(fields, "people")
     ]
     epochs = [
-        _list_entry_to_fields(entry, "secret", "circle", "made") for entry in _read_list(fields, "epochs")
+        _list_entry_to_fields(entry, "secret", "circle", "made", optional=("readers",))
+        for entry in _read_list(fields, "epochs")
     ]
     return SelfState(
         tuple(
@@ -283,6 +290,7 @@ def _read_state(value: Value) -> SelfState:
                 epoch.bytes("secret", KEY_BYTES),
                 epoch.text("circle", limits.AUDIENCE_BYTES),
                 epoch.integer("made", 0, limits.TIME_MOST),
+                readers if isinstance(readers := epoch.take("readers"), bytes) else b"",
             )
             for epoch in epochs
         ),
@@ -295,11 +303,10 @@ def _read_list(fields: Fields, name: str) -> list[Value]:
     return checked_list(fields.take(name), name, 0, MAX_CONTENT_BYTES)
 
 
-def _list_entry_to_fields(value: Value, *names: str) -> Fields:
+def _list_entry_to_fields(value: Value, *names: str, optional: Sequence[str] = ()) -> Fields:
     """Give names to the values of a list entry. Ignore further values, which later programs may append."""
-    return Fields(
-        dict(zip(names, checked_list(value, names[0], len(names), MAX_CONTENT_BYTES), strict=False))
-    )
+    values = checked_list(value, names[0], len(names), MAX_CONTENT_BYTES)
+    return Fields(dict(zip((*names, *optional), values, strict=False)))
 
 
 add_aliases(globals())

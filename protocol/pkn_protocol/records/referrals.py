@@ -12,6 +12,7 @@ from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import LINKS, MAX_REFERRAL_NAME_BYTES, REPLACES, TEXT_BYTES
 from pkn_protocol.records.model import Comment, Item, Record, Referral
+from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.records.rosters import name_in
 
 PASSED_ON = "passed-on"
@@ -143,4 +144,6 @@ def audience_kind_of(audience: str | None) -> str:
     """Describe a question's audience without naming a circle or a person."""
     if audience is None:
         return "public"
+    if is_reader_set(audience):
+        return "named"
     return "asker" if only_member(audience) else "circle" if name_in(audience) else "trusted"

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import StrEnum
 from operator import attrgetter
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -17,6 +17,10 @@ BUNDLE_ABOVE = 5
 
 A first sync can bring a thousand items.
 """
+_MAX_LINES_OF_FOLDER = 2
+"""More addressed items in one folder count as that whole folder."""
+MAX_ADDRESSED_LINES = 20
+"""Limit on the lines for single items that one person has addressed to the user. More share one line."""
 
 
 class Reason(StrEnum):
@@ -24,6 +28,7 @@ class Reason(StrEnum):
 
     MENTION = "mention"  # a text or comment that names the reader
     ANSWER = "answer"  # an answer to the reader's question or comment, or a request to change their text
+    ADDRESSED = "addressed"  # an item, an edit or a share for the reader alone, or for a few named people
     VERSION = "version"  # another person's version of an item that the reader took part in
     COMMENT = "comment"  # a remark on such an item, from within the horizon
     CUTTING = "cutting"  # a cutting of such an item, from within the horizon
@@ -53,6 +58,7 @@ class Arrival:
     - `feed`: it is an unseen feed entry.
     - `mention`: it names the reader for the first time, and its author is near or a colleague.
     - `answer`: it is a comment that is addressed to the reader.
+    - `addressed`: its audience names the reader, and its author is near or a colleague.
     """
 
     own: bool
@@ -67,6 +73,7 @@ class Arrival:
     feed: bool = False
     mention: bool = False
     answer: bool = False
+    addressed: bool = False
 
 
 def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
@@ -84,6 +91,8 @@ def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
             return None
         if arrival.took_part:
             return Reason.ANSWER if arrival.answer else Reason.COMMENT
+        if arrival.remark == "share" and arrival.addressed:
+            return Reason.ADDRESSED
         return Reason.PUBLISHED if arrival.remark == "share" and arrival.trusted else None
     if arrival.later and arrival.took_part:
         return Reason.VERSION
@@ -92,6 +101,8 @@ def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
     # An edited question was already reported.
     if arrival.question and (arrival.near or arrival.trusted) and not arrival.later and may_know():
         return Reason.QUESTION
+    if arrival.addressed:
+        return Reason.QUESTION if arrival.question and not arrival.later else Reason.ADDRESSED
     return Reason.PUBLISHED if arrival.trusted else None
 
 
@@ -128,6 +139,10 @@ class NewsPiece:
     """The name of something that happened to the item, such as a move to the trash."""
     speaker: str | None = None
     """The name of the person whose words `author` only passed on or kept."""
+    batch: bytes = b""
+    """For an addressed item, the id of the import that brought it."""
+    folder: str = ""
+    """For an addressed item without a `batch`, the outermost folder that it lies in."""
 
 
 @value_class
@@ -158,7 +173,7 @@ def lines_of(
 
     Pieces with the same reason and the same person, feed or saved search form a group. A group of more than
     `bundle_above` pieces is bundled into one line. All ratings of an item always share a line. If
-    `bundle_above` is None, nothing is bundled.
+    `bundle_above` is None, nothing is bundled. Addressed items share a line by import or folder.
 
     If there are more lines than `limit`, even groups of two are bundled. If there are still too many, the
     latest arrivals wait for the next call.
@@ -189,6 +204,15 @@ def count_lines(sizes: Mapping[BundleKey, int]) -> int:
     )
 
 
+class _Consignment(NamedTuple):
+    """The subject of a group of addressed items."""
+
+    author: AuthorId
+    batch: bytes
+    folder: str
+    changed: bool
+
+
 def group_pieces(pieces: Iterable[NewsPiece]) -> dict[BundleKey, list[NewsPiece]]:
     """Group the pieces of news that may be bundled into one line."""
     groups: dict[BundleKey, list[NewsPiece]] = defaultdict(list)
@@ -196,6 +220,7 @@ def group_pieces(pieces: Iterable[NewsPiece]) -> dict[BundleKey, list[NewsPiece]
     match_reason = Reason.MATCH
     feed_reason = Reason.FEED
     published_reason = Reason.PUBLISHED
+    addressed_reason = Reason.ADDRESSED
     for piece in pieces:
         reason = piece.reason
         # Group by the first matching question, since there may be many combinations.
@@ -206,12 +231,18 @@ def group_pieces(pieces: Iterable[NewsPiece]) -> dict[BundleKey, list[NewsPiece]
             subject = piece.feed
         elif reason is published_reason:
             subject = piece.author, piece.speaker, piece.changed
+        elif reason is addressed_reason:
+            subject = _Consignment(piece.author, piece.batch, piece.folder, piece.changed)
         groups[reason, piece.remark, piece.event, subject].append(piece)
     return groups
 
 
 def _max_separate_lines(group: BundleKey, bundle_above: int) -> int:
     """Return the largest size at which a group's pieces are still shown on separate lines."""
+    if isinstance(subject := group[3], _Consignment):
+        if subject.batch:
+            return 1
+        return _MAX_LINES_OF_FOLDER if subject.folder else MAX_ADDRESSED_LINES
     return 1 if group[1] == "rating" else bundle_above
 
 

@@ -63,7 +63,7 @@ def test_a_team_begins_and_a_member_comes_back_by_words(chromium: Browser, tmp_p
 
         page.goto(str(berta.control.call(OPEN_INVITATION, OfferRequest(message)).url))
         sees(page, "Join Büro Süd")
-        press(page, "Cancel", "Join a team")
+        press(page, "Cancel", "Join a team or a friend")
         page.get_by_label("Your name").fill("Berta")
         page.set_input_files("[type=file]", file)
         sees(page, "Or choose its file")

@@ -57,7 +57,7 @@ def test_a_team_is_founded_handed_over_and_continued(chromium: Browser, tmp_path
         press(anna, "Copy")
         link = anna.evaluate("navigator.clipboard.readText()")
         for guest in (bruno, chiara, dario):
-            visit(guest, "/circles", "Join a team")
+            visit(guest, "/circles", "Join a team or a friend")
             guest.fill("#link", link)
             press(guest, "Join")
             visit(guest, AERO, "The wind tunnel")

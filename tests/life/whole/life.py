@@ -95,16 +95,26 @@ class Life:
         return step, item["title"], item["audience"]
 
     def pick_audience(self, at: Computer, wide: Iterable[str] = WIDE, *, but: Iterable[str] = ()) -> Audience:
-        teams, opinions = self.world.beliefs(at)
-        friends = {person for person, opinion in opinions.items() if opinion == "trusted"}
-        known = sorted(friends.union(*teams.values()) - {at.person})
+        teams = self.world.teams_at(at)
+        known = self.contacts(at)
         names = [*wide, *sorted(teams) * 2, *self.chance.sample(known, min(2, len(known)))]
+        if len(known) > 1:
+            names.append(", ".join(sorted(self.chance.sample(known, 2))))
         self.chance.shuffle(names)
         return self.audience(at, self.pick(name for name in names if name not in but))
 
+    def contacts(self, at: Computer) -> list[str]:
+        teams, opinions = self.world.beliefs(at)
+        friends = {person for person, opinion in opinions.items() if opinion == "trusted"}
+        return sorted(friends.union(*teams.values()) - {at.person})
+
+    def named_readers(self, item: Any) -> list[str]:
+        return [self.world.people[reader["author"]] for reader in item["named_readers"]]
+
     def audience(self, at: Computer, name: str) -> Audience:
-        if name in self.world.computers:
-            return Audience(self.world.key_of(name), only(at.person, name))
+        people = name.split(", ")
+        if people[0] in self.world.computers:
+            return Audience(", ".join(map(self.world.key_of, people)), only(at.person, *people))
         return Audience(name, self._named_group(name, at.person))
 
     def _named_group(self, name: str, owner: str) -> Group:
@@ -123,6 +133,8 @@ class Life:
         owner = self.owner_of(item)
         if name in WIDE or name in self.world.teams:
             return self._named_group(name, owner)
+        if item["named_readers"]:
+            return only(owner, *self.named_readers(item))
         if owner != at.person:
             return only(owner, at.person)
         if reader := self.world.people.get(at.get(f"people/{quote(name)}").get("id")):

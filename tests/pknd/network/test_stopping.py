@@ -44,6 +44,9 @@ async def test_a_stop_keeps_when_a_connected_peer_was_last_seen(tmp_path):
         await settle()
         anna.offset = HOUR
         stopped = anna.now()
+        # An hour without a word from Bruno would be a sleep.
+        anna.daemon.network.channel.check_connections()
+        await settle(0)
     async with anna.running() as daemon:
         [peer] = (await daemon.network.directory.list_peers()).peers
         assert (peer.last_seen or 0) >= stopped

@@ -170,7 +170,9 @@ def _bind_item_routes(router: Router, services: Services) -> None:
         )
         bases.remember(detail)
         if readership := await services.network.readership.of_item(detail):
-            detail = replace(detail, readership=readership)
+            stages = await services.network.deliveries.stages_of_page(detail)
+            file_stage = stages.text if detail.kind == "file" else stages.files
+            detail = replace(detail, readership=readership, file_stage=file_stage)
         quotes = services.library.remarks.quotes
         detail = await quotes.locate_quotes(detail)
         if request.markdown:

@@ -35,6 +35,7 @@ from pkn_protocol.naming import (
 )
 from pkn_protocol.news_words import RATING_WORDS
 from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.reader_sets import MAX_NAMED_READERS
 from pkn_protocol.search.passage_lines import shown_lines
 from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
@@ -43,6 +44,7 @@ from pknd.faces.web import static_files
 from pknd.faces.web.common import icons
 from pknd.faces.web.common.advice import link_for_hint
 from pknd.faces.web.common.mentions import link_mentions
+from pknd.faces.web.common.named_readers import list_reader_choices, name_fellow_readers, with_ticked_readers
 from pknd.faces.web.common.pending import PendingFiles
 from pknd.faces.web.common.relationships import describe_missing_trust, describe_step, reader_words
 from pknd.faces.web.common.words import (
@@ -183,12 +185,13 @@ class KnownPeople:
         if item.feed:
             return Speaker(item.feed, PersonName(item.feed), 0, is_feed=True)
         person = self._people_by_id.get(item.author)
+        shared_circles = () if person is None else person.circles
         author = build_speaker(
             item.author,
             name_author(item),
             trust=item.trust,
             distance=item.distance,
-            circles=(item.audience,) if item.distance == 1 else () if person is None else person.circles,
+            circles=(item.audience,) if item.distance == 1 and not item.named_readers else shared_circles,
             former_circles=() if person is None else person.former_circles,
             met_in=() if person is None else person.met_in,
             voucher_name=self.voucher_name(item.author) if item.distance not in (None, 0, 1) else None,
@@ -371,6 +374,9 @@ class Face:
             "may_remark": self.may_remark,
             "team_names": self.team_names,
             "pairs": self.teams_of_two,
+            "reader_choices": lambda chosen: list_reader_choices(self.social.people.view, chosen),
+            "max_named_readers": MAX_NAMED_READERS,
+            "fellow_readers": name_fellow_readers,
             "only_in_teams": self.has_only_teams,
             "old_trust": services.status.stale_readers_warning,
             "most_uploaded": MAX_COPIED_BYTES,
@@ -495,6 +501,8 @@ class Face:
         return f"{readers} {as_sentence(item.other_readers)}" if item.other_readers else readers
 
     async def _describe_own_audience(self, item: ItemDetail, known_people: KnownPeople) -> str:
+        if item.named_readers:
+            return f"Only {amounts.join_with_and(['you', *name_fellow_readers(item)])} can read this."
         if item.audience not in BUILTIN_AUDIENCES:
             for circle in await self.joined_circles():
                 if circle.name == item.audience:
@@ -575,7 +583,7 @@ class Face:
         """
         fields = await request.post()
         self.check_token(request, fields.get(TOKEN_FIELD, ""))
-        return fields
+        return with_ticked_readers(fields)
 
     def check_token(self, request: web.Request, token: object) -> None:
         """Raise DomainError unless `token`, from a form or a WebSocket, is this browser's CSRF token."""

@@ -85,7 +85,8 @@ class ArrivalMatcher:
     async def _match_documents(self, docs: Collection[int]) -> None:
         store = self._env.store
         for search in await store.read(ongoing_searches):
-            if search.is_looking(self._env.now()):
+            # A search that ran out while this computer was off has not ended before its first sync.
+            if not search.has_ended:
                 await self._match_ongoing(search, docs)
         received_by_doc = await store.read(partial(unopened_lead_documents, docs=docs))
         for watch in await store.read(saved_watches) if received_by_doc else ():

@@ -20,6 +20,7 @@ from pkn_protocol.search.ongoing import FIRST_RESULTS
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.finding.copies.service import Copies
+from pknd.finding.looking.first_sync import FirstSync
 from pknd.finding.looking.judging import build_request
 from pknd.finding.looking.results import LateResults
 from pknd.finding.news.saved_searches import build_saved_watch
@@ -38,6 +39,7 @@ from pknd.storage.store.news.ongoing_searches import (
     StoredSearch,
     add_people,
     add_search,
+    announce_end,
     end_search,
     erase_search,
     follow_clock,
@@ -59,6 +61,8 @@ _MAX_SHOWN_RESULTS = 20
 """Limit on the first results that a search keeps. It is as many as the browser shows."""
 _CLOCK_SECONDS = 60.0
 """Time between two looks at the clock while there are searches. Timers stand still while a laptop sleeps."""
+_OVERDUE_MS = 300_000
+"""A search whose end is noticed this late ran out while the computer was off or asleep."""
 _CLOCK_NOTE_MS = 3_600_000
 """Time between two notes of the clock on disk. A clock that is set back prolongs a search by at most this."""
 
@@ -74,6 +78,7 @@ class OngoingSearches:
         copies: Copies,
         news: NewsFeed,
         results: LateResults,
+        first_sync: FirstSync,
     ) -> None:
         self._env = env
         self._people = people
@@ -81,6 +86,7 @@ class OngoingSearches:
         self._copies = copies
         self._news = news
         self._results = results
+        self._first_sync = first_sync
         self._wakeup = env.store.changes.wakeup(Topic.ONGOING_SEARCHES, Topic.CONNECTIONS)
 
     async def begin(self, request: QueryRequest) -> SearchResults:
@@ -229,16 +235,30 @@ class OngoingSearches:
         while True:
             searches = await store.read(ongoing_searches)
             if any(_needs_upkeep(search, self._env.keys.device, self._env.now()) for search in searches):
+                has_synced = await self._await_first_sync(searches)
                 async with self._results.lock:
-                    await store.write(self._end_and_erase_due)
+                    await store.write(partial(self._end_and_erase_due, has_synced=has_synced))
             await self._wakeup.wait(_CLOCK_SECONDS if searches else None)
 
-    def _end_and_erase_due(self, db: sqlite3.Connection) -> None:
+    async def _await_first_sync(self, searches: Sequence[StoredSearch]) -> bool:
+        """Let the overdue searches judge what was written meanwhile. Return False if nobody has connected."""
+        view = self._people.view
+        overdue = filter(self._is_overdue, searches)
+        people = {person for search in overdue for person in people_to_ask(view, search.filters.circle)}
+        return not people - {view.me} or await self._first_sync.wait(people - {view.me})
+
+    def _is_overdue(self, search: StoredSearch) -> bool:
+        is_open = not search.has_ended and search.device == self._env.keys.device
+        return is_open and self._env.now() > search.ends + _OVERDUE_MS
+
+    def _end_and_erase_due(self, db: sqlite3.Connection, *, has_synced: bool) -> None:
         now = self._env.now()
         follow_clock(db, now)
         for search in ongoing_searches(db):
             if search.is_due_for_erasure(now):
                 self._erase_with_copies(db, search.number)
+            elif self._is_overdue(search) and not has_synced:
+                announce_end(db, search.number)
             elif not search.is_looking(now) or search.device != self._env.keys.device:
                 end_search(db, search.number)
 

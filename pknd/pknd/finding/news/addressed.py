@@ -9,6 +9,7 @@ from pkn_protocol.questions.crossing import find_up_thread
 from pkn_protocol.questions.state import solution_choice_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item
+from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.records.referrals import original_of
 from pkn_protocol.records.suggestions import ACCEPTED
 from pknd.storage.store.news.unread import was_seen
@@ -20,6 +21,8 @@ from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, get_by_rowi
 
 
 def mentions_user(stored: StoredRecord, me: AuthorId) -> bool:
+    if stored.record.is_item and is_reader_set(stored.record.audience):
+        return False  # It lists all its readers, for earlier releases.
     return isinstance(stored.record.body, Item | Comment) and me in stored.record.body.mentions
 
 

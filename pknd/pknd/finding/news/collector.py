@@ -22,6 +22,7 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS, Comment, Item
 from pkn_protocol.records.places import KIND as PLACE
+from pkn_protocol.records.reader_sets import is_addressed_to
 from pkn_protocol.records.referrals import PASSED_ON, is_kept_note
 from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
 from pkn_protocol.values import dataclass, value_class
@@ -56,6 +57,7 @@ from pknd.storage.store.records.admission.relayed import relayers_of
 from pknd.storage.store.records.discussion.remarks import IS_REMARK as IS_REMARK
 from pknd.storage.store.records.fields import STATUS_MARK
 from pknd.storage.store.records.items.distinct_versions import distinct_records_sql
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_record
 from pknd.storage.store.sources.feeds import is_feed_news
 
@@ -348,6 +350,7 @@ class NewsCollector:
             and _was_already_reported(db, stored, view.me),
             mention=is_known and stored is not None and is_new_mention(db, stored, view.me),
             answer=is_near and stored is not None and is_answer_to_user(db, stored, view.me),
+            addressed=is_known and _is_sent_to_user(db, arrival, view.me),
             cutting=is_near and arrival.is_cutting and _derives_from_own_work(db, arrival, view.me),
             question=arrival.kind == "question",
             later=arrival.is_later_version,
@@ -372,7 +375,11 @@ class NewsCollector:
         ):
             return None
         reason = reason_for(facts, may_know)
-        if is_watched and not (remark_kind or facts.own) and reason in (None, Reason.PUBLISHED):
+        if (
+            is_watched
+            and not (remark_kind or facts.own)
+            and reason in (None, Reason.PUBLISHED, Reason.ADDRESSED)
+        ):
             return Reason.VERSION
         # The news of the reply that accepts a change covers its version too. The two arrive in any order.
         if reason is Reason.VERSION and (is_near or is_by_author_of_copy(db, arrival, view)):
@@ -411,6 +418,11 @@ def _news_for_event(
     return FoundNews(
         arrival.seq, arrival.rowid, reason, event=event.name, actor=event.actor, is_watched=is_watched
     )
+
+
+def _is_sent_to_user(db: sqlite3.Connection, arrival: QueuedArrival, me: AuthorId) -> bool:
+    """Tell whether a record's audience names the user. An attachment leaves the news to its note."""
+    return is_addressed_to(arrival.audience, me) and not state_of(db, arrival.item).is_attached
 
 
 def _is_enclosed(db: sqlite3.Connection, arrival: QueuedArrival) -> bool:

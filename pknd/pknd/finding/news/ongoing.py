@@ -61,6 +61,8 @@ class SearchDescriber:
             computers=LATE_NODES - search.nodes_left,
             most_computers=LATE_NODES,
             paused=self.is_paused,
+            awaits_sync=not (search.has_ended or search.is_looking(self.now)),
+            unasked=self._names(entry.person for entry in unanswered if not entry.attempts),
         )
 
     def list_news(self, db: sqlite3.Connection) -> tuple[SearchNews, ...]:

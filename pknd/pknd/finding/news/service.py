@@ -466,6 +466,8 @@ def _group_into_lines(entries: list[NewsEntry], bundled: bool) -> list[tuple[New
 
 def _reason_for_older_clients(piece: NewsPiece) -> NewsReason:
     """Map the reason for a news entry to the closest one that clients of earlier releases accept."""
+    if piece.reason is Reason.ADDRESSED:
+        return NewsReason.PUBLISHED
     if piece.reason in (Reason.MENTION, Reason.ANSWER, Reason.FEED):
         return NewsReason.COMMENT if piece.remark else NewsReason.PUBLISHED
     return NewsReason(piece.reason.value)
@@ -546,6 +548,7 @@ def _build_line(
         _count_conflicting_versions(db, files, state),
         summary.feed if entry.piece.reason is Reason.FEED else None,
         mention=is_mention,
+        addressed=entry.piece.reason is Reason.ADDRESSED,
         personal=entry.piece.reason in PERSONAL,
         seen=entry.seen_at,
         watched=entry.is_watched,

@@ -18,7 +18,7 @@ from pkn_protocol.questions.turns import (
     latest_reply,
     own_answers,
 )
-from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.reader_sets import is_addressed_to
 from pkn_protocol.records.referrals import CLOSED
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
@@ -67,7 +67,7 @@ def next_step_as_helper(view: PeopleView, side: Side, referrals: Sequence[Side],
         return RowStep("You answered", WAIT)
     if passing.problem:
         return RowStep(f"{passing.asker} gets no more answers: {passing.problem}", WAIT)
-    is_for_me = side.referral is not None or only_member(side.audience or "") == view.me
+    is_for_me = side.referral is not None or is_addressed_to(side.audience, view.me)
     group = HELP if is_for_me else OTHERS
     if passing.notes:
         hint = f'Your note "{passing.notes[0].title}" may answer it'

@@ -11,9 +11,9 @@ from pkn_protocol.control.discovering import Expert, Experts, Related, SolvedReq
 from pkn_protocol.control.query import QueryRequest, Suggestion
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, did_key, parse_cid
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.reader_sets import is_for_named_people
 from pkn_protocol.records.referrals import may_pass_on, referral_in
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.documents import terms_of
@@ -306,7 +306,9 @@ class ExpertSearch:
             view.distance(record.author, record.audience) == 1
             or view.search_distances.get(record.author) == 1
         )
-        if is_close and (body_of(record).onward or referral_in(record) or only_member(record.audience or "")):
+        if is_close and (
+            body_of(record).onward or referral_in(record) or is_for_named_people(record.audience)
+        ):
             return True
         if not is_close and _count_recent_questions(db, question, view) >= _MAX_INDIRECT_QUESTIONS_PER_DAY:
             return False

@@ -37,6 +37,7 @@ from pknd.library.versions.suggestions import find_open_suggestions
 from pknd.social.circles.legacy.older_members import erasure_undo_warnings, older_members
 from pknd.social.trust.audiences import describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.social.trust.own_sets import notices_on_readers
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.discussion.sign_offs import sign_offs_on
@@ -96,6 +97,7 @@ def describe_item_change(
             f"the changes by {_format_names(people, other_authors)} in the current text go "
             "along, under your name"
         )
+    yield from notices_on_readers(people, plan.audience)
     yield from _describe_attachments(db, plan, people)
     if plan.unreadable_links:
         yield (
@@ -381,7 +383,7 @@ def _describe_suggestions(
 def _audience_with_members(people: PeopleView, audience: str) -> str:
     name = describe_audience(people, audience)
     members = _format_names(people, people.readers(audience))
-    return name if members in ("", name) else f"{name} ({members})"
+    return name if members in ("", name) or people.reader_set(audience) else f"{name} ({members})"
 
 
 def _format_names(people: PeopleView, authors: Iterable[AuthorId]) -> str:

@@ -139,7 +139,7 @@ class ContentReader:
         await self._check_source_file(version)
         await self._delete_damaged_blocks(version)
         deadline = self._env.monotonic() + self._allow_for_slow_line(timeout_s)
-        async with self._fetcher.follow_download(version) as shared_download:
+        async with self._fetcher.follow_download(version, is_opened=True) as shared_download:
             if shared_download is None:
                 yield FetchSummary(True, payload.size, payload.size)
                 return
@@ -236,7 +236,7 @@ class ContentReader:
         try:
             walk = PayloadWalk(payload, first=begin * BLOCK_BYTES, last=end * BLOCK_BYTES)
             while walk.wanted is not None:
-                async with self._fetcher.follow_download(version) as shared_download:
+                async with self._fetcher.follow_download(version, is_opened=True) as shared_download:
                     async for number, block in self._stream_blocks(walk, read_ahead, shared_download):
                         plaintext = block
                         if payload.key is not None:

@@ -68,6 +68,8 @@ def readers_of_item(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Ment
         return MentionAudience(
             audience, frozenset({view.me, *(author for (author,) in author_rows)}), first_version.author
         )
+    if (reader_set := view.reader_set(audience)) and reader_set.owner != view.me:
+        return MentionAudience(audience, reader_set.readers | {reader_set.owner})
     if only_member(audience) == view.me:
         return MentionAudience(audience, frozenset({view.me, first_version.author}))
     return readers_of_audience(view, audience)

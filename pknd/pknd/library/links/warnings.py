@@ -8,6 +8,7 @@ from dataclasses import replace
 from posixpath import basename
 
 from pkn_protocol.amounts import summarise_names
+from pkn_protocol.control.items import PUBLISHED_WITHOUT
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
@@ -85,7 +86,7 @@ def file_warnings(db: sqlite3.Connection, record: Record, parsed: ParsedContent)
     if names := list(
         dict.fromkeys(basename(name_in_link(href)) for href in unresolved_hrefs if is_file_link(href))
     ):
-        return (f"it was published without {_quote_names(names)}; import the text together with its files",)
+        return (f"{PUBLISHED_WITHOUT}{_quote_names(names)}; import the text together with its files",)
     return ()
 
 
@@ -109,6 +110,8 @@ def _describe_narrower_readers(view: PeopleView, origin: LinkOrigin, target: Ite
         if are_readers_known and view.readers(origin.audience) <= {owner}:
             return None
         name = view.label(owner)
+        if view.reader_set(audience):
+            return f"{name}, {describe_audience(view, audience)}"
         return f"people whom {name} trusts" if audience == TRUSTED else f"{name} and you"
     if are_readers_known and not widens_audience(audience, origin.audience, view):
         return None

@@ -22,6 +22,7 @@ from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Record, Retraction, Unknown
+from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.records.recognised import RecognisedPart, recognition_kind_of, split_to_fit, write_part
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.saved_pages import SavedPage, encode_saved_page
@@ -36,6 +37,7 @@ from pknd.social.circles.membership import stored_membership, writing_key
 from pknd.social.circles.teams.team_writer import TeamWriter
 from pknd.social.trust.former_readers import earlier_keys, key_holders
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, ensure_current_key
+from pknd.social.trust.own_sets import ensure_set_stored
 from pknd.social.trust.view import PeopleView, is_participant
 from pknd.storage.environment import Environment
 from pknd.storage.own_records import OwnRecords, sign_own
@@ -344,6 +346,9 @@ class Gate:
         return self._epoch_key_by_audience[audience]
 
     def _own_audience_key(self, audience: str) -> EpochKey:
+        if is_reader_set(audience) and audience not in self._view.reader_sets:
+            ensure_set_stored(self._db, self._view, audience)
+            self.has_changed_team = True
         key, grants = ensure_current_key(self._db, self._env, audience, self._view.readers(audience))
         if audience != PRIVATE:
             self.to_announce += grants

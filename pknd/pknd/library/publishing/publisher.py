@@ -23,6 +23,7 @@ from weakref import WeakValueDictionary
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record
+from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
@@ -214,6 +215,9 @@ class Publisher:
 
     def _add_mentions(self, body: Item, draft: UnsignedVersion, content: ParsedContent) -> Item:
         """Add the people whom the text mentions. Blocking."""
+        if is_reader_set(draft.audience) and not draft.is_attached:
+            # Releases up to 0.10 put only a mention into the inbox. A missing name would announce a block.
+            return replace(body, mentions=tuple(sorted(self.people.addressees(draft.audience))))
         body = with_mentions(body, content, draft.audience, self.people)
         item = draft.item
         if not body.mentions or not item:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.reader_sets import is_reader_set
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.social.trust.audiences import find_audience, full_circle_name
@@ -44,6 +45,12 @@ def _find_audience_risk(view: PeopleView, stated: str, audience: str) -> tuple[s
 
     `stated` is NAME, and `audience` is what it resolves to. Return (reason, advice), or None if it is safe.
     """
+    if is_reader_set(audience):
+        # Notes use this field for other things too, so a list counts only once the user has chosen it.
+        has_own_names = not any(_unconfirmed_petname(view, reader) for reader in view.addressees(audience))
+        if audience in view.reader_sets and has_own_names:
+            return None
+        return f'"{stated}" names several people', "choose the same readers when you publish it"
     # A name may mislead if someone other than the user chose it.
     if (person := only_member(audience)) is not None:
         name = _unconfirmed_petname(view, person)

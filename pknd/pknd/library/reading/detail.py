@@ -96,6 +96,8 @@ def detail_of(
         lang=item.lang,
         excerpt=summary.excerpt,
         audience=summary.audience,
+        changed_original=summary.changed_original,
+        named_readers=summary.named_readers,
         url=item.url,
         folder=folder_of(db, record.item_id),
         attached_to=parent_note(db, record.item_id),

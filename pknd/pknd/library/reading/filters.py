@@ -9,12 +9,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from unicodedata import category
 
+from pkn_protocol.control.audiences import NAME_SEPARATOR
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, did_key, parse_did_key
 from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.reader_sets import is_for_named_people
 from pkn_protocol.search.filter_types import FILTER_TYPES, MAX_FILTER_VALUES, Condition, ValueType
 from pkn_protocol.search.typed_query import read_conditions
 from pkn_protocol.values import value_class
@@ -46,6 +47,8 @@ def resolve_filters(
     Raises:
         DomainError: a filter has an unknown or invalid value, or two filters contradict each other.
     """
+    if filters.circle and NAME_SEPARATOR in filters.circle:
+        filters = replace(filters, circle=find_audience(view, filters.circle))
     resolver = _Resolver(db, view, now, names)
     given = (*_conditions_of_fields(filters), *checked_conditions(filters.conditions), *typed)
     conditions = list(dict.fromkeys(part for entry in given for part in resolver.resolve(entry).parts()))
@@ -150,7 +153,7 @@ class _Resolver:
                 return checked_period(_DAYS_AGO.get(value.lower(), date), self.now) or ""
             case ValueType.AUDIENCE:
                 # A stored search goes on leaving out a team that the user has left.
-                is_id = value in self.view.left_circles or only_member(value) is not None
+                is_id = value in self.view.left_circles or is_for_named_people(value)
                 return value if condition.is_negated and is_id else find_audience(self.view, value)
             case ValueType.FOLDER:
                 path = checked_folder(value)

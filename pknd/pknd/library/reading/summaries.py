@@ -6,7 +6,7 @@ import sqlite3
 from typing import Any
 
 from pkn_protocol.control.summaries import Contributor, ItemSummary
-from pkn_protocol.pages.history import wording_of
+from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
@@ -24,8 +24,9 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.discussion.conversations import sent_enclosures
-from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.quotas.supplied import copy_of
 from pknd.storage.store.sources.feeds import feed_title
 
@@ -87,6 +88,8 @@ def summary_of(
         excerpt=plain_excerpt(local_excerpt(db, stored), None if item.payload is None else item.payload.type),
         audience=audience_label(view, record.audience or PUBLIC),
         in_circle=record.audience in view.circles,
+        changed_original=None if speaker else _find_changed_original(db, record, item, view),
+        named_readers=view.named_readers(record.audience),
         lang=item.lang,
         media_type=None if item.payload is None else item.payload.type,
         size=0 if item.payload is None else item.payload.size,
@@ -110,6 +113,30 @@ def summary_of(
         known_by=view.contributor(mutual_contacts[0]) if mutual_contacts else None,
         unconfirmed_since=copy.confirmed if copy and copy.lapsed else None,
     )
+
+
+def _find_changed_original(db: sqlite3.Connection, copy: Record, item: Item, view: PeopleView) -> str | None:
+    """Return the id of another person's item that the user has copied, if its content has changed since."""
+    # A team's page that began as a copy has a life of its own.
+    if item.derived_from is None or copy.author != view.me or copy.audience in view.circles:
+        return None
+    copied = get_record(db, item.derived_from)
+    origin = copied.record.item_id if copied else (*item.links, item.derived_from)[0]
+    head = current_version(db, current_item_id(db, origin))
+    if head is None or head.record.author == view.me:
+        return None
+    if copied and _has_same_content(copied.record, head.record):
+        return None
+    return cid_text(head.record.item_id)
+
+
+def _has_same_content(copied: Record, head: Record) -> bool:
+    old, new = body_of(copied), body_of(head)
+    has_other_cause = head.item is None or (old.title, old.tags, old.lang) != (new.title, new.tags, new.lang)
+    if old.payload is None or new.payload is None or not has_other_cause:
+        return old.payload == new.payload
+    # Other readers, a title or a tag put the same text under another key.
+    return (old.payload.size, old.excerpt, old.sketch) == (new.payload.size, new.excerpt, new.sketch)
 
 
 def supplier_name(view: PeopleView, supplier: AuthorId) -> str | None:

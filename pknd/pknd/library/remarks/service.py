@@ -9,12 +9,14 @@ from dataclasses import replace
 from functools import partial
 from unicodedata import category
 
+from pkn_protocol.amounts import join_with_and
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published, PublishRequest
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.verdicts import MARK_TEXTS
+from pkn_protocol.naming import name_author
 from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records import limits
@@ -570,7 +572,13 @@ class RemarkService:
         )
         is_relayed_by_author &= referral_in(target.record) is None
         if author is not None and is_relayed_by_author and record.kind != "retraction" and not unchanged:
-            text = f"{view.label(author)} gets it, and passes it on with your name to the page's readers"
+            others = [
+                str(name_author(reader))
+                for reader in view.named_readers(target.record.audience)
+                if not reader.own
+            ]
+            readers = join_with_and(others) if others else "the page's readers"
+            text = f"{view.label(author)} gets it, and passes it on with your name to {readers}"
             warnings.append(Notice(text, code=NoticeCode.PASSED_ON))
         return Remark(
             id=cid_text(record.id),

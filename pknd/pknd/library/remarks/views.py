@@ -79,6 +79,8 @@ def describe_comments(
     if not parent_ids <= first_ids.keys():
         parent_ids -= dropped_versions(db, comments[0].record.item_id)
     copy = copy_of(db, comments[0].record.item_id)
+    reader_set = view.reader_set(state_of(db, comments[0].record.item_id).audience)
+    named_people = reader_set.readers | {reader_set.owner} if reader_set else frozenset()
     described = []
     for (author, comment_id), record in newest.items():
         if not isinstance(record.body, model.Comment):
@@ -108,6 +110,7 @@ def describe_comments(
             else go_between_of(db, view, record),
             item=cid_text(record.item_id),
             tells=record.body.tells is not None,
+            named_reader=author in named_people,
         )
         described.append(comment)
     described = add_conversation_details(db, view, newest.values(), described)

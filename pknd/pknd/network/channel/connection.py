@@ -36,6 +36,8 @@ MessageHandler: TypeAlias = Callable[["Connection", m.Message], Awaitable[None]]
 FetchBlock: TypeAlias = Callable[["Connection", Cid, int], Awaitable[bytes | None]]
 ReceiveBlock: TypeAlias = Callable[["Connection", Cid, BlockSink], Awaitable[bool]]
 
+_MAX_SILENCE_MS = 300_000
+"""Pings allow no longer silence on a connection, unless this computer sleeps."""
 _FIRST_PINGS_SECONDS = (0.5, 2.0, 8.0)
 """Intervals between the first pings. Just after connecting, both sides are busiest and slow to answer."""
 _RTT_SAMPLES = 4
@@ -107,6 +109,7 @@ class Connection:
         receive: ReceiveBlock,
         meter: TrafficMeter,
         clock: Callable[[], float],
+        now: Callable[[], int],
         limits: Limits,
     ) -> None:
         self.peer = peer
@@ -116,6 +119,9 @@ class Connection:
         self.route = route
         self.own_token = own_token
         self.connected_at = clock()
+        self.last_heard = now()
+        """When the peer was last known to be there, in ms since 1970."""
+        self._now = now
         self.rtt_ms: float | None = None
         self.bytes_in = 0
         self.bytes_out = 0
@@ -386,9 +392,17 @@ class Connection:
             envelope = decode_message(frame, Stage.OPEN)
             self.records_in += _count_records(envelope.message)
             self._last_frame_at = self._clock()
+            self._note_sign_of_life()
             self._is_dispatching = True
             await self._dispatch(tasks, peer_requests, envelope, len(frame))
             self._is_dispatching = False
+
+    def _note_sign_of_life(self) -> None:
+        if self._now() - self.last_heard < _MAX_SILENCE_MS:
+            self.last_heard = self._now()
+        else:
+            # The frame may have waited in the socket while this computer slept. Only a new ping can tell.
+            self.check_alive()
 
     async def _dispatch(
         self, tasks: asyncio.TaskGroup, peer_requests: PeerRequests, envelope: m.Envelope, size: int
@@ -442,6 +456,7 @@ class Connection:
     async def _ping(self, timeout_s: float) -> None:
         """Measure the round-trip time, or end the connection if the peer is silent."""
         sent_at = self._clock()
+        sent_time = self._now()
         try:
             await self._own_requests.ping(timeout_s)
         except TimeoutError:
@@ -450,6 +465,7 @@ class Connection:
             if self._last_frame_at < sent_at and not self._is_dispatching:
                 raise _EndSignal(ConnectionEnd(CloseCode.TOO_SLOW, "no answer to a ping")) from None
         else:
+            self.last_heard = max(self.last_heard, sent_time)
             self._round_trips.append((self._clock() - sent_at) * 1000)
             self.rtt_ms = min(self._round_trips)
 

@@ -122,6 +122,7 @@ class Network:
         agent: str,
         random_bytes: Callable[[int], bytes],
         clock: Callable[[], float],
+        now: Callable[[], int],
         versions: tuple[int, int] = (MIN_VERSION, GREATEST_VERSION),
         handshake_seconds: float | None = None,
         limits: Limits | None = None,
@@ -143,6 +144,7 @@ class Network:
         self._device = DeviceId(device_key.public)
         self._random_bytes = random_bytes
         self._clock = clock
+        self._now = now
         self._handlers: ChannelHandlers
         self._stranger_traffic_bucket = TokenBucket(
             self._limits.strangers_burst, self._limits.strangers_rate, clock()
@@ -535,6 +537,7 @@ class Network:
             receive=self._receive_block,
             meter=TrafficMeter(self._limits, self._clock(), shared_bucket),
             clock=self._clock,
+            now=self._now,
             limits=self._limits.through_tor() if route.is_tor else self._limits,
         )
 

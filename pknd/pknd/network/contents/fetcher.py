@@ -1,7 +1,8 @@
 """Fetcher of contents (the bytes of items) from peers.
 
 Short texts and documents are fetched in the background, if their author is close to the user in the web of
-trust. All other contents are fetched on request.
+trust. Then follow friends' pictures and files, and what the user could not open. All other contents are
+fetched on request.
 """
 
 from __future__ import annotations
@@ -31,7 +32,6 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.limits import PAYLOAD_BYTES
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.payload import BadManifest
-from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.values import dataclass
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -47,6 +47,7 @@ from pknd.network.contents.small_contents import (
     find_unavailable_blocks,
 )
 from pknd.network.contents.withheld_texts import WithheldTexts, find_resolved_records
+from pknd.network.friends_files import has_text, is_friends_file
 from pknd.network.retention import Retention
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -59,6 +60,8 @@ from pknd.storage.store.contents.missing import (
     missing_contents,
     missing_rows_by_authors,
 )
+from pknd.storage.store.contents.requested import remember_request, requested_versions
+from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, is_in_row
 from pknd.storage.store.records.quotas.supplied import copy_of, is_shared
 from pknd.storage.store.rows import slice_into_batches
@@ -79,8 +82,6 @@ This applies to authors whom the user trusts, and to members of the user's circl
 Search needs the full text of such items. The sketch (a compact word list in the item's record) lacks most of
 their words, and earlier releases published documents without any sketch.
 """
-_DOCUMENTS_DISK_FRACTION = 0.5
-"""Share of `max_disk` up to which documents are fetched. The rest is for notes and what the user opens."""
 BACKGROUND_INTERVAL_S = 60.0
 """Interval between checks of the free disk space.
 
@@ -139,6 +140,12 @@ class SharedDownload:
     @property
     def is_done(self) -> bool:
         return self.task.done()
+
+    @property
+    def lacks_source(self) -> bool:
+        if not self.is_done:
+            return not (self.download.is_coming or self.download.has_fetched_all)
+        return not (self.task.cancelled() or self.task.exception() or self.task.result())
 
     def result(self) -> bool:
         """Tell whether the finished download completed the content. Raises DomainError."""
@@ -199,8 +206,11 @@ class Fetcher:
         self._skipped_records: set[Cid] = set()
         """Records that the background fetch skips.
 
-        Either the content is not a text, or the content does not match what its record says.
+        Either the content is not wanted unasked, or it does not match what its record says.
         """
+        self._waiting_files: dict[int, MissingContent] = {}
+        """Friends' pictures and files, by row. They are fetched while no round is looking for texts."""
+        self._friends = frozenset[AuthorId]()
         self._tasks = Tasks(on_error=None)
         self._wake = env.store.changes.wakeup(*_WAKE_TOPICS)
         self._has_new_work = False
@@ -261,13 +271,14 @@ class Fetcher:
         clock = self._env.monotonic
         seen_peers = WeakSet[Connection]()
         size_limits = await self._compute_size_limits()
+        self._friends = self._people.view.trusted
         waiting = list[_FetchRound]()
         active = deque[tuple[_FetchRound, AsyncIterator[bool]]]()
         while True:
             self._has_new_work &= bool(
                 self._env.store.changes.missing_content_rows or (active and active[0][0].is_first)
             )
-            if self._wake.is_set() or not active:
+            if self._wake.is_set() or not (active or self._waiting_files):
                 delays = (round_.due_at - clock() for round_ in waiting)
                 await self._wake.wait(min([BACKGROUND_INTERVAL_S, *delays]), debounce=_DEBOUNCE_SECONDS)
             await self._wait_for_records()
@@ -285,7 +296,9 @@ class Fetcher:
                 (round_, self._run_round(round_, size_limits)) for round_ in waiting if round_.due_at <= now
             )
             waiting = [round_ for round_ in waiting if round_.due_at > now and round_.peer in connected]
-            if active and not await anext(active[0][1], False):
+            if not active:
+                await self._fetch_waiting_files()
+            elif not await anext(active[0][1], False):
                 finished, _ = active.popleft()
                 # The peers' own rounds take over the rows that stay missing.
                 if finished.peer or (finished.rows and finished.backoff < MAX_RETRY_S):
@@ -293,6 +306,17 @@ class Fetcher:
                     waiting.append(
                         replace(finished, backoff=backoff, due_at=clock() + finished.backoff, is_first=False)
                     )
+
+    async def _remember_request(self, record: Record) -> None:
+        """Have a content that the user could not open fetched when a peer next has it."""
+        view = self._people.view
+        if record.author == view.me or record.author not in view.known_people:
+            return
+        try:
+            await self._env.store.write(partial(remember_request, version=record.id, now=self._env.now()))
+        except DiskFull as error:
+            log.failure("fetch.request_not_saved", error)
+        self._skipped_records.discard(record.id)
 
     async def fetch(self, stored: StoredRecord, timeout_s: float, *, dial: bool = True) -> bool:
         """Fetch an item's content, and tell whether it is complete within `timeout_s`.
@@ -312,12 +336,12 @@ class Fetcher:
 
     @asynccontextmanager
     async def follow_download(
-        self, stored: StoredRecord, *, dial: bool = True
+        self, stored: StoredRecord, *, dial: bool = True, is_opened: bool = False
     ) -> AsyncIterator[SharedDownload | None]:
         """Start or join the download of an item's content, and yield that download.
 
         Yield None if the content is already complete. Without `dial`, only peers that are already connected
-        are asked.
+        are asked. If the content `is_opened` by the user and finds no source, it is fetched later.
 
         The download ends when the last caller leaves its `async with` block. The blocks received until then
         are kept. If they make up the whole content, the content is marked as complete.
@@ -338,6 +362,8 @@ class Fetcher:
             yield shared_download
         finally:
             shared_download.followers -= 1
+            if is_opened and shared_download.lacks_source:
+                self._tasks.begin(self._remember_request(stored.record))
             if (
                 not shared_download.followers
                 and not shared_download.keeps_running
@@ -439,7 +465,7 @@ class Fetcher:
         size_limits = dict[AuthorId, int]()
         for has_room, max_distance, size in (
             (await self._retention.has_room(), MAX_BACKGROUND_TRUST_DISTANCE, BACKGROUND_BYTES),
-            (await self._retention.has_room(BACKGROUND_BYTES, _DOCUMENTS_DISK_FRACTION), 1, DOCUMENT_BYTES),
+            (await self._retention.has_room_for_document(BACKGROUND_BYTES), 1, DOCUMENT_BYTES),
         ):
             if has_room:
                 near_authors = (
@@ -464,8 +490,14 @@ class Fetcher:
             store.changes.missing_content_rows.popleft()
             for _ in range(len(store.changes.missing_content_rows))
         }
+        new_friends = self._people.view.trusted - self._friends
+        self._friends = self._people.view.trusted
+        if new_friends:
+            self._skipped_records.clear()
         if raised_authors := [
-            author for author, size in new_limits.items() if size > size_limits.get(author, 0)
+            author
+            for author, size in new_limits.items()
+            if size > size_limits.get(author, 0) or author in new_friends
         ]:
             rows.update(await store.read(partial(missing_rows_by_authors, authors=raised_authors)))
         size_limits.clear()
@@ -484,10 +516,11 @@ class Fetcher:
             self._skipped_records.clear()
 
         def find_eligible(db: sqlite3.Connection, rows: Collection[int]) -> list[MissingContent]:
+            requested = requested_versions(db, self._env.now())
             return [
                 content
                 for content in missing_contents(db, rows, short_bytes=BACKGROUND_BYTES)
-                if content.size <= size_limits.get(content.author, -1)
+                if (content.size <= size_limits.get(content.author, -1) or content.id in requested)
                 and content.id not in self._skipped_records
             ]
 
@@ -508,9 +541,10 @@ class Fetcher:
         ):
             contents = await read(partial(find_eligible, rows=part))
             self._has_new_work |= round_.is_first and bool(contents)
-            async for _ in self._fetch_contents(contents, peers):
+            authors_with_room = {content.author for content in contents} & size_limits.keys()
+            async for _ in self._fetch_contents(await self._set_files_aside(contents), peers):
                 yield True
-                if any(content.author not in size_limits for content in contents):
+                if not authors_with_room <= size_limits.keys():
                     break  # The room is used up.
             yield True
 
@@ -532,17 +566,52 @@ class Fetcher:
         unavailable_cids = await find_unavailable_blocks(peers, cids_to_check)
         return [content for content in contents if content.cid not in unavailable_cids]
 
+    async def _set_files_aside(self, contents: Sequence[MissingContent]) -> list[MissingContent]:
+        """Return the contents to fetch at once. Queue friends' files for later, and skip all others."""
+        view = self._people.view
+
+        def classify(db: sqlite3.Connection) -> tuple[set[Cid], dict[Cid, bool]]:
+            requested = requested_versions(db, self._env.now())
+            urgent = set[Cid]()
+            is_wanted_later = {}
+            for record in (stored.record for stored in _read_current_records(db, contents)):
+                if record.author == view.me or has_text(record):
+                    urgent.add(record.id)
+                else:
+                    is_wanted_later[record.id] = record.id in requested or is_friends_file(db, view, record)
+            return urgent, is_wanted_later
+
+        urgent, is_wanted_later = await self._env.store.read(classify)
+        self._skipped_records.update(cid for cid, is_wanted in is_wanted_later.items() if not is_wanted)
+        self._waiting_files |= {
+            content.row: content for content in contents if is_wanted_later.get(content.id)
+        }
+        return [content for content in contents if content.id in urgent]
+
+    async def _fetch_waiting_files(self) -> None:
+        """Fetch the next few of friends' files that fit. A later round queues the missing ones again."""
+        if not self._waiting_files:
+            return
+        room = await self._retention.room_for_files() if self._connections() else 0
+        room -= sum(shared_download.download.total_bytes for shared_download in self._downloads.values())
+        batch: list[MissingContent] = []
+        large_count = 0
+        while self._waiting_files and len(batch) < _BATCH_SIZE and large_count < _DOWNLOAD_SLOTS:
+            content = self._waiting_files.pop(next(iter(self._waiting_files)))
+            if content.size <= room:
+                batch.append(content)
+                room -= content.size
+                large_count += content.size > BACKGROUND_BYTES
+        async for _ in self._fetch_contents(batch, list(self._connections())):
+            pass
+
     async def _fetch_contents(
         self, contents: Sequence[MissingContent], peers: list[Connection]
     ) -> AsyncIterator[None]:
         """Fetch contents, and yield after each step."""
         read = self._env.store.read
-        remaining = dict[int, Record]()
-        for stored in await read(partial(_read_current_records, contents=contents)):
-            if stored.record.author == self._env.keys.author or _has_text(stored.record):
-                remaining[stored.rowid] = stored.record
-            else:
-                self._skipped_records.add(stored.record.id)
+        records = await read(partial(_read_current_records, contents=contents))
+        remaining = {stored.rowid: stored.record for stored in records}
         not_started = [record for row, record in remaining.items() if (row, record.id) not in self._downloads]
         for request in batch_small_contents(not_started):
             rows = await self.fetch_small(request)
@@ -587,9 +656,9 @@ class Fetcher:
             return True
         size += sum(shared_download.download.total_bytes for shared_download in self._downloads.values())
         if stored.record.author != self._env.keys.author:
-            return len(self._downloads) < _MAX_RUNNING_DOWNLOADS and await self._retention.has_room(
-                size, _DOCUMENTS_DISK_FRACTION
-            )
+            return len(
+                self._downloads
+            ) < _MAX_RUNNING_DOWNLOADS and await self._retention.has_room_for_document(size)
         return size < (await asyncio.to_thread(shutil.disk_usage, self._env.home)).free - _MIN_FREE_DISK_BYTES
 
     async def _download_batch(self, records: Sequence[StoredRecord]) -> None:
@@ -609,13 +678,6 @@ class Fetcher:
         async with asyncio.TaskGroup() as tasks:
             for stored in records:
                 tasks.create_task(download_record(stored))
-
-
-def _has_text(record: Record) -> bool:
-    item = record.body
-    if not isinstance(item, Item) or item.payload is None:
-        return False
-    return document_of(record) is not None or is_text(item.payload)
 
 
 def _payload_size(record: Record) -> int:

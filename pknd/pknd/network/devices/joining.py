@@ -209,6 +209,7 @@ class DeviceJoin:
             agent=f"{GUEST_AGENT}{VERSION}",
             random_bytes=self.random_bytes,
             clock=self.monotonic,
+            now=lambda: self.now,
             routes=RouteChooser(lambda: config.route_settings),
         )
 

@@ -36,6 +36,7 @@ from pknd.storage.store.social.own_settings import (
     undo_void_settings,
 )
 from pknd.storage.store.social.people import devices_of, opinions
+from pknd.storage.store.social.reader_sets import people_in_own_sets
 from pknd.storage.store.social.teams import (
     circle_people,
 )
@@ -143,7 +144,8 @@ class OwnState:
             " WHERE said.author = ?1",
             (me,),
         )
-        notices = removal_notices(db, (circle_people(db) | opinions(db).keys()) - {me})
+        readers = circle_people(db) | people_in_own_sets(db, me) | opinions(db).keys()
+        notices = removal_notices(db, readers - {me})
         return [*(block for (block,) in own_rows), *notices, *setting_blocks(db)]
 
     def config_changes(self) -> dict[str, str | None]:

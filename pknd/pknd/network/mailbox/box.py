@@ -272,9 +272,13 @@ class Mailbox:
         return self.status.held_back.get(circle, {})
 
     def carries(self, circle: str | None) -> bool:
-        """Tell whether this mailbox serves a circle, as its team, a section, or one member alone."""
+        """Tell whether this mailbox serves a circle, as its team, a section, or named members."""
+        view = self._deps.people.view
+        members = view.members(self.saved.circle or "")
         if member := only_member(circle or ""):
-            return member in self._deps.people.view.members(self.saved.circle or "")
+            return member in members
+        if reader_set := view.reader_set(circle):
+            return not members.isdisjoint(reader_set.readers)
         return any(team.id == circle for team in self.teams)
 
     def retry_now(self) -> None:
@@ -632,7 +636,7 @@ class Mailbox:
         return (
             store.changes.count(Topic.PEOPLE),
             store.pause.rollback,
-            await store.read(lambda db: read_change_stamp(db, teams)),
+            await store.read(lambda db: read_change_stamp(db, self._env.keys.author, teams)),
         )
 
     async def _open(self) -> tuple[MailboxStorage, RoundRunner]:

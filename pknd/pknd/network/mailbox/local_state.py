@@ -6,6 +6,7 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
+from typing import NamedTuple
 
 from pkn_protocol.mailbox.catalogue import DAY_MS
 from pkn_protocol.mailbox.files import derive_key
@@ -13,10 +14,11 @@ from pkn_protocol.mailbox.parcels import ParcelState
 from pkn_protocol.mailbox.parts import part_names
 from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxLocalState
 from pkn_protocol.mailbox.writing import RETENTION_MS
-from pkn_protocol.records.circles import circle_of_one, only_member
+from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES
+from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.teams.team import Team
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.social.circles.teams.sections import read_stale_members
@@ -28,6 +30,7 @@ from pknd.storage.store.records.sync.deliveries import pending_deliveries
 from pknd.storage.store.social.circles import circle_choices, epoch_of, latest_grants
 from pknd.storage.store.social.disputes import removal_refusals
 from pknd.storage.store.social.people import devices_of
+from pknd.storage.store.social.reader_sets import IS_SET_EPOCH, reader_sets, stray_tags
 from pknd.storage.store.social.teams import change_arrival_times, team_of
 
 _MAX_RECORDS_PER_KIND = 64
@@ -108,27 +111,40 @@ def read_parcel_state(
     deps: MailboxDependencies,
     local_state: MailboxLocalState,
     unreadable: Collection[Cid],
+    *,
+    for_sets: bool,
 ) -> ParcelState:
-    """Read what the user and the members of a team have written for each other alone."""
+    """Read what the user and the members of a team have written for each other by name.
+
+    The user's own records are those of reader sets, or else those of circles of one.
+    """
     me = local_state.me
     everybody = local_state.team.people | local_state.team.former
-    outgoing = {}
-    grants = {}
+    outgoing: dict[AuthorId, dict[Cid, LocalRecord]] = {}
+    grants: dict[AuthorId, tuple[Cid, ...]] = {}
+    circles: dict[AuthorId, list[str]] = {}
     incoming: dict[Cid, LocalRecord] = {}
     recent = set[Cid]()
-    for (writer, reader), tags in _read_personal_tags(db).items():
-        if writer == reader or not everybody.issuperset((writer, reader)):
+    without_keys = set[AuthorId]()
+    for circle, writer, all_readers, tags in _read_personal_circles(db, me):
+        readers = (all_readers & everybody) - {writer}
+        if writer not in everybody or not readers:
             continue
-        circle = circle_of_one(reader)
         records = _read_stored_records(db, local_state, circle, tags, unreadable)
-        if reader == me:
+        if me in readers:
             incoming.update(records)
-        elif writer == me:
-            outgoing[reader] = {cid: record for cid, record in records if record.is_own}
-            newest_tags = tags[:_MAX_KEYS_PER_PARCEL]
-            grants[reader] = tuple(grant.id for tag in newest_tags for grant in latest_grants(db, me, tag))
+        elif writer == me and is_reader_set(circle) == for_sets:
+            own_records = {cid: record for cid, record in records if record.is_own}
+            # A parcel may serve many sets. The newest grant of each has its earlier keys.
+            newest_tags = tags[: 1 if for_sets else _MAX_KEYS_PER_PARCEL]
+            grant_ids = tuple(grant.id for tag in newest_tags for grant in latest_grants(db, me, tag))
             recent.update(_read_recent_ids(db, circle, tags, since=local_state.now - RETENTION_MS))
-    pending = pending_deliveries(db, [circle_of_one(person) for person in outgoing])
+            without_keys.update(reader for reader in readers if not deps.people.may_get_key(circle, reader))
+            for reader in readers:
+                outgoing.setdefault(reader, {}).update(own_records)
+                grants[reader] = grants.get(reader, ()) + grant_ids
+                circles.setdefault(reader, []).append(circle)
+    pending = pending_deliveries(db, set[str]().union(*circles.values()))
     return ParcelState(
         deps.env.keys.device_key.seed,
         outgoing,
@@ -137,18 +153,20 @@ def read_parcel_state(
         grants,
         incoming,
         deps.people.view.blocked,
-        {person for person in outgoing if not deps.people.may_get_key(circle_of_one(person), person)},
+        without_keys,
+        circles,
+        for_sets,
     )
 
 
-def read_change_stamp(db: sqlite3.Connection, teams: Collection[Team]) -> object:
+def read_change_stamp(db: sqlite3.Connection, me: AuthorId, teams: Collection[Team]) -> object:
     """Read a small value that changes with the teams' logs, and with all that their mailbox carries."""
     query = "SELECT value FROM period_sum WHERE scope = ? ORDER BY author, period"
     stored_teams = [team_of(db, team.id) or team for team in teams]
     tags = [tag for team in stored_teams for tag in team.epochs]
     people = {person for team in stored_teams for person in team.people}
     tags += [
-        tag for (_, reader), found in _read_personal_tags(db).items() if reader in people for tag in found
+        tag for circle in _read_personal_circles(db, me) if circle.readers & people for tag in circle.tags
     ]
     sums = [value for tag in tags for (value,) in db.execute(query, (tag,))]
     missing = db.execute("SELECT count(*) FROM payload WHERE NOT complete").fetchone()
@@ -187,17 +205,31 @@ def _read_stored_records(
                 yield cid, LocalRecord(tag, length + (size if has_payload else 0), is_own, has_payload)
 
 
-def _read_personal_tags(db: sqlite3.Connection) -> dict[tuple[AuthorId, AuthorId], list[bytes]]:
-    """Map the owner and the member of each circle of one to the tags of its keys, newest first."""
+class _PersonalCircle(NamedTuple):
+    """A circle of one or a reader set, with the tags of its keys, newest first."""
+
+    audience: str
+    owner: AuthorId
+    readers: frozenset[AuthorId]
+    tags: list[bytes]
+
+
+def _read_personal_circles(db: sqlite3.Connection, me: AuthorId) -> Iterator[_PersonalCircle]:
     rows = db.execute(
-        "SELECT author, circle, tag FROM epoch WHERE circle GLOB 'did:key:*'"
-        " ORDER BY current DESC, made DESC, tag"
+        f"SELECT author, circle, tag FROM epoch WHERE circle GLOB 'did:key:*' OR {IS_SET_EPOCH}"  # noqa: S608
+        " ORDER BY circle, current DESC, made DESC, tag"
     )
-    tags = defaultdict(list)
+    sets = reader_sets(db, me)
+    withheld_tags = stray_tags(db, me)
+    tags_by_circle = defaultdict(list)
     for owner, circle, tag in rows:
+        if tag not in withheld_tags:
+            tags_by_circle[owner, circle].append(tag)
+    for (owner, circle), tags in tags_by_circle.items():
         if member := only_member(circle):
-            tags[owner, member].append(tag)
-    return tags
+            yield _PersonalCircle(circle, owner, frozenset({member}), tags)
+        elif circle in sets and sets[circle].owner == owner:
+            yield _PersonalCircle(circle, owner, sets[circle].readers, tags)
 
 
 def _read_recent_ids(db: sqlite3.Connection, circle: str, tags: Iterable[bytes], *, since: int) -> list[Cid]:

@@ -1,4 +1,4 @@
-"""Reading and writing of parcels: mailbox files with what one member has written for another alone."""
+"""Reading and writing of parcels: mailbox files with what one member has written for another by name."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from pkn_protocol.mailbox.parcel_files import SALT_BYTES, confirmation_of, own_b
 from pkn_protocol.mailbox.parcels import Inbox, Outbox, ParcelPlan, ParcelState
 from pkn_protocol.mailbox.snapshot import MailboxLocalState, MailboxSnapshot
 from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, slot_devices
-from pkn_protocol.records.circles import circle_of_one, open_sealed
+from pkn_protocol.records.circles import open_sealed
 from pkn_protocol.records.codec import decode_record
-from pkn_protocol.records.ids import Cid, dag_cbor_cid
+from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid
 from pkn_protocol.records.model import Grant
 from pknd.network.mailbox.local_state import read_parcel_state
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
@@ -71,32 +71,47 @@ class Parcels:
             await self._read_parcel(local_state, entry, secrets)
 
     async def inbox(self, local_state: MailboxLocalState) -> Inbox:
-        return Inbox(self._take_snapshot(local_state), await self._read_state(local_state))
+        state, set_state = await self._read_states(local_state)
+        outgoing = {
+            person: {**state.outgoing.get(person, {}), **set_state.outgoing.get(person, {})}
+            for person in (*state.outgoing, *set_state.outgoing)
+        }
+        return Inbox(self._take_snapshot(local_state), replace(state, outgoing=outgoing))
 
     async def write(self, local_state: MailboxLocalState) -> list[Cid]:
         """Bring this device's parcels up to date. Return the records whose parts remain to be written."""
-        state = await self._read_state(local_state)
+        for state in await self._read_states(local_state):
+            if state.outgoing:
+                await self._write_due(local_state, state)
+        outboxes = [self._outbox(local_state, state) for state in await self._read_states(local_state)]
+        needed_files = {name for outbox in outboxes for name in outbox.needed_files()}
+        spare_files = {name for outbox in outboxes for name in outbox.deletions(self._status.parcel_files)}
+        await self._storage.delete(sorted(spare_files - needed_files))
+        remaining_files = self._status.parcel_files & self._storage.catalogue.entries.keys()
+        self._status.parcel_files = remaining_files | needed_files
+        return sorted({cid for outbox in outboxes for cid in outbox.parts_to_post()})
+
+    async def _write_due(self, local_state: MailboxLocalState, state: ParcelState) -> None:
         delivered = self._outbox(local_state, state).delivered_records().intersection(state.undelivered)
         if delivered:
             await self._store.write(partial(record_receipts, sealed_ids=delivered))
         for person in self._outbox(local_state, state).recipients():
-            await self._deps.sync.grant_to_devices(person, slot_devices(local_state, person))
-        while not await self._write_planned(local_state):
+            for circle in state.circles[person]:
+                await self._deps.sync.grant_to_devices(circle, slot_devices(local_state, person))
+        while not await self._write_planned(local_state, for_sets=state.is_for_sets):
             pass  # The storage has refused a size, and the limit is lower now.
-        outbox = self._outbox(local_state, await self._read_state(local_state))
-        await self._storage.delete(outbox.deletions(self._status.parcel_files))
-        remaining_files = self._status.parcel_files & self._storage.catalogue.entries.keys()
-        self._status.parcel_files = remaining_files | outbox.needed_files()
-        return outbox.parts_to_post()
 
     async def record_deliveries(self, local_state: MailboxLocalState, *, is_confirmed: bool) -> None:
         """Record which undelivered records lie in parcels, and which cannot.
 
         Without `is_confirmed`, the team may use another place, so no record counts as posted.
         """
-        state = await self._read_state(local_state)
-        outbox = self._outbox(local_state, state)
-        posted = outbox.posted_records().intersection(state.undelivered) if is_confirmed else set()
+        states = await self._read_states(local_state)
+        outbox, set_outbox = (self._outbox(local_state, state) for state in states)
+        undelivered = {cid for state in states for cid in state.undelivered}
+        posted = (
+            (outbox.posted_records() | set_outbox.posted_records()) & undelivered if is_confirmed else set()
+        )
         withdrawn = self._status.posted_in_parcels - posted
 
         def write_marks(db: sqlite3.Connection) -> None:
@@ -105,9 +120,11 @@ class Parcels:
 
         def find_oversized(db: sqlite3.Connection) -> dict[str, dict[Cid, str]]:
             circles = {
-                circle_of_one(person): records
+                circle: records
+                for state in states
                 for person, records in state.outgoing.items()
-                if any(cid in state.undelivered and cid not in posted for cid in records)
+                if any(cid in undelivered and cid not in posted for cid in records)
+                for circle in state.circles[person]
             }
             return {
                 circle: dict(self._upload_limit.oversized_records(db, circle, records))
@@ -118,6 +135,7 @@ class Parcels:
             await self._store.write(write_marks)
         self._status.posted_in_parcels = posted
         self._status.parcel_readers = set(outbox.readers)
+        self._status.set_readers = set(set_outbox.readers)
         self._status.held_back = self._status.held_back | await self._store.read(find_oversized)
 
     async def _read_parcel(
@@ -128,11 +146,13 @@ class Parcels:
             return
         entry, parcel = result
         cover = parcel.cover
-        state = await self._read_state(local_state)
-        is_own = cover.device == local_state.device
-        # After a restore, an own parcel may have the only copy of an answer, or of its deletion.
-        recipient = self._outbox(local_state, state).recipient_of(cover) if is_own else local_state.me
-        if recipient and Inbox(self._take_snapshot(local_state), state).may_take(cover):
+        states = await self._read_states(local_state)
+        recipient: AuthorId | None = local_state.me
+        if cover.device == local_state.device:
+            # After a restore, an own parcel may have the only copy of an answer, or of its deletion.
+            recipients = (self._outbox(local_state, state).recipient_of(cover) for state in states)
+            recipient = next(filter(None, recipients), None)
+        if recipient and Inbox(self._take_snapshot(local_state), states[0]).may_take(cover):
             blocks = [block for block, _ in parcel.records.values()]
             await self._deps.sync.ingest_parcel(parcel.grants, blocks, cover.author, recipient)
             await store_payloads(self._deps, parcel.records)
@@ -172,9 +192,9 @@ class Parcels:
         entry = replace(entry, confirmation=confirmation_of(slot.body_key))
         return entry, _OpenedParcel(cover, grants, records)
 
-    async def _write_planned(self, local_state: MailboxLocalState) -> bool:
+    async def _write_planned(self, local_state: MailboxLocalState, *, for_sets: bool) -> bool:
         """Write the parcels that are due. Return False if smaller ones are needed."""
-        state = await self._read_state(local_state)
+        state = await self._read_state(local_state, for_sets=for_sets)
         limit = self._upload_limit.pack_bytes or FULL_PACK_BYTES
         oversized = {
             cid
@@ -215,9 +235,15 @@ class Parcels:
         confirmation = confirmation_of(own_body_key(state.secret, cover))
         self._storage.catalogue.put(replace(entry, contents=_contents_of(records), confirmation=confirmation))
 
-    async def _read_state(self, local_state: MailboxLocalState) -> ParcelState:
+    async def _read_states(self, local_state: MailboxLocalState) -> list[ParcelState]:
+        """Read the state for circles of one, and then the state for reader sets."""
+        return [await self._read_state(local_state, for_sets=for_sets) for for_sets in (False, True)]
+
+    async def _read_state(self, local_state: MailboxLocalState, *, for_sets: bool) -> ParcelState:
         unreadable = self._unreadable | self._upload_limit.refused_ids
-        return await self._store.read(lambda db: read_parcel_state(db, self._deps, local_state, unreadable))
+        return await self._store.read(
+            lambda db: read_parcel_state(db, self._deps, local_state, unreadable, for_sets=for_sets)
+        )
 
     def _outbox(self, local_state: MailboxLocalState, state: ParcelState) -> Outbox:
         return Outbox(self._take_snapshot(local_state), state, self._upload_limit.pack_bytes)

@@ -41,6 +41,8 @@ class MailboxStatus:
     """
     parcel_readers: set[AuthorId] = field(default_factory=set)
     """The members to whom this mailbox carries what the user writes for them alone."""
+    set_readers: set[AuthorId] = field(default_factory=set)
+    """The members to whom it also carries what the user writes for several named people."""
     posted_in_parcels: set[Cid] = field(default_factory=set)
     """The records that this mailbox has marked as posted. Another mailbox may have the same recipient."""
     parcel_files: set[str] = field(default_factory=set)

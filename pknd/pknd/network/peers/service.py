@@ -377,14 +377,13 @@ class PeerDirectory:
         await self._env.store.write(save_connection)
 
     async def on_disconnected(self, connection: Connection) -> None:
-        """Store the time, round-trip time and traffic of a connection that has ended."""
-        now = self._env.now()
+        """Store when the peer of an ended connection was last heard, its round-trip time and its traffic."""
 
         def save_disconnection(db: sqlite3.Connection) -> None:
             record_disconnection(
                 db,
                 connection.peer.device,
-                now=now,
+                now=connection.last_heard,
                 rtt_ms=connection.rtt_ms,
                 bytes_in=connection.bytes_in,
                 bytes_out=connection.bytes_out,
@@ -491,7 +490,7 @@ class PeerDirectory:
             state=PeerState.ONLINE if connection is not None else PeerState.OFFLINE,
             found=Found(found_by),
             addresses=addresses,
-            last_seen=self._env.now()
+            last_seen=connection.last_heard
             if connection is not None
             else row.last_seen
             if row is not None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.reader_sets import is_reader_set, is_stray_key
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sync.facts import Circle, Circles
 from pkn_protocol.teams.team import AnyCircle
@@ -29,6 +30,8 @@ def describe_circles(
             descriptions_by_tag[tag] = _describe_current_circle(view, circles_by_tag[tag], epoch)
         elif epoch.circle == PRIVATE:
             descriptions_by_tag[tag] = Circle(epoch.key, view.me, members=frozenset())
+        elif is_reader_set(epoch.circle):
+            descriptions_by_tag[tag] = _describe_reader_set(view, epoch)
         elif name_in(epoch.circle) is None:
             descriptions_by_tag[tag] = _describe_unnamed_circle(epoch)
         else:
@@ -47,6 +50,14 @@ def _describe_current_circle(view: PeopleView, circle: AnyCircle, epoch: Epoch) 
     owner = circle.owner if circle.owner in view.members(circle.id) else view.me
     has_ended = circle.has_epoch_ended(epoch.key.tag)
     return Circle(epoch.key, owner, members, open=True, former=former_members, ended=has_ended)
+
+
+def _describe_reader_set(view: PeopleView, epoch: Epoch) -> Circle:
+    """Describe an epoch of a reader set. Until its readers are known, it is for its owner and the user."""
+    reader_set = view.reader_set(epoch.circle)
+    if reader_set is None or reader_set.owner != epoch.author or is_stray_key(epoch.circle, epoch.key):
+        return Circle(epoch.key, epoch.author, members=frozenset({view.me}))
+    return Circle(epoch.key, epoch.author, members=reader_set.readers)
 
 
 def _describe_unnamed_circle(epoch: Epoch) -> Circle:

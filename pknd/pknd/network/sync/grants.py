@@ -9,10 +9,11 @@ from contextlib import suppress
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.cbor import BadEncoding
-from pkn_protocol.records.circles import CannotOpen, EpochKey, circle_granted, open_grant
+from pkn_protocol.records.circles import CannotOpen, EpochKey, circle_granted, circle_of_one, open_grant
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Record
+from pkn_protocol.records.reader_sets import is_reader_set, open_readers
 from pkn_protocol.records.rosters import ROSTER_FIELD
 from pkn_protocol.teams.team import AnyCircle
 from pkn_protocol.trust.quotas import Caps
@@ -28,7 +29,7 @@ from pknd.social.circles.single_owner.rosters import (
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import TRUSTED, granted_devices, read_current_key
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
+from pknd.storage.store.records.admission.ingest import IngestStatus, ingest, scope_of
 from pknd.storage.store.records.admission.removed_devices import is_void, removal_notices, removed_at
 from pknd.storage.store.records.quotas.caps import CapCheck
 from pknd.storage.store.social.circles import add_epoch, circles_of, latest_grants
@@ -68,22 +69,30 @@ class GrantExchange:
         The result also has keys of named circles, whoever owns them, unless the peer has proven that it has
         the key.
 
-        `sent_tags` has the ids of past keys that need not be sent again on this connection. This method adds
-        to it.
+        `sent_tags` has the ids of past keys, and of reader sets' grants, that need not be sent again on this
+        connection. This method adds to it.
         """
         view = self._people.view
         author = connection.peer.author
         blocks: dict[bytes, None] = {}
         if (author, connection.peer.device) in view.removed_devices:
             return []
+        sent_tags = set() if sent_tags is None else sent_tags
         if author != view.me:
             circles = {TRUSTED, *await self._env.store.read(lambda db: circles_of(db, view.me))}
             for circle in sorted(circles - view.teams.keys()):
                 if author in view.readers(circle) and self._people.may_get_key(circle, author):
                     grants = await self.ensure_grants(circle, connection.peer.device)
+                    if is_reader_set(circle):
+                        # Otherwise each new set would make the reader open the grants of all others again.
+                        grants = [
+                            grant
+                            for grant in grants
+                            if grant.id not in sent_tags or not has_proven(scope_of(grant))
+                        ]
+                        sent_tags.update(grant.id for grant in grants)
                     blocks |= dict.fromkeys(grant.block for grant in grants)
         affected_people = {view.me}
-        sent_tags = set() if sent_tags is None else sent_tags
         for named_circle in self._people.view.circles.values():
             if author in named_circle.people:
                 affected_people |= named_circle.people
@@ -174,16 +183,17 @@ class GrantExchange:
 
         return await self._env.store.write(decrypt_stored_grants)
 
-    async def receive_personal(self, blocks: Sequence[bytes], owner: AuthorId, circle: str) -> bool:
-        """Store the keys of one of `owner`'s circles of one, from a parcel. Return whether a key was new."""
+    async def receive_personal(self, blocks: Sequence[bytes], owner: AuthorId, reader: AuthorId) -> bool:
+        """Store a parcel's keys of `owner`'s circles that name `reader`. Return whether a key was new."""
 
         def open_records() -> list[tuple[Record, list[EpochKey]]]:
             opened_records = []
             for record in map(decode_record, blocks):
-                is_for_circle = record.author == owner and circle_granted(record) == circle
-                if is_for_circle and not is_about_named_circle(record):
+                if record.author == owner and not is_about_named_circle(record):
                     verify_record(record)
-                    opened_records.append((record, open_grant(record, self._env.keys.device_key)))
+                    keys = open_grant(record, self._env.keys.device_key)
+                    if keys and _names_reader(record, keys[0], reader):
+                        opened_records.append((record, keys))
             return opened_records
 
         try:
@@ -197,9 +207,10 @@ class GrantExchange:
             cap_check = CapCheck(db, self._get_storage_caps)
             has_new_keys = False
             for record, keys in received:
-                if not keys or is_void(db, record):
+                circle = circle_granted(record)
+                if circle is None or is_void(db, record):
                     continue
-                if cap_check.try_admit(record) and cap_check.can_store_keys(owner):
+                if cap_check.try_admit(record) and cap_check.can_store_keys(owner, circle):
                     ingest(db, record, now=now)
                     # An old file may return, and must not make a retired key current again.
                     for key in keys:
@@ -258,10 +269,12 @@ class GrantExchange:
                     not keys
                     or is_about_named_circle(record)
                     or is_void(db, record)
-                    or not cap_check.can_store_keys(record.author)
+                    or not cap_check.can_store_keys(record.author, circle_granted(record))
                 ):
                     continue
-                ingest(db, record, now=now)
+                is_new = ingest(db, record, now=now).status is IngestStatus.ADDED
+                # A set's key may have come from another of the user's devices, without its readers.
+                has_stored_new_data |= is_new and is_reader_set(circle_granted(record))
                 has_stored_new_data |= _add_keys(db, record, keys, now=now)
             return has_stored_new_data
 
@@ -269,6 +282,11 @@ class GrantExchange:
         if has_news:
             await self._people.refresh()
         return has_news
+
+
+def _names_reader(grant: Record, key: EpochKey, reader: AuthorId) -> bool:
+    reader_set = open_readers(grant, key)
+    return reader in reader_set.readers if reader_set else circle_granted(grant) == circle_of_one(reader)
 
 
 def _is_forwarded_key(record: Record) -> bool:

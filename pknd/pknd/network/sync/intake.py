@@ -346,6 +346,8 @@ def may_deliver(view: PeopleView, peer: AuthorId, tag: bytes, inner: Record) -> 
     audience = inner.audience or ""
     if peer == view.me:
         return True
+    if (reader_set := view.reader_set(audience)) and inner.author != reader_set.owner:
+        return False
     circles = [
         circle for circle in (*view.circles.values(), *view.joinable_circles.values()) if tag in circle.epochs
     ]

@@ -18,9 +18,9 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.gossip.spreading import TreeSpreading
 from pkn_protocol.reconciliation.sums import comparison_instant
-from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Sealed
+from pkn_protocol.records.reader_sets import is_addressed_to
 from pkn_protocol.records.rosters import ROSTER_FIELD, name_in
 from pkn_protocol.sync import effects as e
 from pkn_protocol.sync.facts import Circles, Horizon, Progress, Stored
@@ -191,17 +191,18 @@ class Sync:
     async def ingest_parcel(
         self, grants: Sequence[bytes], blocks: Sequence[bytes], writer: AuthorId, reader: AuthorId
     ) -> None:
-        """Store the keys and records that `writer` has sealed for `reader` alone, and nothing else."""
-        circle = circle_of_one(reader)
-        if await self._grants.receive_personal(grants, writer, circle):
+        """Store the keys and records that `writer` has sealed for `reader` by name, and nothing else."""
+        if await self._grants.receive_personal(grants, writer, reader):
             await self._people.refresh()
         await self._refresh()
-        tags = {
-            tag for tag, epoch in self._epochs.items() if (epoch.author, epoch.circle) == (writer, circle)
+        circles_by_tag = {
+            tag: epoch.circle
+            for tag, epoch in self._epochs.items()
+            if epoch.author == writer and is_addressed_to(epoch.circle, reader)
         }
 
         def belongs_in_parcel(outer: Record, inner: Record | None) -> bool:
-            return scope_of(outer) in tags and inner is not None and inner.audience == circle
+            return inner is not None and inner.audience == circles_by_tag.get(scope_of(outer))
 
         await self.ingest_filtered(blocks, {writer}, belongs_in_parcel)
 
@@ -214,10 +215,10 @@ class Sync:
 
         await self.ingest_filtered([block], {keys.author}, removes_this_device)
 
-    async def grant_to_devices(self, person: AuthorId, devices: Collection[DeviceId]) -> None:
-        """Renew the grants of the user's circle for one person, unless they cover these devices."""
+    async def grant_to_devices(self, circle: str, devices: Collection[DeviceId]) -> None:
+        """Renew the grants of one of the user's circles, unless they cover these devices."""
         for device in devices:
-            await self._grants.ensure_grants(circle_of_one(person), device)
+            await self._grants.ensure_grants(circle, device)
 
     def reconnect(self) -> None:
         """End all connections, so that the next ones begin without refused records."""

@@ -9,7 +9,6 @@ from itertools import chain, count
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Trust
-from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.limits import NAME_BYTES
 from pknd.base.errors import DomainError
@@ -115,16 +114,16 @@ def find_replaceable_friend(
 def warn_of_lost_key(
     db: sqlite3.Connection, view: PeopleView, audience: str | None, online: Collection[AuthorId]
 ) -> tuple[str, ...]:
-    """Warn that an item for one friend may wait for a key that this friend has lost."""
-    reader = only_member(audience or "")
-    if reader is None or reader not in view.trusted:
+    """Warn that an item for a named friend may wait for a key that this friend has lost."""
+    readers = view.addressees(audience or "") & view.trusted
+    if not readers:
         return ()
     last_seen = last_heard_times(db)
     return tuple(
         f"{view.label(friend)} claims the name of {view.label(reader)} too, and was seen more recently; "
         "this item is not for that newer key"
-        for friend in sorted(view.trusted)
-        if find_replaceable_friend(view, friend, online, last_seen) == reader
+        for friend in sorted(view.trusted - readers)
+        if (reader := find_replaceable_friend(view, friend, online, last_seen)) and reader in readers
     )
 
 

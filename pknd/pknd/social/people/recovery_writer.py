@@ -186,6 +186,6 @@ def is_state_backed_up(db: sqlite3.Connection, me: AuthorId) -> bool:
 
 def _state_digest(state: SelfState) -> bytes:
     """Return a hash of the user's keys, followed by a hash of their trust and petnames."""
-    keys = encode([epoch.secret for epoch in state.epochs])
+    keys = encode([epoch.secret + epoch.readers for epoch in state.epochs])
     people = encode([[person.author, person.trust, person.petname or ""] for person in state.people])
     return b"".join(blake2b(part, digest_size=KEY_BYTES).digest() for part in (keys, people))

@@ -19,6 +19,7 @@ from pkn_protocol.records.model import (
     Record,
     Vouch,
 )
+from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.values import dataclass, value_class
 from pknd.storage.keys.secrets import Keys
 from pknd.storage.store.records.admission.removed_devices import ids_listed_as_valid
@@ -113,7 +114,8 @@ def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: C
             plan.kept.add(record, received)
             plan.missing_contents += (rowid,) in incomplete_rows
             # The sealed record stands for an item in it. A remark may be passed on without its seal.
-            if sealed_id is None or not record.is_item:
+            # The readers of a set may have the item in another seal than this device.
+            if sealed_id is None or not record.is_item or is_reader_set(record.audience):
                 plan.valid_ids.add(record.id)
         else:
             plan.void_ids.add(record.id)

@@ -77,6 +77,7 @@ from pknd.storage.store.social.people import (
     set_opinion,
     withdraw_opinion,
 )
+from pknd.storage.store.social.reader_sets import end_set_epochs
 
 
 class People:
@@ -366,6 +367,7 @@ class People:
             remember_acquaintances(db, acquaintances(db, self.view.me))
             set_opinion(db, author, Trust.BLOCKED, petname, self._env.now())
             retire_trusted_key(db, self._env)
+            end_set_epochs(db, self.view.me, author)
             # Other members would go on giving them what the user writes there.
             grants[:] = remove_from_circles(db, self._env, author)
             forget_blocked(db, author)

@@ -1,13 +1,22 @@
-"""Parsing, naming and comparing of audiences: `trusted`, `public`, `private`, a circle or a person."""
+"""Parsing, naming and comparing of audiences: `trusted`, `public`, `private`, a circle or named people."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
+from pkn_protocol.control.audiences import NAME_SEPARATOR
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.naming import PersonName
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_did_key
+from pkn_protocol.records.reader_sets import (
+    MAX_NAMED_READERS,
+    SET_PREFIX,
+    ReaderSet,
+    is_for_named_people,
+    is_reader_set,
+)
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
@@ -39,14 +48,18 @@ def widens_audience(old: str, new: str, people: PeopleView | None = None) -> boo
 
     Without `people`, only the audiences are compared, not their members. With `people`, two more changes
     count as adding no readers. The first is from `trusted` to a circle whose members are all trusted. The
-    second is from an audience to one person who is already among its readers.
+    second is from an audience to named people who are all already among its readers.
     """
     if new in (old, PRIVATE) or old == PUBLIC:
         return False
     if people is None or old == PRIVATE or new in AUDIENCES:
         return True
-    may_be_subset = old == TRUSTED or only_member(new) is not None
-    return not (may_be_subset and people.readers(new) <= people.readers(old))
+    may_be_subset = old == TRUSTED or is_for_named_people(new)
+    if not may_be_subset or (is_reader_set(new) and not people.addressees(new)):
+        return True
+    # A named person who is blocked gets the item when the block ends.
+    old_readers = people.readers(old) | people.addressees(old)
+    return not people.readers(new) | people.addressees(new) <= old_readers
 
 
 def clamp_audience(audience: str, allowed: Collection[str]) -> str:
@@ -103,16 +116,84 @@ def choose_audience(requested: str | None, in_text: str | None, default: str) ->
 
 
 def _is_audience(name: str) -> bool:
-    return name in AUDIENCES or name_in(name) is not None or only_member(name) is not None
+    return name in AUDIENCES or name_in(name) is not None or is_for_named_people(name)
 
 
 def find_audience(view: PeopleView, typed: str, *, match_members: bool = True) -> str:
-    """Resolve a typed name to an audience. With `match_members`, people's names in circles match too.
+    """Resolve a typed name, or a list of people, to an audience.
+
+    With `match_members`, people's names in circles match too.
 
     Raises:
         DomainError: no circle or person matches, or several do.
     """
+    if NAME_SEPARATOR in typed:
+        return _find_people(view, typed.split(NAME_SEPARATOR), match_members=match_members)
     text = " ".join(typed.split())
+    if is_reader_set(text) and view.addressees(text):
+        return text
+    if _could_capture_list(view, text):
+        problem = f"{text!r} names several people, and is also a name that somebody else has chosen"
+        raise DomainError(
+            ErrorCode.AMBIGUOUS, problem, "name each person separately, or a team as OWNER/NAME"
+        )
+    if "," not in text or _is_single_name(view, text):
+        return _find_single_audience(view, text, match_members=match_members)
+    # A label may have names that cannot be typed singly, such as those that are only claimed.
+    own_sets = filter(view.addressees, {**view.reader_sets, **view.typed_sets})
+    matches = [audience for audience in own_sets if _set_label(view, audience) == text]
+    if len(matches) > 1:
+        raise DomainError(
+            ErrorCode.AMBIGUOUS, f"{text!r} can mean different people", "name each by their key"
+        )
+    return matches[0] if matches else _find_people(view, text.split(","), match_members=match_members)
+
+
+def _is_single_name(view: PeopleView, text: str) -> bool:
+    """Tell whether a text with a comma is the name of one team or person."""
+    circles = {**view.circles, **view.joinable_circles, **view.left_circles}
+    is_team = text in circles or match_circles(circles, view, text)
+    is_person = _match_person(view, text) or view.member_names.find_people(text)
+    return bool(is_team or is_person)
+
+
+def _could_capture_list(view: PeopleView, text: str) -> bool:
+    """Tell whether a list of people is also the name of a team or person that the user has not chosen."""
+    names = [name.strip() for name in text.split(",") if name.strip()]
+    if len(names) <= 1 or not _is_single_name(view, text):
+        return False
+    if not all(_match_person(view, name) or view.member_names.find_people(name) for name in names):
+        return False
+    teams = match_circles(view.circles, view, text)
+    is_chosen_team = any(team.owner == view.me or team.id in view.joined_circle_ids for team in teams)
+    return not (is_chosen_team or text.casefold() in map(str.casefold, view.chosen_petnames.values()))
+
+
+def _find_people(view: PeopleView, names: Sequence[str], *, match_members: bool) -> str:
+    """Resolve the names of people to the audience of exactly these people."""
+    readers = set[AuthorId]()
+    for name in filter(str.strip, names):
+        people = view.addressees(find_audience(view, name, match_members=match_members))
+        if not people:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                f"only other people can be named together, and {name.strip()!r} is not one",
+                "choose one audience, or name each person",
+            )
+        readers |= people
+    if not readers:
+        raise DomainError(ErrorCode.BAD_REQUEST, "nobody is named as a reader", "choose at least one person")
+    if len(readers) > MAX_NAMED_READERS:
+        problem = f"at most {MAX_NAMED_READERS} people can be named, not {len(readers)}"
+        raise DomainError(ErrorCode.BAD_REQUEST, problem, "a team can hold more")
+    if len(readers) == 1:
+        return circle_of_one(*readers)
+    reader_set = ReaderSet(view.me, frozenset(readers))
+    view.typed_sets[reader_set.audience] = reader_set
+    return reader_set.audience
+
+
+def _find_single_audience(view: PeopleView, text: str, *, match_members: bool) -> str:
     if text in AUDIENCES or text in view.circles:
         return text
     if text.lower() in SELF_NAMES:
@@ -223,6 +304,8 @@ def audience_label(view: PeopleView, audience: str) -> str:
     """Return the name by which the user can type an audience."""
     if audience in AUDIENCES:
         return audience
+    if is_reader_set(audience):
+        return _set_label(view, audience)
     circle = view.circles.get(audience) or view.joinable_circles.get(audience)
     if circle is not None:
         return circle_label(view, circle)
@@ -246,6 +329,18 @@ def audience_label(view: PeopleView, audience: str) -> str:
     return f"{_OWNER_LABEL_PLACEHOLDER}/{name}"
 
 
+def _set_label(view: PeopleView, audience: str) -> str:
+    label = ", ".join(
+        "you" if reader.own else str(PersonName(reader.author_name, reader.author_claimed))
+        for reader in view.named_readers(audience)
+    )
+    label = label or SET_PREFIX.strip()
+    # Front ends hand the label back, and a friend could give a team that very name.
+    while _is_single_name(view, label):
+        label += ","
+    return label
+
+
 def person_label(view: PeopleView, person: AuthorId) -> str:
     """Return the text that the user can type to choose a person as an audience.
 
@@ -266,6 +361,7 @@ def circle_label(view: PeopleView, circle: AnyCircle) -> str:
         and matches[0].id == circle.id
         and circle.name.casefold() not in RESERVED_NAMES
         and _match_person(view, circle.name) is None
+        and not _could_capture_list(view, circle.name)
     ):
         return circle.name
     return full_circle_name(view, circle)

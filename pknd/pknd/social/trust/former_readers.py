@@ -6,9 +6,10 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Collection
 
-from pkn_protocol.records.circles import EpochKey, only_member
+from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.reader_sets import is_for_named_people
 from pkn_protocol.records.rosters import name_in
 from pknd.social.trust.own_circles import PRIVATE, TRUSTED, granted_devices
 from pknd.social.trust.view import PeopleView
@@ -74,8 +75,8 @@ def former_readers(
     for audience, first_uses in tags_by_audience.items():
         if audience == TRUSTED:
             past_readers = _ever_trusted_people(db, view.me, first_uses, since=min(first_uses.values()))
-        elif (member := only_member(audience)) is not None:
-            past_readers = {member}
+        elif is_for_named_people(audience):
+            past_readers = set(view.addressees(audience))
         else:
             holders_by_tag = key_holders(db)
             past_readers = {person for tag in first_uses for person in holders_by_tag[tag]}

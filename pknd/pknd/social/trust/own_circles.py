@@ -7,18 +7,30 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection
+from dataclasses import replace
 
 from pkn_protocol.records.bodies import KEY_BYTES, NONCE_BYTES
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.circles import CIRCLE_FIELD, EpochKey, grant_bodies, grant_boxes
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.limits import REPLACES
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import Profile, Record
+from pkn_protocol.records.reader_sets import (
+    READERS_FIELD,
+    ReaderSet,
+    checked_key,
+    is_reader_set,
+    is_stray_key,
+    seal_readers,
+)
+from pkn_protocol.records.recovery import BLOCKED
 from pknd.storage.environment import Environment
 from pknd.storage.own_records import OwnRecords, sign_own
+from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.settings import GRANTED_DEVICES
-from pknd.storage.store.social.circles import add_epoch, end_epoch, epochs_of, latest_grants
+from pknd.storage.store.social.circles import Epoch, add_epoch, end_epoch, epochs_of, latest_grants
 from pknd.storage.store.social.people import devices_of, opinions
+from pknd.storage.store.social.reader_sets import own_reader_sets, save_own_set
 
 TRUSTED = "trusted"
 PRIVATE = "private"
@@ -30,8 +42,12 @@ def read_current_key(db: sqlite3.Connection, author: AuthorId, circle: str) -> E
 
     Return None if the audience has no key yet, or if its last key was retired because a reader was removed.
     """
-    epochs = epochs_of(db, author, circle)
+    epochs = _grantable_epochs(db, author, circle)
     return epochs[0].key if epochs and epochs[0].current else None
+
+
+def _grantable_epochs(db: sqlite3.Connection, author: AuthorId, circle: str) -> list[Epoch]:
+    return [epoch for epoch in epochs_of(db, author, circle) if not is_stray_key(circle, epoch.key)]
 
 
 def ensure_current_key(
@@ -50,7 +66,8 @@ def ensure_current_key(
 
 def begin_epoch(db: sqlite3.Connection, env: Environment, circle: str) -> EpochKey:
     """Create the key that encrypts an audience's items from now on."""
-    epoch = EpochKey(env.random_bytes(KEY_BYTES))
+    seed = env.random_bytes(KEY_BYTES)
+    epoch = checked_key(circle, seed) if is_reader_set(circle) else EpochKey(seed)
     add_epoch(db, epoch, env.keys.author, circle, now=env.now(), current=True)
     return epoch
 
@@ -63,12 +80,13 @@ def write_grants(
     Nothing is written for an audience that never had a key. If the last key was retired, a new key is created
     first. The grants also carry the audience's earlier keys.
     """
-    epochs = epochs_of(db, env.keys.author, circle)
-    if not epochs:
+    epochs = _grantable_epochs(db, env.keys.author, circle)
+    reader_set = own_reader_sets(db, env.keys.author).get(circle) if is_reader_set(circle) else None
+    if not epochs or (is_reader_set(circle) and reader_set is None):
         return []
     if not epochs[0].current:
         begin_epoch(db, env, circle)
-        epochs = epochs_of(db, env.keys.author, circle)
+        epochs = _grantable_epochs(db, env.keys.author, circle)
     if circle == TRUSTED:
         # The caller's list may be a moment older than the store.
         members = set(members) & {
@@ -76,7 +94,24 @@ def write_grants(
         }
     earlier_keys = [epoch.key for epoch in epochs[1:]]
     extra_fields: dict[str, Value] = {} if circle == TRUSTED else {CIRCLE_FIELD: circle}
+    if reader_set is not None:
+        # A block must find the set of each current key, whatever becomes of the grants.
+        save_own_set(db, reader_set)
+        blocked = {author for author, opinion in opinions(db).items() if opinion.trust == BLOCKED}
+        members = reader_set.readers - blocked
+        nonce = env.random_bytes(NONCE_BYTES)
+        extra_fields[READERS_FIELD] = seal_readers(_with_profile_names(db, reader_set), epochs[0].key, nonce)
     return sign_grants(db, env, epochs[0].key, members, earlier=earlier_keys, extra=extra_fields)
+
+
+def _with_profile_names(db: sqlite3.Connection, reader_set: ReaderSet) -> ReaderSet:
+    """Add the names that a set lacks. A listed name stays, since its loss would announce a block."""
+    names = dict(reader_set.names)
+    for reader in reader_set.readers - names.keys():
+        profile = current_record(db, reader, "profile")
+        if profile and isinstance(profile.record.body, Profile):
+            names[reader] = profile.record.body.name or ""
+    return replace(reader_set, names=names)
 
 
 def sign_grants(

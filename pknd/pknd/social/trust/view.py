@@ -14,6 +14,7 @@ from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.naming import PersonName, name_with_key
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
+from pkn_protocol.records.reader_sets import ReaderSet, is_reader_set
 from pkn_protocol.teams.sections import (
     followed_team,
     is_added_by_team_admin,
@@ -36,6 +37,7 @@ from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import participations, recorded_circles, recorded_members
 from pknd.storage.store.social.circles import circle_choices
 from pknd.storage.store.social.people import Claims, Opinion, chosen_petnames, opinions, read_claims
+from pknd.storage.store.social.reader_sets import reader_sets
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
 
 _MAX_CHARS_BEFORE_KEY = 48
@@ -121,6 +123,13 @@ class PeopleView:
     """The strangers whom `partners` have named as their friends. Each maps to the partners who did so."""
     leads_by_default: bool = False
     """Whether an unset `give_leads` setting means yes, so that `partners` are told the user's friends."""
+    reader_sets: Mapping[str, ReaderSet] = field(default_factory=dict)
+    """By audience, the stored sets of named readers: the user's own, and those that name the user."""
+    typed_sets: dict[str, ReaderSet] = field(default_factory=dict, compare=False)
+    """By audience, the sets that the user has named since the start, which may not be stored yet.
+
+    All views share this memo, since an audience is a hash and can never mean other people.
+    """
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -212,8 +221,34 @@ class PeopleView:
             return self.trusted
         if audience in self.circles:
             return self.members(audience) - {self.me}
+        if is_reader_set(audience):
+            return self.addressees(audience) - self.blocked
+        return self.addressees(audience)
+
+    def addressees(self, audience: str) -> frozenset[AuthorId]:
+        """Return the people whom the user names with an audience, including blocked ones."""
+        if reader_set := self.reader_set(audience):
+            return reader_set.readers if reader_set.owner == self.me else frozenset()
         member = only_member(audience)
         return frozenset() if member is None else frozenset({member}) - {self.me}
+
+    def reader_set(self, audience: str | None) -> ReaderSet | None:
+        return self.reader_sets.get(audience or "") or self.typed_sets.get(audience or "")
+
+    def named_readers(self, audience: str | None) -> tuple[Contributor, ...]:
+        """Describe the readers of a reader set, the user first. Other audiences have none."""
+        reader_set = self.reader_set(audience)
+        if reader_set is None:
+            return ()
+        readers = []
+        for person in reader_set.readers:
+            is_known = person == self.me or person in self.given_names or person in self.names
+            if is_known or person not in reader_set.names:
+                readers.append(self.contributor(person))
+            else:
+                name = self.distinct_name(person, reader_set.names[person])
+                readers.append(Contributor(did_key(person), name, author_claimed=True))
+        return tuple(sorted(readers, key=lambda reader: (not reader.own, reader.author_name, reader.author)))
 
     def members(self, circle: str) -> frozenset[AuthorId]:
         """Return a circle's members, including the user.
@@ -266,7 +301,7 @@ class PeopleView:
 
         A colleague's distance is 1 for items in a circle, and for items addressed to the user.
         """
-        if audience == self._own_audience:
+        if audience == self._own_audience or is_reader_set(audience):
             return self.search_distances.get(author)
         return record_distance(self.distances.get(author), in_circle=audience in self.circles)
 
@@ -401,6 +436,8 @@ def read_view(
         opinions=stored_opinions,
         claims=claims,
         max_disk=max_disk,
+        reader_sets=reader_sets(db, me),
+        typed_sets=earlier.typed_sets if earlier else {},
         names={author: claimed.name for author, claimed in claims.items() if claimed.name is not None},
         distances=trust_distances,
         vouches=vouches,

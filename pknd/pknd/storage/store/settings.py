@@ -109,6 +109,7 @@ DISCARDED_BATCHES = Setting(
 ACQUAINTANCE = Setting("acquaintance:", BYTES)  # by author: the same author, if no other table shows them
 CHOSEN_NAME = Setting("chosen:", TEXT)  # by author: the petname that the user typed last
 GRANTED_DEVICES = Setting("granted:", BYTES)  # by an epoch's tag: the devices that its key was last given to
+OWN_READER_SET = Setting("reader-set:", BYTES)  # by an own set's audience: the keys of its readers
 SPARE_BYTES_AT_FLOOR = Setting("spare-at-cut:", DIGITS)  # by author: the spare bytes when their floor rose
 LEADS_BY_DEFAULT = Setting("leads-by-default", BYTES)  # empty: the identity began when pkn had leads
 
@@ -178,6 +179,7 @@ DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted 
 """Marks an author whose sketches (compact word lists) the search index ignores."""
 
 # Files
+REQUESTED_CONTENT = Setting("requested:", DIGITS)  # by version: when the user tried to open its content
 RECOGNISED_WITH = Setting("recognised-with:", TEXT)  # by kind: the language packs, or the model
 RETRACTED_SOURCE = Setting("retracted-source:", BYTES)  # by a file's mark: empty, or its text's fingerprint
 DOUBTED_SOURCE = Setting("doubted-source:", BYTES)  # by a file's mark, empty: it may have been retracted

@@ -34,6 +34,7 @@ from pknd.formats.capture.files.folder import mailbox_import_error
 from pknd.formats.capture.files.reading import format_path
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
+from pknd.social.trust.own_sets import ensure_set_stored
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -149,6 +150,9 @@ class FollowedFolderService:
         # Only the import finds the choice of a renamed folder.
         if folder.audience is None and folder.path not in self._followers:
             folder = replace(folder, audience=await self._find_chosen_audience(folder.path))
+        await self._env.store.write(
+            partial(ensure_set_stored, view=self._importer.people, audience=folder.audience)
+        )
         await self._env.store.write(partial(follow_folder, folder=folder, stamps=stamps))
         await self._stop_follower(folder.path)
         await self._env.store.pause.allow(f"folder {folder.path}")

@@ -17,6 +17,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import FailedFile, FileNote, Progress
 from pkn_protocol.records.batches import BATCH_BYTES as MARK_BYTES
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.reader_sets import is_for_named_people
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import HANDLE_BYTES, NOWHERE
 from pkn_protocol.values import dataclass
@@ -104,6 +105,9 @@ class BatchWriter:
         team_file_count = sum(name_in(plan.audience) is not None for plan in plans.values())
         self.batch_id = env.random_bytes(MARK_BYTES) if team_file_count > _MAX_FILES_LISTED_SINGLY else None
         """The field `batch`, which is the same in all new items that teams get from this import."""
+        addressed_count = sum(is_for_named_people(plan.audience) for plan in plans.values())
+        self._addressed_batch_id = env.random_bytes(MARK_BYTES) if addressed_count > 1 else None
+        """The same for named people, whose inboxes show such items as one line."""
 
     async def write(self, roots: Sequence[Path]) -> AsyncGenerator[Progress, None]:
         """Write all files, and yield progress. A full volume stops the writing, and stored files stay."""
@@ -263,6 +267,8 @@ class BatchWriter:
         draft = with_source_hash(draft)
         if self.batch_id and draft.item is None and name_in(draft.audience):
             draft = replace(draft, batch=self.batch_id)
+        elif draft.item is None and is_for_named_people(draft.audience):
+            draft = replace(draft, batch=self._addressed_batch_id)
         if targets or handle or self._keep_metadata:
             draft = replace(draft, targets=targets, keep_metadata=self._keep_metadata)
             draft = draft.with_fields(handle=handle)

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Container, Mapping, Sequence
 from contextlib import aclosing, nullcontext
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -15,6 +16,7 @@ from pkn_protocol.control.work import (
     ImportSummary,
     Progress,
 )
+from pkn_protocol.records.reader_sets import is_reader_set
 from pknd.base.errors import DomainError
 from pknd.base.threads import release_free_memory, wait_for_thread
 from pknd.library.publishing.consent import current_consent
@@ -22,6 +24,7 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.own_sets import ensure_set_stored
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -140,6 +143,8 @@ class Importer:
                 request = replace(request, widen=True)
         if request.choice is not None:
             request = replace(request, choice=find_audience(self.people, request.choice))
+        for audience in () if request.dry_run else filter(is_reader_set, (request.audience, request.choice)):
+            await self._env.store.write(partial(ensure_set_stored, view=self.people, audience=audience))
         request = await asyncio.to_thread(_with_canonical_paths, request)
         pool = AnalysisPool()
         summary = None

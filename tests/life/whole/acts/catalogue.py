@@ -19,6 +19,7 @@ _MODULES = (writing, discussing, files, drafts, finding, feeds, deleting, people
 ACTS = list({act: None for module in _MODULES for act in vars(module).values() if isinstance(act, Act)})
 
 SEQUELS = {
+    writing.publish_for_named_people: [writing.add_or_drop_named_reader],
     writing.publish_for_everybody: [discussing.tell_far_author],
     discussing.suggest: [discussing.accept_suggestion],
     discussing.suggest_in_vain: [discussing.decline_suggestion],

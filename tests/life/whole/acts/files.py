@@ -75,6 +75,18 @@ def import_folder(life: Life, at: Computer) -> None:
 
 
 @act(1.5)
+def publish_with_pictures(life: Life, at: Computer) -> None:
+    audience = life.pick_audience(at)
+    folder = at.folder / f"single-{life.story.step}"
+    folder.mkdir()
+    _save_note(life, at, folder)
+    [note] = map(str, folder.glob("*.md"))
+    pictures = life.send(at, "POST", "items", path=note, audience=audience.name)["pictures"]
+    life.send(at, "POST", "import", paths=[note, *pictures], audience=audience.name, widen=False)
+    _note_files(life, at, audience.group)
+
+
+@act(1.5)
 def import_later_file(life: Life, at: Computer) -> None:
     """A later file gets the readers that were chosen for its folder, or else the default."""
     folder = life.pick(folder for folder in at.folders if folder != at.followed)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from tests.life.whole.acts.act import act, is_by, is_not_by, is_text, need, within_reach
 from tests.life.whole.computer import Computer
 from tests.life.whole.ledger import Role, Word
@@ -35,6 +37,20 @@ def publish(life: Life, at: Computer) -> None:
 @act(5)
 def publish_team_page(life: Life, at: Computer) -> None:
     publish_for(life, at, life.audience(at, life.pick(sorted(life.world.teams_at(at)))), "page")
+
+
+@act(3)
+def publish_for_named_people(life: Life, at: Computer) -> None:
+    contacts = life.contacts(at)
+    need(len(contacts) > 1)
+    publish_for(life, at, life.audience(at, ", ".join(life.chance.sample(contacts, 2))))
+
+
+@act(2)
+def add_or_drop_named_reader(life: Life, at: Computer) -> None:
+    item = life.pick_item(at, is_by(at), life.named_readers)
+    readers = set(life.named_readers(item)) ^ {life.pick(life.contacts(at))}
+    _give_to(life, at, item, life.audience(at, ", ".join(sorted(readers))))
 
 
 @act(2, "Anna", "Bea")
@@ -137,7 +153,10 @@ def move_to_folder(life: Life, at: Computer) -> None:
 def change_readers(life: Life, at: Computer) -> None:
     is_anybodys = life.maybe(0.3)
     item = life.pick_item(at, life.in_team if is_anybodys else is_by(at))
-    audience = life.pick_audience(at, but=[audience_of(item)])
+    _give_to(life, at, item, life.pick_audience(at, but=[audience_of(item)]))
+
+
+def _give_to(life: Life, at: Computer, item: Any, audience: Audience) -> None:
     keep = life.maybe(0.2)
     copies = life.carried_words(at, item)
     words = life.all_words(at, item)

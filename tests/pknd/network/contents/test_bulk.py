@@ -680,6 +680,8 @@ class _Room:
     async def has_room(self, size: int = 0, share: float = 1.0) -> bool:
         return False
 
+    has_room_for_document = has_room
+
 
 def _items(db: sqlite3.Connection) -> list[Cid]:
     return [Cid(cid) for (cid,) in db.execute("SELECT id FROM record WHERE kind = 'file'")]

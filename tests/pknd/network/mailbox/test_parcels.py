@@ -290,3 +290,34 @@ def test_a_member_on_0_8_ignores_parcels_and_no_answer_to_them_is_called_posted(
     with running(olga):
         wait_for("the answer", lambda: "See my log" in olga.run("show", question).stdout)
         assert not olga.pkn("team", "mailbox", "bridge")["problem"]
+
+
+@pytest.mark.needs("release")
+def test_named_readers_get_parcels_of_their_own_unless_they_are_blocked_or_old(bridge, tmp_path) -> None:
+    carla, bea, dora = bridge.people
+    olga = ReleasedNode("Olga", tmp_path, "0.10.0")
+    (tmp_path / "scan.bin").write_bytes(os.urandom(1_500_000))
+    with awake(carla), running(olga):
+        olga.pkn("join", carla.pkn("invite", "--team", "bridge")["invitation"])
+        olga.pkn("team", "mailbox", "bridge", str(bridge.drive))
+    with awake(bea):
+        note = bea.publish("# Picnic", "--to", "Carla", "--to", "Dora")
+        scan = bea.pkn("publish", str(tmp_path / "scan.bin"), "--to", "Carla", "--to", "Olga")
+        assert "waits for a connection to Olga" in scan["undelivered"]["reason"]
+        bea.publish("# Alone", "--to", "Olga")
+    with awake(carla):
+        assert [item["have_payload"] for item in carla.pkn("list")["items"]] == [True] * 2
+        carla.pkn("comment", note, "I bring sandwiches.")
+    receipts = bridge.files("receipt")
+    with running(olga):
+        wait_for("her note", lambda: titles(olga) == {"Alone"})
+        wait_for("her receipt", lambda: bridge.files("receipt").keys() - receipts.keys())
+    with awake(bea):
+        assert not marks(bea)
+    with awake(dora):
+        assert titles(dora) == {"Picnic"} and "sandwiches" in dora.run("show", note).stdout
+    with awake(bea):
+        bea.pkn("block", "Dora")
+        bea.pkn("edit", note, "--append", "Saturday")
+    visit(carla, dora)
+    assert carla.files_with(b"Saturday") and not dora.files_with(b"Saturday")

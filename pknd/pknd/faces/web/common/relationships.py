@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from pkn_protocol.control.people import Peer, Person, Trust
+from pkn_protocol.control.people import Peer, PeerState, Person, Trust
 from pkn_protocol.naming import name_person
 from pkn_protocol.readership_words import ReaderWords, not_trusted_yet
 from pknd.faces.web.common.words import format_relative_time
@@ -29,5 +29,7 @@ def describe_step(computers: Sequence[Peer], now: int) -> str:
     """Say whether one of a person's computers is in step with this one, or since when none is."""
     if any(computer.in_step for computer in computers):
         return "Up to date"
+    if any(computer.state is PeerState.ONLINE for computer in computers):
+        return "Syncing"
     times = [computer.last_in_step for computer in computers if computer.last_in_step is not None]
     return f"Last up to date {format_relative_time(max(times), now)}" if times else ""

@@ -28,7 +28,8 @@ async def choose_default_readers(request: web.Request, requested: str = "") -> s
     open_folders = request.app[OPEN_FOLDERS].get(request[COOKIE])
     last_root = open_folders.branch[0][0] if open_folders is not None and open_folders.branch else None
     # An address may come from anywhere, so it cannot make a text public.
-    if requested == PRIVATE or requested in can_write_to or face.is_contact(requested):
+    names_contacts = all(map(face.is_contact, requested.split(", ")))
+    if requested == PRIVATE or requested in can_write_to or names_contacts:
         audience = requested
     elif not teams or (has_chosen_default and default.value not in can_write_to):
         audience = default.value

@@ -23,7 +23,7 @@ from pknd.faces.web.imports.sources import ticked_consents
 from pknd.faces.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive_upload
 from pknd.faces.web.routing import WebRoute, get, post
 from pknd.library.publishing.typed_folders import checked_optional_folder
-from pknd.social.trust.audiences import AUDIENCES
+from pknd.social.trust.audiences import AUDIENCES, find_audience
 from pknd.social.trust.own_circles import PRIVATE
 
 _WAIT_FOR_IMPORT_SECONDS = 1.0
@@ -164,6 +164,9 @@ async def _handle_upload_button(request: web.Request) -> web.StreamResponse:
         )
         return redirect_to(return_address)
     try:
+        if form_field(fields, "to"):
+            # Without a tick, the earlier plan's readers must not get the files.
+            find_audience(face.social.people.view, form_field(fields, "to"))
         if action == "version" and upload.item is not None:
             return await _publish_new_version(request, key, upload.item)
         typed_folder = await resolve_typed_folder(face, upload.circle, form_field(fields, "into").strip())
@@ -186,7 +189,8 @@ async def _handle_upload_button(request: web.Request) -> web.StreamResponse:
             folder=(target_folder or "").strip("/") or None,
             former_addresses=former_addresses,
         )
-        if upload.circle is None and (audience := form_field(fields, "to")) in AUDIENCES:
+        audience = form_field(fields, "to")
+        if upload.circle is None and (audience in AUDIENCES or "to_person" in fields):
             import_request = replace(import_request, audience=audience)
         # Other names may clash in another folder, so it needs its own plan.
         if (

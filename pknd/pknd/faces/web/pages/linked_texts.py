@@ -106,9 +106,11 @@ def _build_page_creation_urls(item: ItemDetail, missing: Iterable[str]) -> dict[
 
     All URLs are "" if a page that this user creates would not become the link's target.
     """
-    if item.audience in (PUBLIC, TRUSTED, "me") and not (item.decides or item.trust is Trust.SELF):
+    is_outside_teams = item.audience in (PUBLIC, TRUSTED, "me") or item.named_readers
+    if is_outside_teams and not (item.decides or item.trust is Trust.SELF):
         return dict.fromkeys(missing, "")
-    return new_page_addresses(missing, item.audience, item.folder)
+    audience = ", ".join(reader.author for reader in item.named_readers) or item.audience
+    return new_page_addresses(missing, audience, item.folder)
 
 
 def clean_html(

@@ -43,15 +43,6 @@ async def _show_item_readers(request: web.Request, **context: Any) -> web.Stream
     item = await face.library.items.show(request.match_info["item"], fetch=False, timeout_s=0)
     known_people = await face.known_people()
     circles = await face.joined_circles()
-    people = {
-        person.id: known_people.display_name(person)
-        for person in known_people.people
-        if person.trust is Trust.TRUSTED
-    }
-    people = {
-        member.id: known_people.member_name(member) for circle in circles for member in circle.members
-    } | people
-    people.pop(known_people.me.id if known_people.me else "", None)
     readers = await face.describe_readers(item, known_people)
     is_own = item.trust is Trust.SELF if item.begun_by is None else item.begun_by.own
     return face.render(
@@ -61,7 +52,6 @@ async def _show_item_readers(request: web.Request, **context: Any) -> web.Stream
         tree=await load_item_tree(face, item, known_people),
         readers=readers,
         circles=[circle for circle in circles if not circle.reader],
-        people=people,
         is_own=is_own,
         **context,
     )

@@ -46,7 +46,10 @@ async def _ask_question(request: web.Request) -> web.StreamResponse:
     title = " ".join(form_field(fields, "title").split())
     may_pass_on = form_field(fields, "onward") == "yes"
     if audience := form_field(fields, "details"):
-        return redirect_to(_editor_address(face, title, audience, may_pass_on=may_pass_on))
+        # Ticked names take the place of the first audience.
+        return redirect_to(
+            _editor_address(face, title, form_field(fields, "to") or audience, may_pass_on=may_pass_on)
+        )
     if not (title and form_field(fields, "to")):
         raise DomainError(ErrorCode.BAD_REQUEST, "a question needs words and readers")
     publish_request = PublishRequest(

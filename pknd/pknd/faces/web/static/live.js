@@ -62,8 +62,6 @@ onView((signal) => {
   };
   for (const one of fields) {
     one.addEventListener("focus", () => (field = one), { signal });
-    // "Search only this computer" goes with the field that is sent.
-    one.form.addEventListener("focusin", () => readers?.querySelector("input").setAttribute("form", one.form.id), { signal });
     one.addEventListener("input", look, { signal });
     one.addEventListener("compositionend", look, { signal });
   }

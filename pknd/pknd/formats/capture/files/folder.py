@@ -433,6 +433,12 @@ class HiddenFiles:
         root = self._walker.root
         if not path.is_relative_to(root) or not any(part[0] == "." for part in path.relative_to(root).parts):
             return False
+        return self.may_be_attached(path)
+
+    def may_be_attached(self, path: Path) -> bool:
+        """Tell whether an import of `root` takes a file that a note shows. Raise OSError if a read fails."""
+        if not path.parent.is_relative_to(self._walker.root):
+            return False
         listing = self._cached_listing(path.parent)
         if listing is None or (entry := listing.entries.get(path.name)) is None:
             return False

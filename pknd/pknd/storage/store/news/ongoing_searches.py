@@ -125,9 +125,19 @@ def follow_clock(db: sqlite3.Connection, now: int) -> None:
 
 def end_search(db: sqlite3.Connection, number: int) -> None:
     if db.execute(
-        "UPDATE ongoing_search SET has_ended = 1 WHERE number = ? AND NOT has_ended", (number,)
+        "UPDATE ongoing_search SET has_ended = 1, end_seen = NULL WHERE number = ? AND NOT has_ended",
+        (number,),
     ).rowcount:
-        db.execute("INSERT INTO ongoing_news (search) VALUES (?)", (number,))
+        announce_end(db, number)
+
+
+def announce_end(db: sqlite3.Connection, number: int) -> None:
+    """Add the news that a search's time is over, once."""
+    db.execute(
+        "INSERT INTO ongoing_news (search) SELECT number FROM ongoing_search WHERE number = ?"
+        " AND end_seen IS NULL AND number NOT IN (SELECT search FROM ongoing_news WHERE item IS NULL)",
+        (number,),
+    )
 
 
 def erase_search(db: sqlite3.Connection, number: int) -> None:

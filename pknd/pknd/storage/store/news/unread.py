@@ -9,6 +9,7 @@ import math
 import sqlite3
 from collections import defaultdict
 from collections.abc import Sequence
+from dataclasses import replace
 
 from pkn_protocol.control.news import (
     ARRIVED,
@@ -24,6 +25,7 @@ from pkn_protocol.control.news import (
 )
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.reader_sets import SET_PREFIX
 from pkn_protocol.search.news import PERSONAL, NewsPiece, Reason
 from pkn_protocol.values import value_class
 from pknd.storage.store.news.arrivals import (
@@ -33,6 +35,7 @@ from pknd.storage.store.news.arrivals import (
     take_arrival_seq,
 )
 from pknd.storage.store.records.admission.relayed import IS_RELAYED_BY_NEAR
+from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_clauses
 from pknd.storage.store.records.visibility import (
     by_colleague_sql,
@@ -81,11 +84,11 @@ _FEED_NUMBER_OF_ITEM_SQL = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.i
 _VALID_REASON = (
     "CASE WHEN news.reason IN ('version', 'watched') OR record.author IN"  # noqa: S608
     f" (SELECT author FROM person WHERE trust = 'trusted') OR {in_circle_sql()}"
-    " OR (news.reason IN ('comment', 'cutting', 'answer', 'mention', 'question')"
+    " OR (news.reason IN ('comment', 'cutting', 'answer', 'mention', 'question', 'addressed')"
     f" AND (record.author IN (SELECT author FROM near) OR {IS_RELAYED_BY_NEAR}"
     f" OR {tells_user_sql()} OR (record.kind = 'comment' AND EXISTS (SELECT 1 FROM {copy_row_sql()}))))"
     f" OR ({by_colleague_sql()} AND (news.reason NOT IN ('published', 'feed')"
-    " OR record.audience LIKE 'did:%'))"
+    f" OR record.audience LIKE 'did:%' OR record.audience GLOB '{SET_PREFIX}*'))"
     f" OR (news.reason = 'feed' AND {_FEED_NUMBER_OF_ITEM_SQL} IS NOT NULL) THEN news.reason END"
 )
 _IS_NEW_PAGE = (
@@ -129,7 +132,8 @@ _EVENT_STILL_APPLIES = (
 )
 """SQL condition: the entry's event still applies. For example, a trashed page is still in the trash."""
 _IS_PUBLICATION_OR_EDIT_SQL = (
-    "(news.reason IS 'published' OR (news.reason IS 'watched' AND news.event IS NULL))"
+    "(news.reason IS 'published' OR news.reason IS 'addressed'"
+    " OR (news.reason IS 'watched' AND news.event IS NULL))"
 )
 """SQL condition: the entry reports an ordinary publication, or a watched change without an event."""
 # This omits news from people no longer trusted, matches of removed questions, and attachments.
@@ -246,7 +250,8 @@ def _drop_outdated_entries(db: sqlite3.Connection, new_seqs: Sequence[int]) -> N
     """
     rows = select_in(db, "SELECT DISTINCT about FROM news WHERE seq IN", new_seqs)
     db.executemany(
-        "DELETE FROM news WHERE about = ?1 AND reason IN ('version', 'published') AND event IS NULL"
+        "DELETE FROM news WHERE about = ?1 AND reason IN ('version', 'published', 'addressed')"
+        " AND event IS NULL"
         " AND EXISTS (SELECT 1 FROM version WHERE version.record = news.record AND NOT is_distinct"
         " AND number <= (SELECT max(number) FROM version WHERE item = ?1) - ?2)"
         " AND NOT EXISTS (SELECT 1 FROM watch_match WHERE watch_match.record = news.record)",
@@ -315,8 +320,22 @@ def unseen_news(db: sqlite3.Connection, *, now: int, item: Cid | None = None) ->
         piece = NewsPiece(
             seq, author, time, reported_reason, watches, remark, cid, feed or 0, bool(is_edit), event, speaker
         )
+        piece = _with_folder(db, piece)
         entries.append(NewsEntry(piece, rowid, None, audience, reason == _WATCHED_PAGE_NEWS_REASON, since))
     return entries
+
+
+def _with_folder(db: sqlite3.Connection, piece: NewsPiece) -> NewsPiece:
+    """Give an addressed item its import or its folder, by which a whole folder becomes one line."""
+    if piece.reason is not Reason.ADDRESSED or piece.remark or piece.item is None:
+        return piece
+    row = db.execute(
+        "SELECT batch FROM item_state WHERE item = ? AND batch NOT NULL", (piece.item,)
+    ).fetchone()
+    if row:
+        return replace(piece, batch=row[0])
+    path = state_of(db, piece.item).path or ""
+    return replace(piece, folder=path[1:].partition("/")[0])
 
 
 def _reported_reason(reason: str | None, remark: str) -> Reason:
@@ -361,18 +380,21 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
     )
     return [
         NewsEntry(
-            NewsPiece(
-                seq,
-                actor,
-                time,
-                _reported_reason(reason, remark),
-                (),
-                remark,
-                item,
-                feed,
-                bool(is_edit),
-                event,
-                speaker,
+            _with_folder(
+                db,
+                NewsPiece(
+                    seq,
+                    actor,
+                    time,
+                    _reported_reason(reason, remark),
+                    (),
+                    remark,
+                    item,
+                    feed,
+                    bool(is_edit),
+                    event,
+                    speaker,
+                ),
             ),
             row,
             seen_at,

@@ -12,6 +12,7 @@ from pknd.storage.store.settings import ACQUAINTANCE
 from pknd.storage.store.social.circle_members import recorded_circles
 from pknd.storage.store.social.circles import circle_choices, circles_of, rosters
 from pknd.storage.store.social.leads import hidden_leads
+from pknd.storage.store.social.reader_sets import people_in_own_sets
 from pknd.storage.store.social.teams import (
     teams,
 )
@@ -34,7 +35,7 @@ def acquaintances(db: sqlite3.Connection, me: AuthorId) -> set[AuthorId]:
     for circle, team in teams(db).items():
         if team.owner in owners or circle in choices or circle in recorded_circles(db, me):
             people |= team.people | team.former
-    addressees = set(filter(None, map(only_member, circles_of(db, me))))
+    addressees = set(filter(None, map(only_member, circles_of(db, me)))) | people_in_own_sets(db, me)
     # As an acquaintance, a hidden lead would fill the user's lists with all her public items.
     people |= addressees - hidden_leads(db)
     return people.union(map(AuthorId, ACQUAINTANCE.members(db).values())) - {me}

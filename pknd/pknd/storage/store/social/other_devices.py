@@ -11,6 +11,7 @@ from pknd.storage.store.records.quotas.forgetting import forget_blocked
 from pknd.storage.store.settings import GRANTED_DEVICES
 from pknd.storage.store.social.acquaintances import acquaintances, remember_acquaintances
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epoch_of
+from pknd.storage.store.social.reader_sets import end_set_epochs, restore_own_set
 
 
 def adopt_opinion(db: sqlite3.Connection, me: AuthorId, person: AuthorId, trust: str, since: int) -> None:
@@ -28,6 +29,7 @@ def adopt_opinion(db: sqlite3.Connection, me: AuthorId, person: AuthorId, trust:
         # Also if they were never trusted here: the other device may have given them this device's key.
         end_epoch(db, me, TRUSTED)
     if changed_row_count and trust == BLOCKED:
+        end_set_epochs(db, me, person)
         forget_blocked(db, person)
 
 
@@ -68,4 +70,6 @@ def adopt_state(db: sqlite3.Connection, me: AuthorId, state: SelfState, *, is_ow
                     (person.petname, person.author),
                 )
             has_opinion_changed = True
+    for epoch in state.epochs:
+        restore_own_set(db, me, epoch)
     return sum(adopt_epoch(db, me, epoch) for epoch in state.epochs) > 0 or has_opinion_changed

@@ -30,6 +30,7 @@ from pknd.storage.store.social.circles import add_epoch, end_epoch, rostered_cir
 from pknd.storage.store.social.other_devices import adopt_state
 from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.social.people import holder_of_petname, set_opinion
+from pknd.storage.store.social.reader_sets import end_set_epochs, restore_own_set, set_epochs_to_back_up
 
 _TRUSTED_CIRCLE = "trusted"
 _ID_PREFIX_BYTES = 8
@@ -103,7 +104,7 @@ def mark_rollback_detected(db: sqlite3.Connection, time: int) -> None:
 def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
     """Return the user's opinions and keys in a stable order, newest first.
 
-    The result has all keys of the circle of trusted people, and all keys for writing to a single person. Of a
+    The result has all keys of the circle of trusted people, and all keys for writing to named people. Of a
     named circle it has only the last key, since the circle's members can give back the earlier keys.
     """
     people = db.execute("SELECT author, trust, petname, since FROM person ORDER BY since DESC, author")
@@ -119,7 +120,7 @@ def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
     ]
     return SelfState(
         tuple(KnownPerson(AuthorId(author), *other_columns) for author, *other_columns in people),
-        tuple(KnownEpoch(*row) for row in (*epochs, *named_circle_epochs)),
+        (*(KnownEpoch(*row) for row in (*epochs, *named_circle_epochs)), *set_epochs_to_back_up(db, me)),
     )
 
 
@@ -185,11 +186,10 @@ def restore_state(
     decrypted = [(record, state) for record in records if (state := _decrypt_state(record, keys)) is not None]
     if not decrypted:
         return False
-    change_count = sum(
-        add_epoch(db, EpochKey(epoch.secret), me, epoch.circle, now=epoch.made, current=False)
-        for _, state in decrypted
-        for epoch in state.epochs
-    )
+    change_count = 0
+    for epoch in dict.fromkeys(epoch for _, state in decrypted for epoch in state.epochs):
+        change_count += add_epoch(db, EpochKey(epoch.secret), me, epoch.circle, now=epoch.made, current=False)
+        restore_own_set(db, me, epoch)
     states = _current_states(decrypted)
     is_copy = (
         not repairing
@@ -201,6 +201,7 @@ def restore_state(
     ):
         # The current key may be known to a person who lost the user's trust meanwhile.
         end_epoch(db, me, _TRUSTED_CIRCLE)
+        end_set_epochs(db, me)
         change_count += 1
     newest_state = max(states, key=lambda state: state.time)
     # No state is written until this one is complete, since it would lack people.

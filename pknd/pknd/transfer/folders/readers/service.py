@@ -31,6 +31,7 @@ from pknd.library.publishing.consent import current_consent
 from pknd.social.circles.members.read_only import check_writer
 from pknd.social.trust.audiences import check_widening, describe_audience, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.own_sets import ensure_set_stored
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.links import linked_ids
@@ -240,6 +241,7 @@ class FolderReaders:
     async def _apply(self, plan: _FolderPlan) -> AsyncGenerator[Progress | dict[Cid, UnmovedItem], None]:
         """Change the items one by one. Yield progress, and last the items that could not be changed."""
         store = self._env.store
+        await store.write(partial(ensure_set_stored, view=self._importer.people, audience=plan.audience))
         for folder in plan.contents.disk_folders:
             choice = FolderChoice(folder, plan.audience, self._env.now())
             await store.write(partial(remember_choice, choice=choice))

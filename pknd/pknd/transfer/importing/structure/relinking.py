@@ -12,7 +12,7 @@ from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequenc
 from pathlib import Path
 
 from pkn_protocol import amounts
-from pkn_protocol.control.work import FileNote
+from pkn_protocol.control.work import DEAD_LINKS, FileNote
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.targets import ITSELF, NOWHERE
 from pkn_protocol.values import value_class
@@ -103,7 +103,7 @@ def dead_link_notes(
                 ", …" if dead[_MAX_LISTED_LINKS:] else ""
             )
             count = amounts.count(len(dead), "link leads", "links lead")
-            yield FileNote(format_path(scanned.file.path), f"{count} to no imported file: {dead_links_text}")
+            yield FileNote(format_path(scanned.file.path), f"{count} {DEAD_LINKS} {dead_links_text}")
 
 
 async def relink(

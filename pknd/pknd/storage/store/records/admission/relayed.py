@@ -8,6 +8,7 @@ There is no queue: the remarks that still need relaying are found by querying th
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections.abc import Sequence
 
@@ -16,6 +17,7 @@ from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import INNER_BYTES
 from pkn_protocol.records.model import Record, Retraction
+from pkn_protocol.records.reader_sets import SET_PREFIX
 from pkn_protocol.records.relayed import KIND, REMARK_KINDS, Relayed, open_relayed
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.admission.removed_devices import is_void
@@ -23,6 +25,7 @@ from pknd.storage.store.records.deleting.retract import remark_retraction, retra
 from pknd.storage.store.records.items.owners import DROPS
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, current_record, decode_stored, get_record
 from pknd.storage.store.social.people import device_block
+from pknd.storage.store.social.reader_sets import own_reader_sets
 
 MAX_RELAYED_REMARKS = 100
 """Limit on relayed remarks per person and item, including old versions of remarks.
@@ -81,8 +84,14 @@ class OutdatedRelay:
 def remarks_to_relay(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> list[PendingRelay]:
     """List the remarks that the user (`me`) has yet to relay.
 
-    These are remarks on the user's sealed items that trusted people have sent to the user alone.
+    These are remarks on the user's sealed items that trusted people have sent to the user alone. For an item
+    with a reader set, they are the remarks of its readers, unless these are blocked.
     """
+    named_readers = [
+        audience + reader.hex().upper()
+        for audience, reader_set in own_reader_sets(db, me).items()
+        for reader in reader_set.readers
+    ]
     # Start from the few remarks, not the many items. CROSS fixes the join order.
     rows = db.execute(
         "SELECT remark.block, item.item, item.audience"  # noqa: S608
@@ -91,7 +100,10 @@ def remarks_to_relay(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> lis
         " CROSS JOIN record AS item ON item.id = coalesce("
         f"(SELECT record.id FROM {DROPS} AND old = remark.item AND record.author = :me), remark.item)"
         f" WHERE remark.kind IN ({_REMARK_KIND_LIST})"
-        " AND remark.author IN (SELECT author FROM person WHERE trust = 'trusted')"
+        f" AND iif(item.audience GLOB '{SET_PREFIX}*',"
+        "  item.audience || hex(remark.author) IN (SELECT value FROM json_each(:named_readers))"
+        "   AND remark.author NOT IN (SELECT author FROM person WHERE trust = 'blocked'),"
+        "  remark.author IN (SELECT author FROM person WHERE trust = 'trusted'))"
         " AND remark.audience = :circle AND remark.shown AND length(remark.block) <= :size"
         f" AND item.author = :me AND item.kind IN ({ITEM_KIND_LIST}, 'drop') AND item.item = remark.item"
         " AND item.audience IS NOT NULL"
@@ -110,6 +122,7 @@ def remarks_to_relay(db: sqlite3.Connection, me: AuthorId, *, limit: int) -> lis
         {
             "circle": circle_of_one(me),
             "me": me,
+            "named_readers": json.dumps(named_readers),
             "relayed": KIND,
             "size": _MAX_REMARK_BYTES,
             "most_passed": MAX_RELAYED_REMARKS,

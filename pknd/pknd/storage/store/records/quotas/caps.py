@@ -12,8 +12,10 @@ from functools import cache
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Retraction, Vouch
+from pkn_protocol.records.reader_sets import MAX_SETS_PER_OWNER, is_reader_set
 from pkn_protocol.trust.quotas import Caps
 from pknd.storage.store.records.admission.removed_devices import removed_at
+from pknd.storage.store.social.reader_sets import IS_SET_EPOCH
 
 _RETRACTION_CAP_MULTIPLIER = 2
 """Multiple of a cap up to which retractions, and withdrawals of vouches, are still stored."""
@@ -25,6 +27,8 @@ A key is small on disk, but costs a proof on every connection.
 _MIN_ALLOWED_CIRCLE_KEYS = 128
 """Number of an author's circle keys that are stored however small the author's cap is."""
 
+_MAX_SET_KEYS_OF_UNTRUSTED = 2048
+"""Limit on the keys of all reader sets of untrusted people together, since anybody can make identities."""
 _SUM_BYTES_OF_KIND_SQL = (
     "SELECT total(length(block)) FROM record WHERE kind = :kind AND author = :author AND wire"
 )
@@ -73,15 +77,34 @@ class CapCheck:
         self._stored_bytes[key] = total
         return True
 
-    def can_store_keys(self, author: AuthorId) -> bool:
-        """Tell whether more epoch keys of an author may be stored."""
+    def can_store_keys(self, author: AuthorId, circle: str | None = None) -> bool:
+        """Tell whether more epoch keys of an author may be stored for a circle.
+
+        The keys of reader sets are counted apart, so that they cannot keep out the author's other keys.
+        """
         caps = self._get_author_caps(author)
-        key_count: int = self._db.execute(
-            "SELECT count(*) FROM epoch WHERE author = ?", (author,)
-        ).fetchone()[0]
+        key_count: int
+        key_count, other_circle_count = self._db.execute(
+            "SELECT count(*), count(DISTINCT nullif(circle, ?)) FROM epoch"  # noqa: S608
+            f" WHERE author = ? AND ({IS_SET_EPOCH}) = ?",
+            (circle, author, is_reader_set(circle)),
+        ).fetchone()
+        if is_reader_set(circle) and (
+            other_circle_count >= MAX_SETS_PER_OWNER or self._lacks_room_for_set(author)
+        ):
+            return False
         return caps is None or key_count < max(
             _MIN_ALLOWED_CIRCLE_KEYS, caps.each_kind // _BYTES_CHARGED_PER_KEY
         )
+
+    def _lacks_room_for_set(self, author: AuthorId) -> bool:
+        friends = "SELECT author FROM person WHERE trust = 'trusted'"
+        [key_count] = self._db.execute(
+            f"SELECT count(*) FROM epoch WHERE {IS_SET_EPOCH}"  # noqa: S608
+            f" AND author NOT IN ({friends}) AND ? NOT IN ({friends})",
+            (author,),
+        ).fetchone()
+        return bool(key_count >= _MAX_SET_KEYS_OF_UNTRUSTED)
 
     def _cap_class(self, record: Record) -> str:
         """Return the name of the cap that a record counts against.

@@ -1,0 +1,49 @@
+"""Warnings about the earlier items of a published file, whose readers do not get its changes."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+from pathlib import Path
+
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import cid_text
+from pknd.formats.capture.files.reading import format_path
+from pknd.social.trust.audiences import describe_audience
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.items.audience_changes import current_item_id
+from pknd.storage.store.records.items.states import current_version, state_of
+from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.sources.former_items import former_items_below
+
+
+def warn_of_older_copies(
+    db: sqlite3.Connection, files: BlockFiles, view: PeopleView, version: StoredRecord, path: Path
+) -> Iterator[str]:
+    """Name the readers who keep another content of the file at `path` than the new `version` has."""
+    items = {current_item_id(db, item) for item, _ in former_items_below(db, path)}
+    for item in sorted(items - {version.record.item_id}):
+        copy = current_version(db, item)
+        if copy is None or copy.record.audience == PRIVATE or state_of(db, item).is_trashed:
+            continue
+        if _differs(db, files, copy, version):
+            readers = describe_audience(view, copy.record.audience or PUBLIC)
+            step = NextStep(Step.UPDATE_COPY, {"item": cid_text(item), "file": format_path(path)})
+            yield Notice(f"the copy for {readers} still has an older content", step)
+
+
+def _differs(db: sqlite3.Connection, files: BlockFiles, copy: StoredRecord, published: StoredRecord) -> bool:
+    """Compare texts by their words. Each copy of another file has its own key, so its id tells nothing."""
+    old, new = body_of(copy.record).payload, body_of(published.record).payload
+    if old is None or new is None or old.size != new.size:
+        return old != new
+    if new.type.startswith("text/") and new.size <= MAX_SHOWN_TEXT_BYTES:
+        old_text, new_text = (
+            read_text(db, files, stored, max_bytes=new.size) for stored in (copy, published)
+        )
+        return old_text != new_text
+    return published.record.item is not None
