@@ -10,12 +10,11 @@ import click
 from pkn_cli.output.amounts import format_date
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.items import author_of, ref_of, title_of
-from pkn_cli.output.wrapping import print_below
 from pkn_cli.output.references import worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import accent, bold, dim
-from pkn_cli.output.wrapping import wrap_for_stream
+from pkn_cli.output.wrapping import print_below, wrap_for_stream
 from pkn_protocol.control.looking import OngoingSearch, SearchNews
 from pkn_protocol.control.query import QueryResult
 from pkn_protocol.naming import name_go_between

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from pkn_cli.output.wrapping import print_below
-from collections.abc import Callable
-
 import click
 
 from pkn_cli.output.amounts import format_age
@@ -22,7 +19,7 @@ from pkn_cli.output.references import (
 from pkn_cli.output.referrals import passing_lines
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
-from pkn_cli.output.wrapping import wrap
+from pkn_cli.output.wrapping import print_below, wrap
 from pkn_protocol import news_words
 from pkn_protocol.control.news import NewsLine, NewsReason
 from pkn_protocol.control.people import Trust

@@ -6,15 +6,15 @@ spaces. A command that a message suggests is never broken, so that the user can 
 
 from __future__ import annotations
 
-from pkn_cli.output.terminal import dim
-from collections.abc import Callable
-import click
 import re
+from collections.abc import Callable
 from itertools import accumulate, pairwise
 from typing import TextIO
 
+import click
+
 from pkn_cli.output.command_hints import find_command_spans
-from pkn_cli.output.terminal import display_width, is_all_narrow, terminal_width
+from pkn_cli.output.terminal import dim, display_width, is_all_narrow, terminal_width
 
 BOLD_ON, BOLD_OFF = "\x01", "\x02"
 """Zero-width marks around bold words. Other people's text cannot contain them, since it is sanitized."""
