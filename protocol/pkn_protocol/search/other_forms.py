@@ -56,10 +56,7 @@ def with_other_forms(query: Query, langs: Collection[str], *, as_typed: bool = F
         if term not in unquoted:
             return term
         term = term.with_variants(variants[term.word])
-        if term.is_stop_word or not (term.word.isascii() and term.word.isalpha()):
-            return term
-        # Names are English, whatever the language of the text around them.
-        parts = frozenset(map(part_key, (*analyse(term.word, "en"), *term.variants))) - term.stems
+        parts = keys_inside_names(term) - term.stems
         return replace(term, stems=term.stems | parts, local=term.local | parts, weak=term.weak | parts)
 
     return replace(
@@ -68,6 +65,14 @@ def with_other_forms(query: Query, langs: Collection[str], *, as_typed: bool = F
         excluded=tuple(term.with_variants(variants[term.word]) for term in query.excluded),
         expansion_words=(*query.expansion_words, *forms),
     )
+
+
+def keys_inside_names(term: Term) -> frozenset[int]:
+    """Return the index keys that a term has as a part of a name, as `config` has in `readConfigFile`."""
+    if term.is_stop_word or not (term.word.isascii() and term.word.isalpha()):
+        return frozenset()
+    # Names are English, whatever the language of the text around them.
+    return frozenset(map(part_key, (*analyse(term.word, "en"), *term.variants)))
 
 
 def grouped_numbers(words: Sequence[str]) -> Iterator[list[str]]:
@@ -108,7 +113,7 @@ def _may_be_code(left: str, right: str) -> bool:
     return has_digit_at_gap and (left + right).isascii() and not is_word
 
 
-@word_cache(maxsize=256)
+@word_cache(maxsize=1024)
 def languages_by_stem(word: str) -> Mapping[int, frozenset[str]]:
     """Map each stem that differs from the word itself to the languages of sketches that give it."""
     languages: dict[int, frozenset[str]] = {}

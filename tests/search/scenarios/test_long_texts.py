@@ -79,6 +79,12 @@ def test_scattered_words_are_folded_and_make_no_expert(three):
     assert marks == [("Journeys", False, False), ("Garden", True, True)]
 
 
+def test_the_parts_of_a_name_may_answer_a_question(three):
+    anna, carla, _ = three
+    publish(carla, "# Settings\n\nCall readConfigFile at the start, since readConfigFile sets the defaults.")
+    assert may_know(anna, "How do I read a config file?") == ["Carla"]
+
+
 def test_who_puts_one_full_match_above_many_partial_ones(three):
     anna, carla, bea = three
     notes = {f"{number}.md": f"# Laptop {number}\n\nThe laptop. {filler(3, number)}" for number in range(8)}

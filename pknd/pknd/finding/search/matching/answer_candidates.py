@@ -30,6 +30,7 @@ from pkn_protocol.search.experts import (
     take_near_best,
     title_share,
 )
+from pkn_protocol.search.other_forms import keys_inside_names
 from pkn_protocol.search.query import BadQuery, Query, parse_query
 from pkn_protocol.search.quotes import straighten_quotes
 from pkn_protocol.search.rank import Rank
@@ -260,6 +261,7 @@ def _parse_title(title: str, langs: Collection[str]) -> Query | None:
 
 
 def _with_spellings(query: Query, langs: Collection[str], index: IndexReader | None) -> Query:
+    query = query.also_matching({term.word: keys_inside_names(term) for term in query.terms})
     return with_accent_variants(with_affixed_forms(query, langs, index), langs, index)
 
 
