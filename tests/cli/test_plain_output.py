@@ -13,7 +13,7 @@ from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.discovering import WHO, Expert, Experts, FarExpert
 from pkn_protocol.control.folders import FollowedFolder
 from pkn_protocol.control.people import Announcement, Peers, PeerState, Trust
-from pkn_protocol.control.query import QueryResult, Suggestion
+from pkn_protocol.control.query import QueryResult, Suggestion, describe_exclusions
 from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.work import FileNote
 from tests.cli.conftest import Run, Terminal
@@ -122,6 +122,22 @@ def test_query_gives_every_warning_and_one_advice_unless_a_result_is_good(
     assert " ".join(lines).endswith(
         " ".join(["1 result; searched this computer; the search went to Carla", *ending])
     )
+
+
+@pytest.mark.parametrize(
+    ("hint", "good", "is_shown"),
+    [
+        (describe_exclusions(["lift"]), True, False),
+        (describe_exclusions(["lift"]), False, True),
+        ("* works only at the end of a word", True, True),
+    ],
+)
+def test_a_good_result_gets_warnings_but_no_hint_on_the_minus(
+    hint: str, good: bool, is_shown: bool, daemon: FakeDaemon, screen: Screen
+) -> None:
+    result = QueryResult("drag -lift", True, 0, 0, 0, 2.5, (HIT,), hint, excluded=("lift",), good=good)
+    daemon.stream("POST", "/v1/query", {"event": "final", "result": to_json(result)})
+    assert (hint in " ".join(screen("query", "drag -lift"))) == is_shown
 
 
 def test_follow_counts_kept_back_files_as_waiting(daemon: FakeDaemon, screen: Screen, run: Run) -> None:

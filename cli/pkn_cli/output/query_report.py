@@ -12,7 +12,7 @@ from pkn_cli.output.piped import wording
 from pkn_cli.output.rare_hints import WEEK_SECONDS, claim_hint
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_piped
-from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS, QueryResult
+from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, MAX_TIMEOUT_MS, QueryResult, describe_exclusions
 from pkn_protocol.search.typed_query import read_query
 
 _MAX_OTHER_AUDIENCES = 3
@@ -37,7 +37,7 @@ def report_lines(
         lines = [
             _describe_outcome(result),
             _describe_corrections(result),
-            result.hint,
+            _choose_hint(result),
             result.meaning_problem,
             _describe_gaps(result, timeout),
             _choose_advice(result, home, local=local, trust_advice=trust_advice),
@@ -48,6 +48,12 @@ def report_lines(
 def wants_advice(result: QueryResult) -> bool:
     """Tell whether advice is worth its rows. A pipe has room, and scripts know the lines."""
     return is_piped() or not result.has_good_hit()
+
+
+def _choose_hint(result: QueryResult) -> str:
+    """Treat the hint on a minus as advice. The others warn that the query was not read as it was meant."""
+    is_advice = result.hint == describe_exclusions(result.excluded)
+    return "" if is_advice and not wants_advice(result) else result.hint
 
 
 def _describe_outcome(result: QueryResult) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from enum import StrEnum
 
 from pkn_protocol.aliases import add_aliases
@@ -350,5 +350,12 @@ def _join_names(names: tuple[str, ...]) -> str:
 
 _EVENTS = {StreamEvent.SNAPSHOT: QueryResult, StreamEvent.FINAL: QueryResult}
 QUERY = Stream("POST /v1/query", QueryRequest, QueryResult, "Search the disk, then ask peers", _EVENTS)
+
+
+def describe_exclusions(excluded: Sequence[str]) -> str:
+    """Return the `hint` of a query that excludes these words or phrases, and has no fault."""
+    words = " or ".join(f'"{part}"' for part in excluded)
+    return f"the minus leaves out texts with {words}, unless they have it with the minus"
+
 
 add_aliases(globals())

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from pkn_protocol.control.query import Hit
+from pkn_protocol.control.query import Hit, describe_exclusions
 from pkn_protocol.search.query import Query, Term, excluded_parts, stop_languages, wanted_text
 from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
@@ -34,8 +34,7 @@ def hint_for(query: Query, *, has_results: bool, is_sent_to_peers: bool = False)
     if is_sent_to_peers and (len(prefixes) > MAX_PEER_PREFIXES or has_short_prefix):
         return "on other computers * needs three letters before it, and works for up to three words"
     if excluded := excluded_parts(query.text):
-        words = [f'"{part}"' for part in excluded]
-        return f"the minus leaves out texts with {' or '.join(words)}, unless they have it with the minus"
+        return describe_exclusions(excluded)
     if has_results:
         return ""
     words = list(dict.fromkeys(term.word for term in query.terms))
