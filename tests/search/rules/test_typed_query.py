@@ -106,6 +106,8 @@ def test_quotes_that_the_shell_took_come_back():
     assert (
         read_query(join_query_words(["kiln", "folder:Ben's papers", "path:$HOME/Tax"])).shared_words == "kiln"
     )
+    assert read_query(join_query_words(["folder:Tax papers"])).shared_words == "papers"
+    assert not read_query(join_query_words(['folder:"Tax papers"'])).shared_words
     assert join_query_words(["kiln", "-folder:Tax papers"]) == 'kiln -folder:"Tax papers"'
     for words in ["folder:tax kiln"], ["author:me gas", "kiln"], ["tag:a gas", "kiln"], ["title: Home", "x"]:
         assert join_query_words(words) == " ".join(words)
