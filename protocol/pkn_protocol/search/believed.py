@@ -5,8 +5,6 @@ A *sketch* is the compact list of an item's words that the author puts into the 
 
 from __future__ import annotations
 
-from functools import lru_cache
-
 from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, FileFormat, document_format
 from pkn_protocol.file_formats import PDF as PDF
 from pkn_protocol.records.model import Item, Payload, Record
@@ -35,13 +33,8 @@ def document_of(record: Record) -> FileFormat | None:
 
 def analysed_as(item: Item) -> str:
     """Return the language in which an item is analysed."""
-    return _stemming_language(item.lang or _DEFAULT_LANG)
-
-
-@lru_cache(maxsize=256)
-def _stemming_language(tag: str) -> str:
     # All languages without a stemmer share one name, so a peer's tags cannot fill the caches.
-    return read_as(tag)
+    return read_as(item.lang or _DEFAULT_LANG)
 
 
 def counted_sketch(item: Item) -> bytes | None:

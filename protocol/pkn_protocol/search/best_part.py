@@ -14,7 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.caches import word_cache
-from pkn_protocol.search.query import Query, Term
+from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import K1, Statistics, saturated
 from pkn_protocol.values import value_class
 
@@ -141,7 +141,8 @@ def judge_coverage(
     The text has the terms `in_part` in one part or in its names. Without `is_best_part`, that is only the
     part that can be seen, such as an excerpt.
     """
-    weights = {term: statistics.weights()[term] for term in query.subject_positions}
+    all_weights = statistics.weights()
+    weights = {term: all_weights[term] for term in query.subject_positions}
     total_weight = sum(weights.values()) or 1.0
     is_long = length > LONG_TEXT_STEMS and 1 < len(weights) <= len(query.terms) <= MAX_TERMS
     present = [term for term in weights if term in anywhere or term in in_part]
@@ -172,7 +173,7 @@ def find_best_part(
     """
     base_counts = np.array([term in everywhere for term in range(len(query.terms))], np.float64)
     weights = np.array(statistics.weights())
-    sorted_stems, is_term = _term_table(query.terms)
+    sorted_stems, is_term = _term_table(tuple(term.stems for term in query.terms))
     best_merit = 0.0
     best_gains = base_counts
     for start in range(0, len(stems), _OCCURRENCES_PER_CHUNK):
@@ -186,10 +187,10 @@ def find_best_part(
 
 
 @word_cache(maxsize=2)
-def _term_table(terms: Sequence[Term]) -> tuple[NDArray[np.int64], NDArray[np.float64]]:
+def _term_table(terms: Sequence[frozenset[int]]) -> tuple[NDArray[np.int64], NDArray[np.float64]]:
     """Return the terms' stems in order, and for each a row that has a 1 for the terms that it belongs to."""
-    stems = sorted({stem for term in terms for stem in term.stems})
-    return np.array(stems), np.array([[stem in term.stems for term in terms] for stem in stems], np.float64)
+    stems = sorted({stem for term in terms for stem in term})
+    return np.array(stems), np.array([[stem in term for term in terms] for stem in stems], np.float64)
 
 
 def _term_keys(words: Iterable[str]) -> Iterator[tuple[str, int]]:

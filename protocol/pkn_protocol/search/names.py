@@ -10,6 +10,7 @@ from enum import IntEnum
 from zlib import crc32
 
 from pkn_protocol.aliases import add_aliases
+from pkn_protocol.caches import word_cache
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.query import Term, stop_languages
@@ -50,17 +51,26 @@ def names_of(item: Item, title: BothStems | None = None) -> dict[int, int]:
 
     `title` holds the title's stems if they are already computed, as in `IndexedText`.
     """
-    lang = analysed_as(item)
-    names = dict.fromkeys(whole_stems("\n".join(item.tags), lang), int(Name.TAG)) if item.tags else {}
-    if item.name:
+    fields = item.title, item.tags, item.name, analysed_as(item)
+    return _analyse_names(*fields, title) if title else _cached_names(*fields).copy()
+
+
+def _analyse_names(
+    title: str, tags: tuple[str, ...], file_name: str | None, lang: str, title_stems: BothStems | None = None
+) -> dict[int, int]:
+    names = dict.fromkeys(whole_stems("\n".join(tags), lang), int(Name.TAG)) if tags else {}
+    if file_name:
         # People know an item by its file's name, whatever title it states.
         names.update(
-            dict.fromkeys(whole_stems(item.name.rsplit(".", 1)[0] or item.name, lang), int(Name.TAG))
+            dict.fromkeys(whole_stems(file_name.rsplit(".", 1)[0] or file_name, lang), int(Name.TAG))
         )
-    base_stems, all_stems = title or both_stems(item.title, lang)
+    base_stems, all_stems = title_stems or both_stems(title, lang)
     role = _ROLE_BY_TITLE_LENGTH.get(len(set(base_stems)), Name.TITLE)
     names.update(dict.fromkeys(all_stems, int(role)))
     return names
+
+
+_cached_names = word_cache(maxsize=1024)(_analyse_names)
 
 
 def hash_title(title: str) -> int:

@@ -64,9 +64,9 @@ class PassageScores:
         np.maximum(self._shares, self._heading_shares, out=self._shares)
 
         is_not_in_title = np.array([term not in title_terms for term in self.terms], np.float64)
-        factors = _place_factors(is_not_in_title.dot(self._has_term), is_heading, starts)
+        term_counts = is_not_in_title.dot(self._has_term)
         self._factors = np.zeros(len(is_heading))
-        self._factors[passages] = factors[passages]
+        self._factors[passages] = _place_factors(passages, term_counts, is_heading, starts)
         sums = self._weights.dot(self._shares) + self._pair_bonuses(rows, positions, passages)
         self.scores: NDArray[np.float64] = (sums * self._factors).round(_DIGITS)
         """The score of each passage, which is 0 if it has no term itself."""
@@ -138,8 +138,10 @@ def _with_neighbours(has_term: _Floats, is_heading: NDArray[np.bool_]) -> _Float
     return shares
 
 
-def _place_factors(term_counts: _Floats, is_heading: NDArray[np.bool_], starts: PassageStarts) -> _Floats:
-    matching_shares = term_counts / np.maximum(starts.stems[1:] - starts.stems[:-1], 1)
-    opening_bonuses = np.full(len(is_heading), _OPENING_BONUS)
-    opening_bonuses[1:] *= is_heading[:-1]
-    return 1.0 + np.where(is_heading, _WHOLE_HEADING_BONUS * matching_shares**2, opening_bonuses)
+def _place_factors(
+    passages: _Numbers, term_counts: _Floats, is_heading: NDArray[np.bool_], starts: PassageStarts
+) -> _Floats:
+    """Return the factors of `passages`, each of which has a term."""
+    matching_shares = term_counts[passages] / (starts.stems[1:][passages] - starts.stems[passages])
+    opening_bonuses = _OPENING_BONUS * (is_heading[passages - 1] | (passages == 0))
+    return 1.0 + np.where(is_heading[passages], _WHOLE_HEADING_BONUS * matching_shares**2, opening_bonuses)

@@ -159,6 +159,8 @@ def _find_token_offsets(text: str, tokens: Collection[str]) -> Iterator[tuple[in
 def best_window_start(hits: Sequence[WordMatch], weights: Sequence[float]) -> int:
     """Return the position of the best window's first word, using a sliding window."""
     window_chars = PASSAGE_CHARS - _MAX_CHARS_BEFORE_HIGHLIGHT
+    if hits and max(end for _, end, _ in hits) <= hits[0][0] + window_chars:
+        return hits[0][0]
     # Count adjacent pairs of different terms up to each word. Bigrams of one run overlap.
     adjacent_term_flags = (
         left_term != right_term and start - end <= _MAX_PHRASE_GAP_CHARS

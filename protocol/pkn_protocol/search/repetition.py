@@ -20,7 +20,7 @@ MAX_EXAMINED_HITS = 1280
 """The number of hits among which differing ones are sought: more than a journal has days in three years."""
 _MIN_REPEATS = 3
 """The number of results from which the same matching line crowds a list."""
-_SENTENCE_END = lazy_pattern(r"[.!](?<!\b\w.)\s+(?![a-z\d])|[。！]")
+_SENTENCE_END = lazy_pattern(r"[.!。！](?:(?<=[。！])|(?<!\b\w.)\s+(?![a-z\d]))")
 """A question does not end here, since the sentence after it is its answer."""
 _ITEM_MARK = lazy_pattern(r"\A(?:\d+[.)]|•) ")
 _PUNCTUATION = '.,;:!?…"“”„«»()。！'

@@ -142,9 +142,7 @@ class Analyser:
         else:
             token_stems = tuple(self._non_ascii_stems(token))
         if len(token) <= _MAX_CACHED_TOKEN_CHARS and len(token_stems) <= _MAX_CACHED_TOKEN_STEMS:
-            if len(self.known) >= _MAX_CACHED_TOKENS:
-                self.known.clear()
-            self.known[token] = token_stems
+            self._remember(token, token_stems)
         return token_stems
 
     def stem_of(self, word: str) -> int | None:
@@ -153,10 +151,21 @@ class Analyser:
         if word in self._stop_words:
             return None
         # Most new tokens are cached words with other punctuation or capitals.
-        if (cached_stems := self.known.get(word)) and word.isascii() and word.isalnum() and word.islower():
+        is_plain_token = word.isascii() and word.isalnum() and word.islower()
+        if is_plain_token and (cached_stems := self.known.get(word)):
             return cached_stems[0]
         stem = without_accents(self._apply_stemmer(word))
-        return stem_hash(stem) if stem else None
+        if not stem:
+            return None
+        hashed_stem = stem_hash(stem)
+        if is_plain_token:
+            self._remember(word, (hashed_stem,))
+        return hashed_stem
+
+    def _remember(self, token: str, stems: tuple[int, ...]) -> None:
+        if len(self.known) >= _MAX_CACHED_TOKENS:
+            self.known.clear()
+        self.known[token] = stems
 
     def _non_ascii_stems(self, token: str) -> Iterator[int]:
         normalised_token = normal_form(token)

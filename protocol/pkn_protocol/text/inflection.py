@@ -6,6 +6,7 @@ The text analysis that all peers share (version 1) does not stem these languages
 from __future__ import annotations
 
 from collections.abc import Collection
+from functools import lru_cache
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.text.analysis import WORD_CHARS, query_stems, stem_hash
@@ -52,6 +53,7 @@ LOCAL_STEMMERS = {
 """The name of the Snowball algorithm for each language that only the local index stems."""
 
 
+@lru_cache(maxsize=256)
 def read_as(lang: str) -> str:
     """Return the language in which the local index analyses texts that have this language tag."""
     return subtag if (subtag := primary(lang)) in LOCAL_STEMMERS else analysed_as(lang)

@@ -111,6 +111,7 @@ def primary(lang: str) -> str:
     return lang.partition("-")[0].lower()
 
 
+@lru_cache(maxsize=256)
 def analysed_as(lang: str) -> str:
     """Return the language whose stemmer and stop words are used for a language tag.
 

@@ -148,7 +148,7 @@ class QueryState:
         query = self.multilingual_query or self.query
         coverage = self.scoring.coverage.of(db, stored)
         text_score = self.ranks[cid].text
-        if coverage.is_long:
+        if coverage.is_long and coverage.has_most and not coverage.has_all:
             # The rule takes the score of the whole text, which neither a best part nor a peer's claim is.
             text_score = min(text_score, summary_score(stored.record, query, self.statistics) or 0.0)
         has_phrases = not query.phrases or cid in self.confirmed

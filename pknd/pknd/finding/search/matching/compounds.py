@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from itertools import chain, pairwise, product
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.documents import full_text_score
 from pkn_protocol.search.names import MAX_QUERY_WORDS, names_of
@@ -210,6 +211,7 @@ def _score_split_compounds(
         yield doc, full_text_score(item, vector, query, statistics)
 
 
+@word_cache(maxsize=64)
 def _stem_as_typed(word: str) -> int:
     # A date is one term with its dashes.
     return min(word_stems(word, ())) if word.isalnum() else stem_hash(word)

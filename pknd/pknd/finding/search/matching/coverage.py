@@ -10,7 +10,6 @@ from collections.abc import Container, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from pkn_protocol.caches import word_cache
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
@@ -250,7 +249,6 @@ def _is_sheet(item: Item) -> bool:
     return item.payload is not None and item.payload.type.partition(";")[0].endswith(_SHEET_TYPE_ENDINGS)
 
 
-@word_cache(maxsize=1024)
 def _names_and_folders(item: Item, path: str) -> Mapping[int, int]:
     """Map the stems of an item's title, tags and folders to their roles."""
     return dict.fromkeys(folder_stems(path, analysed_as(item)), int(Name.TAG)) | names_of(item)

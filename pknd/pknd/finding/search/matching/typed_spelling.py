@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
-from functools import cache
-from itertools import chain
+from functools import cache, lru_cache
+from itertools import chain, compress
 from unicodedata import normalize
 
 from pkn_protocol.pages.history import body_of
@@ -114,7 +114,12 @@ class SpellingCheck:
         item = indexed_item(db, stored)
         names = " ".join((item.title, *item.tags, item.name or ""))
         penalties: dict[Term, float] = {}
-        for term, parts in _parts_by_term(db, stored, text, self._shares):
+        # A text without accents can only show that a plain word is intended, which may be known already.
+        is_plain = text.isascii() and names.isascii()
+        terms = [
+            term for term in self._shares if not (is_plain and term.word.isascii() and term in self._intended)
+        ]
+        for term, parts in _parts_by_term(db, stored, text, terms):
             for part in chain(parts, [names]):
                 penalty = _least_penalty(term, normalize("NFC", part.casefold()), analysed_as(item))
                 if penalty is not None:
@@ -125,16 +130,18 @@ class SpellingCheck:
 
 
 def _parts_by_term(
-    db: sqlite3.Connection, stored: StoredRecord, text: str, terms: Iterable[Term]
+    db: sqlite3.Connection, stored: StoredRecord, text: str, terms: Sequence[Term]
 ) -> Iterator[tuple[Term, Iterable[str]]]:
     """Yield each term with the parts of a text that may have it. Of a long text, the index names them."""
-    index_data = vector_and_passages(db, stored) if len(text) > _MAX_WHOLLY_SCANNED_CHARS else None
+    index_data = vector_and_passages(db, stored) if terms and len(text) > _MAX_WHOLLY_SCANNED_CHARS else None
     if index_data is None or not is_indexed_text(text, starts := index_data[1].unpack()):
         yield from ((term, [text]) for term in terms)
         return
+    wanted = frozenset(stem for term in terms for stem in term.stems)
+    positions, stems = index_data[0].find(wanted, starts.stems.item(0), starts.stems.item(-1))
+    all_ends = starts.stems.searchsorted(positions, "right").tolist()
     for term in terms:
-        positions, _ = index_data[0].find(term.stems, starts.stems.item(0), starts.stems.item(-1))
-        ends = dict.fromkeys(starts.stems.searchsorted(positions, "right").tolist())
+        ends = dict.fromkeys(compress(all_ends, map(term.stems.__contains__, stems)))
         yield term, (text[starts.chars.item(end - 1) : starts.chars.item(end)] for end in ends)
 
 
@@ -190,6 +197,7 @@ def _penalty(typed: str, written: str) -> float:
     return 0.0
 
 
+@lru_cache(maxsize=64)
 def _words_beginning_with(plain_letter: str) -> re.Pattern[str]:
     letters = plain_letter + _accented_letters().get(plain_letter, "")
     # With the letter before the check of the word's start, the scan can skip all other letters.

@@ -214,7 +214,9 @@ class _IndexedText:
         begin = starts.stems.item(first)
         inner_positions = positions[slice(*positions.searchsorted((begin, starts.stems.item(after))))]
         numbers = sizes.cumsum(dtype=np.intp).searchsorted(inner_positions - begin, "right")
-        return set(tokens).difference(map(tokens.__getitem__, numbers.tolist()))
+        others = set(tokens)
+        others.difference_update(map(tokens.__getitem__, numbers.tolist()))
+        return others
 
 
 class _ScoredText:
@@ -237,8 +239,9 @@ class _ScoredText:
         return max(self._scores.item(window.first), self._scores.item(window.last))
 
     def best_windows(self) -> list[_Window]:
-        numbers = (-self._scores).argsort(kind="stable")[:_MAX_WINDOWS].tolist()
-        windows = [_Window(number, number) for number in numbers if self._scores.item(number)]
+        [numbers] = self._scores.nonzero()
+        best = (-self._scores[numbers]).argsort(kind="stable")[:_MAX_WINDOWS]
+        windows = [_Window(number, number) for number in numbers[best].tolist()]
         return [self._prefer_typed_form(windows[0]), *windows] if windows else []
 
     def windows_with(self, pattern: ExactPattern) -> list[_Window]:

@@ -6,6 +6,7 @@ import csv
 import re
 from collections.abc import Callable
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, document_format, suffix_of, text_format
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.model import Item
@@ -23,6 +24,7 @@ _BULLET = lazy_pattern(r"\s*+[-*+•]\s++")
 _UNMARKED_LINE = lazy_pattern(r"\s*+(?:[-*+] )?([^\W_](?>[^\]`~<*_\\&={^#\0\r\n]++|\\[-.()_])*+)\s*+")
 """Matches a sentence with no markup but a bullet and escapes, which needs none of Markdown's many rules."""
 _TAB_COLUMNS = 4
+_MAX_CACHED_CHARS = 500
 _MAX_CSV_ROW_CHARS = 20_000
 CELL_SEPARATOR = " · "
 _EMPTY_CELL = "–"
@@ -47,8 +49,9 @@ class PlainPieces:
         return self._texts[span]
 
     def strip_markup(self, source: str) -> str:
-        if self._syntax is Syntax.MARKDOWN and (line := _UNMARKED_LINE.fullmatch(source)):
-            return " ".join(line[1].replace("\\", "").split())
+        if self._syntax is Syntax.MARKDOWN:
+            strip = _strip_markdown_cached if len(source) <= _MAX_CACHED_CHARS else _strip_markdown
+            return strip(source)
         return " ".join(self._stripper(source).split())
 
     def _read(self, piece: Piece) -> str:
@@ -105,6 +108,16 @@ def markup_stripper(item: Item) -> Callable[[str], str]:
 
 def _media_type(item: Item) -> str:
     return "" if item.payload is None else item.payload.type.partition(";")[0].strip()
+
+
+def _strip_markdown(source: str) -> str:
+    line = _UNMARKED_LINE.fullmatch(source)
+    text = line[1].replace("\\", "") if line else plain_markdown(source)
+    return " ".join(text.split())
+
+
+_strip_markdown_cached = word_cache(maxsize=1024)(_strip_markdown)
+"""The passages of one text overlap, and the pages of one manual repeat each other's lines."""
 
 
 def _strip_html(text: str) -> str:

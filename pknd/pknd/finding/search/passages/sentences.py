@@ -12,7 +12,11 @@ _MIN_WRAPPED_LINE_CHARS, _MAX_WRAPPED_LINE_CHARS = 40, 130
 _MAX_MARKUP_CHARS = 500
 """Length of a sentence from which an unclosed mark, such as a backtick, counts as plain text."""
 
-_GAP = lazy_pattern(r"""[.!?…]["'”’)\]*_]{0,3}+\s++(?![a-z])|[。！？]\s*+|\r?\n[ \t>]*+(?=[^\W\d_a-z])""")
+_AFTER_STOP = r"""(?<=[.!?…])["'”’)\]*_]{0,3}+\s++(?![a-z])"""
+_AFTER_WIDE_STOP = r"(?<=[。！？])\s*+"
+_AFTER_LINE = r"(?:(?<=\r)\n|(?<=\n))[ \t>]*+(?=[^\W\d_a-z])"
+_GAP = lazy_pattern(rf"[.!?…。！？\r\n](?:{_AFTER_STOP}|{_AFTER_WIDE_STOP}|{_AFTER_LINE})")
+"""With one class of characters at its start, the scan can skip all others."""
 _INITIAL = r"(?<=\b[^\W\d_])"
 _ITEM_NUMBER = r"(?<=\b\d)(?<![^\n ] \d)(?<![.,]\d)|(?<=\n\d\d)"
 _TITLE_OR_SHORT_FORM = r"(?<=\b(?:Dr|Mr|Ms|St|vs|cf|ca|Nr|No))|(?<=\b(?:Mrs|bzw|Fig))|(?<=\bProf)"

@@ -81,7 +81,7 @@ def find_missing_words(
 
 def _as_typed(words: Sequence[str], query_text: str) -> tuple[str, ...]:
     """Give normalised words their typed spelling."""
-    if query_text.isascii() and query_text.islower():
+    if not words or (query_text.isascii() and query_text.islower()):
         return tuple(words)
     typed_by_word = {normal_form(typed): typed for typed in _WORD.findall(query_text)}
     return tuple(typed_by_word.get(word, word) for word in words)
