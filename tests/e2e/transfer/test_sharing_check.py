@@ -52,9 +52,10 @@ async def publish(person: Inside, audience: str, **body: Any) -> str:
 
 
 def count_records(person: Inside) -> int:
-    return int(
-        person.env.store.read_blocking(lambda db: db.execute("SELECT count(*) FROM record").fetchone()[0])
-    )
+    """Count the versions and remarks. Upkeep adds other records at any time."""
+    query = "SELECT count(*) FROM record WHERE kind IN ('note','page','file','bookmark','question',"
+    query += "'comment','tagging','share')"
+    return int(person.env.store.read_blocking(lambda db: db.execute(query).fetchone()[0]))
 
 
 async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
