@@ -241,7 +241,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         *("device_retraction", "remaining_record", "document_text", "circle_member"),
         *("block", "own_file", "block_use", "erasure", "arrival", "news", "seen_news", "watch_match"),
         *("posting", "posting_run", "recent_posting", "forgotten_document", "document_total", "document"),
-        *("word", "uncounted_words", "recomputation", "named_id"),
+        *("word", "uncounted_words", "recomputation", "named_id", "outdated_postings"),
         *("embedding", "embedding_model", "unembedded_document"),
         *(
             "whole_document",
