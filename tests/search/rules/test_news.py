@@ -99,8 +99,9 @@ def test_the_most_personal_comes_first() -> None:
         NewsPiece(7, BEN, 70, Reason.FEED, feed=1),
         NewsPiece(8, BEN, 2, Reason.ANSWER),
         NewsPiece(9, BEN, 1, Reason.MENTION),
+        NewsPiece(10, BEN, 5, Reason.ADDRESSED),
     ]
-    assert [line.newest.reason for line in lines_of(given_, limit=9).lines] == list(Reason)
+    assert [line.newest.reason for line in lines_of(given_, limit=10).lines] == list(Reason)
 
 
 def test_matches_are_bundled_by_the_first_question_that_they_match_whoever_wrote_them() -> None:
