@@ -135,8 +135,7 @@ class PknCommand(click.Command):
             if parameter.type is click.STRING:
                 parameter.type = COMPLETED_TYPES.get(parameter.name or "", parameter.type)
         if self.name in _CHECKED_COMMANDS:
-            help_text = "Share keys, passwords and hidden content without asking."
-            self.params.append(click.Option(["--allow-secrets"], is_flag=True, help=help_text))
+            self.params.append(_allow_secrets_option())
         self.params.append(_json_option())
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -248,10 +247,20 @@ def _apply_consent(ctx: click.Context) -> None:
     """Tell the daemon whether the user allows secrets, or can be asked. `--yes` does neither."""
     from pkn_cli.output.terminal import can_ask
 
-    if ctx.params.pop("allow_secrets", False):
+    if ctx.meta.get("allow_secrets"):
         ctx.with_resource(ctx.obj.client.consenting("all"))
     elif can_ask() and not ctx.params.get("yes"):
         ctx.with_resource(ctx.obj.client.consenting("ask"))
+
+
+def _allow_secrets_option() -> click.Option:
+    def remember(ctx: click.Context, _parameter: click.Parameter, is_given: bool) -> None:
+        ctx.meta["allow_secrets"] = is_given
+
+    help_text = "Share keys, passwords and hidden content without asking."
+    return click.Option(
+        ["--allow-secrets"], is_flag=True, expose_value=False, callback=remember, help=help_text
+    )
 
 
 def _json_option() -> click.Option:
