@@ -64,7 +64,9 @@ def spelt_dates(words: Sequence[str]) -> Iterator[tuple[list[str], str]]:
             after = last
         year = _YEAR_WORD.fullmatch(after) or _YEAR_WORD.fullmatch(before)
         if day or year:
-            key = _key(int(year[1]) if year else 0, month, int(day[1]) if day else 0)
+            year_number = int(year[1]) if year else 0
+            day_number = int(day[1]) if day else 0
+            key = _key(year_number, month, day_number)
             yield [word, *(match[0] for match in (day, year) if match)], key
 
 

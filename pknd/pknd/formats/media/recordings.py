@@ -62,5 +62,9 @@ def _mp4_size_and_duration(read: ReadAt, size: int) -> tuple[int | None, int | N
 
 def _mp4_duration_ms(read: ReadAt, box: Box) -> int | None:
     head = read(box.begin, 32)
-    ticks_per_second, length = struct.unpack_from(">IQ" if head[0] else ">II", head, 20 if head[0] else 12)
+    has_64_bit_times = head[0] != 0
+    if has_64_bit_times:
+        ticks_per_second, length = struct.unpack_from(">IQ", head, 20)
+    else:
+        ticks_per_second, length = struct.unpack_from(">II", head, 12)
     return round(length * 1000 / ticks_per_second) if ticks_per_second else None
