@@ -30,6 +30,7 @@ from pknd.formats.capture.fields.parsing import FieldSyntaxError
 from pknd.formats.capture.files.folder import walk
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.drawings import shown_files
+from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.sites.generators import Generator, SiteLayout, detect_layout
 from pknd.formats.capture.sites.site import Site
 from pknd.formats.capture.sites.translation import translate_page
@@ -121,6 +122,11 @@ def _prepare_markup(syntax: str, text: str, folder: Path) -> None:
         {"asciidoc": asciidoc, "dokuwiki": dokuwiki, "mediawiki": mediawiki}[syntax].preprocess(text, [])
     collect_labels(folder, path.suffix)
     words_lost_by_pandoc(text, syntax, "")
+
+
+def _capture_note(text: str, _: Path) -> None:
+    for beginning in ("---\n", "#x\n"):
+        capture_markdown(beginning + text, fallback_title="x")
 
 
 def _call(function: Callable[[str], object], text: str, _: Path) -> object:
@@ -230,6 +236,22 @@ _PARSERS: Mapping[str, tuple[Parser, str]] = {
         for function in _functions_of_a_text()
     },
 }
+_HTML_SIGNS = ("<!--", "<a ", "<", "</", "&", "<p a='", "<script>", "<title>", "<template><", "\n ")
+_LINK_SIGNS = (
+    "](",
+    "[[",
+    "[a]: ",
+    "](((",
+    "`",
+    "``",
+    "<a ",
+    "<code>",
+    "{% link ",
+    "{{< ref ",
+    "~~~\n",
+    "]((a)",
+)
+_NOTE_SIGNS = ("- a\n", "a: &x [*x]\n", "#a ", "[[a", "a:: b\n", "`", "%%", "<!--", "\n ", "= ")
 
 
 def _work(parse: Parser, text: str, top: Path) -> float:
@@ -290,7 +312,26 @@ def test_the_sample_of_an_export_reaches_its_converter(name, tmp_path):
         ("quartz.config.ts", "", "ignorePatterns: ["),
         (".gitignore", "", "*"),
         (".gitignore", "", "?*"),
+        *(("html.visible_text", "", sign) for sign in _HTML_SIGNS),
+        *(("links.links_of", "", sign) for sign in _LINK_SIGNS),
     ],
 )
-def test_unclosed_strings_and_runs_of_wildcards_do_not_stall(name, beginning, piece, tmp_path):
+def test_unclosed_strings_and_runs_of_signs_do_not_stall(name, beginning, piece, tmp_path):
     assert not _stalls(_PARSERS[name][0], beginning, piece, tmp_path)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("parse", "signs"),
+    [
+        pytest.param(_PARSERS["html.visible_text"][0], _HTML_SIGNS, id="html"),
+        pytest.param(_PARSERS["links.links_of"][0], _LINK_SIGNS, id="links"),
+        pytest.param(_capture_note, _NOTE_SIGNS, id="note"),
+    ],
+)
+def test_very_long_runs_of_signs_take_linear_work(parse, signs, tmp_path):
+    """Repeated copying of a string is quadratic too, but so fast that it only shows at this length."""
+    for sign in signs:
+        short_work = _work(parse, sign * 10_000, tmp_path)
+        # Quadratic work would be 400 times as much. Windows' clock has steps of 16 ms.
+        assert _work(parse, sign * 200_000, tmp_path) < 80 * (short_work + 0.016), sign

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from pathlib import Path
 
 import pytest
@@ -278,22 +277,6 @@ def test_aliases_are_other_names_and_no_addresses() -> None:
         "Bulb",
         "Clove",
     )
-
-
-@pytest.mark.long
-@pytest.mark.timed
-@pytest.mark.parametrize(
-    "part", ["- a\n", "a: &x [*x]\n", "#a ", "[[a", "a:: b\n", "`", "%%", "<!--", "\n ", "= "]
-)
-def test_no_text_takes_quadratic_time(part: str) -> None:
-    def seconds(text: str) -> float:
-        began = time.process_time()
-        capture_markdown("---\n" + text, fallback_title="x")
-        capture_markdown("#x\n" + text, fallback_title="x")
-        return time.process_time() - began
-
-    # Quadratic time would be 400 times as long. Windows' clock has steps of 16 ms.
-    assert seconds(part * 200_000) < 80 * (seconds(part * 10_000) + 0.016)
 
 
 def test_norwegian_is_a_language() -> None:

@@ -1,13 +1,10 @@
-"""Saved web pages: a reader's text, in linear time."""
+"""Saved web pages: a reader's text."""
 
 from __future__ import annotations
-
-import time
 
 import pytest
 
 from pknd.formats.capture.syntax.html import title_and_text, visible_text
-from tests.support.sizes import promised
 
 
 @pytest.mark.parametrize(
@@ -38,13 +35,3 @@ def test_a_page_has_the_text_that_its_reader_sees(source: str, text: str) -> Non
 def test_the_title_is_told_apart_from_the_text() -> None:
     assert title_and_text("<title>A</title><p>B</p>") == ("A", "B")
     assert title_and_text("<p>B</p>") == (None, "B")
-
-
-@pytest.mark.parametrize(
-    "part", ["<!--", "<a ", "<", "</", "&", "<p a='", "<script>", "<title>", "<template><", "\n "]
-)
-@promised(5)
-def test_a_broken_page_takes_no_quadratic_time(seconds: float, part: str) -> None:
-    began = time.process_time()
-    visible_text(part * 100_000)
-    assert time.process_time() - began < seconds

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import time
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from pknd.formats.capture.syntax.links import links_of
-from tests.support.sizes import promised
 
 FORMS = {
     "[x](a.md) and ![y](b.png)": ["a.md", "b.png"],
@@ -45,18 +42,6 @@ FORMS = {
 @pytest.mark.parametrize(("text", "links"), FORMS.items())
 def test_links_are_found_as_they_are_written(text: str, links: list[str]) -> None:
     assert list(links_of(text)) == links
-
-
-@pytest.mark.parametrize(
-    "part",
-    ["](", "[[", "[a]: ", "](((", "`", "``", "<a ", "<code>", "{% link ", "{{< ref ", "~~~\n", "]((a)"],
-)
-@promised(5)
-@pytest.mark.slow
-def test_no_text_takes_long(seconds: float, part: str) -> None:
-    began = time.process_time()
-    links_of(part * 100_000)
-    assert time.process_time() - began < seconds
 
 
 @given(st.text(alphabet="[]()`<>!|#\\ \n\t-ab{%}\"':/.~", max_size=200))
