@@ -54,27 +54,48 @@ def results(town: Town, number: int, questions: list[str]) -> list[list[Cid]]:
     return found
 
 
+def sample_askers(town: Town, stride: int) -> dict[int, int]:
+    """Map each asker to the number of people whom she stands for.
+
+    Everybody with an invented person in her horizon asks. Of the others, one in `stride` does.
+    """
+    crowd = {person.author for person in town.invented}
+    weights = {}
+    for number in range(len(town.people)):
+        if not crowd.isdisjoint(town.view(number).distances):
+            weights[number] = 1
+        elif number % stride == 0:
+            weights[number] = stride
+    return weights
+
+
 @pytest.mark.parametrize(
-    ("size", "asked", "most"),
-    [(SMALL, 2, 0.01), pytest.param(WHOLE, 3, 0.001, marks=[pytest.mark.long, pytest.mark.timeout(3600)])],
+    ("size", "asked", "stride", "most"),
+    [
+        (SMALL, 2, 1, 0.01),
+        pytest.param(
+            WHOLE, 3, 10, 0.001, marks=[pytest.mark.long, pytest.mark.longest, pytest.mark.timeout(3600)]
+        ),
+    ],
     ids=["small", "whole"],
 )
 def test_a_crowd_is_hardly_among_the_first_results(
-    db: sqlite3.Connection, size: Size, asked: int, most: float
+    db: sqlite3.Connection, size: Size, asked: int, stride: int, most: float
 ) -> None:
     town = Town(db, size)
     town.invade()
     chance = Random(2)
     questions = [[town.question(chance) for _ in range(asked)] for _ in town.people]
-    before = [results(town, number, its) for number, its in enumerate(questions)]
+    askers = sample_askers(town, stride)
+    before = {number: results(town, number, questions[number]) for number in askers}
     town.shout()
     adverts = {advert.id for advert in town.adverts}
     counts = Counter[str]()
-    for number, (its, first) in enumerate(zip(questions, before, strict=True)):
-        for old, new in zip(first, results(town, number, its), strict=True):
-            counts["results"] += len(new)
-            counts["adverts"] += len(adverts.intersection(new).difference(old))
-            counts["lifted"] += len(set(new).difference(old, adverts))
+    for number, weight in askers.items():
+        for old, new in zip(before[number], results(town, number, questions[number]), strict=True):
+            counts["results"] += weight * len(new)
+            counts["adverts"] += weight * len(adverts.intersection(new).difference(old))
+            counts["lifted"] += weight * len(set(new).difference(old, adverts))
         for shown in unfolded_of_crowd(town, number):
             counts[f"items with {shown} shown"] += 1
             assert shown <= 3

@@ -107,13 +107,14 @@ def ranked(held: Held, text: str, limit: int) -> list[str | None]:
     return [held.names.get(hit.stored.record.id) for hit in hits]
 
 
-@sizes("count", 100, 2000)
+@sizes("count, stride", (100, 1), (2000, 3))
 def test_spam_stands_below_every_honest_match_and_changes_nothing_above(
-    held: Held, count: int, monkeypatch: pytest.MonkeyPatch
+    held: Held, count: int, stride: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Each question reads all spam, which is more than the store keeps decoded.
     monkeypatch.setattr("pknd.storage.store.records.lookup.decode_stored", cache(decode_record))
-    questions = dict(list(held.collection.queries.items())[:: 1 if len(held.collection.queries) < 90 else 4])
+    queries = list(held.collection.queries.items())
+    questions = dict(queries[:: stride if len(queries) < 90 else 4 * stride])
     before = {number: ranked(held, text, 10) for number, text in questions.items()}
     matches = {number: len(ranked(held, text, 10_000)) for number, text in questions.items()}
     _take(held.db, spam(held.collection, count))

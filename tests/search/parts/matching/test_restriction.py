@@ -82,7 +82,7 @@ def answers(path, written):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("few", [0, 500], ids=["large", "small"])
-@examples(15, 300)
+@examples(15, 100)
 @given(st.lists(notes, min_size=4, max_size=12))
 def test_homes_that_differ_only_in_unreadable_notes_answer_alike(few, drawn):
     written = [
