@@ -11,6 +11,8 @@ NPM_STAMP := node_modules/.package-lock.json
 WORKERS ?= $(if $(filter 1,$(PKN_JITTER)),6,3)
 PYTEST := $(BIN)/python -m pytest
 IN_PARALLEL := -n $(WORKERS) --dist worksteal
+# Tests of many minutes are neighbours, so a worker that took them in one batch would end long after the others.
+IN_PARALLEL_ONE_BY_ONE := -n $(WORKERS) --dist load --maxschedchunk=1
 CPU_TIMES = --cpu-times=build/cpu-times/$@.tsv
 # Otherwise each worker of each run rewrites the asserts of all tests, which doubles the time to collect them.
 unexport PYTHONDONTWRITEBYTECODE
@@ -23,8 +25,10 @@ endif
 
 LONG_STAGES := test-long-sizes test-long-alone test-long-properties test-long-starts test-long-installs test-long-benchmarks
 scenarios = $(foreach name,$(1),$(or $(wildcard tests/e2e/*/test_$(name).py),$(error no scenario "$(name)")))
-# These hold a promised time, race a transfer, start 73 daemons, or share one Wine server.
-ALONE := $(call scenarios,people twenty_hosts film circle_links) tests/windows/test_beside_linux.py
+# These hold a promised time, race a transfer, or start 73 daemons.
+ALONE := $(call scenarios,twenty_hosts film circle_links)
+# These build and install the wheel.
+INSTALLS := tests/packaging tests/docs/test_readme.py
 # These are about how a process starts, which a fork cuts short.
 STARTS := $(call scenarios,demo denied joining_devices kills older_homes recovery refusals repair)
 STARTS += tests/cli/test_terminal.py tests/cli/test_up_down.py tests/pknd/test_main.py
@@ -76,20 +80,20 @@ test-long:
 	$(MAKE) --keep-going --jobs=1 $(LONG_STAGES)
 
 test-long-sizes: bytecode
-	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m "long and not hypothesis and not timed" $(CPU_TIMES) $(addprefix --ignore=,$(ALONE) tests/packaging tests/windows)
+	$(PYTEST) $(IN_PARALLEL_ONE_BY_ONE) --timeout=1800 -m "long and not hypothesis and not timed" $(CPU_TIMES) $(addprefix --ignore=,$(ALONE) $(INSTALLS) tests/windows)
 
 test-long-alone: bytecode
-	PKN_NO_FORKS=1 $(PYTEST) --timeout=1800 -m timed
-	PKN_NO_FORKS=1 $(PYTEST) --timeout=1800 -m "long and not timed" $(ALONE)
+	PKN_NO_FORKS=1 $(PYTEST) --timeout=1800 -m timed --cpu-times=build/cpu-times/$@-timed.tsv
+	PKN_NO_FORKS=1 $(PYTEST) --timeout=1800 -m "long and not timed" $(CPU_TIMES) $(ALONE)
 
 test-long-properties: bytecode
-	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m hypothesis --hypothesis-profile=explore
+	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m hypothesis --hypothesis-profile=explore $(CPU_TIMES)
 
 test-long-starts: bytecode
-	PKN_NO_FORKS=1 $(PYTEST) $(IN_PARALLEL) -m "not long" $(STARTS)
+	PKN_NO_FORKS=1 $(PYTEST) $(IN_PARALLEL) -m "not long" $(CPU_TIMES) $(STARTS)
 
 test-long-installs: bytecode
-	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m long tests/packaging
+	$(PYTEST) $(IN_PARALLEL) --timeout=1800 -m long $(CPU_TIMES) $(INSTALLS)
 
 # Shows that the benchmarks work. Some of them need Linux.
 test-long-benchmarks: bytecode
