@@ -11,6 +11,7 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import closing, suppress
+from datetime import UTC, datetime
 from importlib import import_module
 from pathlib import Path
 
@@ -71,6 +72,8 @@ def pytest_configure(config: pytest.Config) -> None:
     os.environ[f"GIT_CONFIG_KEY_{setting_count}"] = "core.excludesFile"
     os.environ[f"GIT_CONFIG_VALUE_{setting_count}"] = str(REPOSITORY / "tests" / "no-such-file")
     os.environ["GIT_CONFIG_COUNT"] = str(setting_count + 1)
+    # Workers inherit it, so they collect the same tests even at midnight.
+    os.environ.setdefault("PKN_DAILY_SEED", str(datetime.now(UTC).toordinal()))
     _put_stand_in_tor_first(config)
     if file := config.getoption("--cpu-times"):
         config.pluginmanager.register(CpuTimes(Path(file)))

@@ -36,3 +36,9 @@ def markers_on_disk(folder: Path) -> dict[str, Path]:
 
 def long_seeds(default: str) -> list[int]:
     return [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", default).split()]
+
+
+def daily_seeds(count: int = 1) -> list[int]:
+    """Return consecutive seeds that are new each day, or those in PKN_LIFE_SEEDS."""
+    first = int(os.environ["PKN_DAILY_SEED"]) * count
+    return long_seeds(default="") or list(range(first, first + count))

@@ -8,11 +8,16 @@ import pytest
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid, parse_cid
+from tests.life.common import daily_seeds
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.links import Tap
 
-SEEDS = [pytest.param(seed, marks=pytest.mark.slow if seed < 2 else pytest.mark.long) for seed in range(8)]
+FIXED_SEEDS = (0, 1)
+SEEDS = [
+    *(pytest.param(seed, marks=pytest.mark.slow) for seed in FIXED_SEEDS),
+    *(pytest.param(seed, marks=pytest.mark.long) for seed in daily_seeds()),
+]
 OUTER = "SELECT id FROM record WHERE inner IN (SELECT rowid FROM record WHERE id = ?)"
 
 
@@ -65,7 +70,8 @@ def test_queries_and_fetches_carry_nothing_sealed(tmp_path, seed):
                             assert f"# Tide {public[hit['item']][1]}" in shown
                             far += bool(hit["through"])
             settle()
-        assert far and sealed
+        if seed in FIXED_SEEDS:
+            assert far and sealed, "choose a seed with a far reader and a sealed note"
         for author, version, marker, readers in sealed:
             ids = [cid := parse_cid(version), *(row[0] for row in author.asked_of_disk(OUTER, cid))]
             for outsider in set(people) - readers:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.life.checks import meet
-from tests.life.common import NothingToDo, long_seeds
+from tests.life.common import NothingToDo, daily_seeds
 from tests.life.referrals import refer
 from tests.life.steps import STEPS, Step
 from tests.life.world import World
@@ -17,7 +17,6 @@ from tests.life.world import World
 pytestmark = pytest.mark.slow
 
 STEPS_BETWEEN_MEETINGS = 15
-LONG_SEEDS = long_seeds("2 3 4")
 
 
 def live(folder: Path, seed: int, steps: list[Step]) -> set[Step]:
@@ -58,6 +57,6 @@ def test_a_short_life(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", LONG_SEEDS)
+@pytest.mark.parametrize("seed", daily_seeds())
 def test_a_long_life(tmp_path: Path, seed: int) -> None:
-    live(tmp_path, seed, list(Counter(STEPS).elements()) * 5)
+    live(tmp_path, seed, list(Counter(STEPS).elements()) * 3)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.life.common import long_seeds
+from tests.life.common import daily_seeds
 from tests.life.kept_notes import (
     edit_kept_note,
     erase_kept_note,
@@ -22,8 +22,6 @@ from tests.life.questions_apart import live_apart
 
 pytestmark = pytest.mark.slow
 
-LONG_SEEDS = long_seeds("2 3 4")
-
 
 def test_a_short_life_of_questions(tmp_path):
     taken = live(Life(tmp_path, seed=1), rounds=1)
@@ -33,7 +31,7 @@ def test_a_short_life_of_questions(tmp_path):
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("seed", LONG_SEEDS)
+@pytest.mark.parametrize("seed", daily_seeds())
 def test_a_long_life_of_questions(tmp_path, seed):
     live(Life(tmp_path, seed), rounds=2)
 
@@ -41,14 +39,14 @@ def test_a_long_life_of_questions(tmp_path, seed):
 @pytest.mark.long
 @pytest.mark.needs("release")
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("seed", LONG_SEEDS)
+@pytest.mark.parametrize("seed", daily_seeds())
 def test_a_life_of_questions_through_a_folder(tmp_path, seed):
     live_apart(tmp_path, seed)
 
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("seed", LONG_SEEDS)
+@pytest.mark.parametrize("seed", daily_seeds(2))
 def test_a_life_of_kept_notes_with_a_leaver(tmp_path, seed):
     taken = live_with_kept_notes(tmp_path, seed, leaver="Carla" if seed % 2 else "Anna")
     assert taken & {edit_kept_note, erase_word_of_kept_note, erase_kept_note}

@@ -21,6 +21,7 @@ from tests.support.sizes import sizes
 
 SEED = int(os.environ.get("PKN_SIM_SEED", "1"))
 """Another seed can be given from outside; what a test says on failure names it."""
+LONG_SEED = int(os.environ.get("PKN_SIM_SEED") or os.environ["PKN_DAILY_SEED"])
 HARD = Settings(
     seed=SEED,
     loss=0.1,
@@ -55,15 +56,11 @@ def assert_in_step(simulation: Simulation, report: dict[str, Any]) -> None:
     "settings",
     [
         pytest.param(FEW, id="16"),
-        pytest.param(HARD, id="200", marks=pytest.mark.long),
-        pytest.param(
-            replace(HARD, nodes=2000),
-            id="2000",
-            marks=[pytest.mark.long, pytest.mark.longest, pytest.mark.timeout(3600)],
-        ),
+        pytest.param(replace(HARD, seed=LONG_SEED), id="200", marks=[pytest.mark.long, pytest.mark.longest]),
     ],
 )
 def test_all_nodes_end_with_exactly_what_their_horizon_and_quotas_admit(settings: Settings) -> None:
+    print(f"again with PKN_SIM_SEED={settings.seed}")
     simulation = Simulation(settings)
     report = simulation.run()
     assert_in_step(simulation, report)

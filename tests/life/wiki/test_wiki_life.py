@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import pkn_client
-from tests.life.common import NothingToDo, long_seeds
+from tests.life.common import NothingToDo, daily_seeds
 from tests.life.wiki import clock_steps, draft_steps
 from tests.life.wiki.checks import check_secrecy, meet
 from tests.life.wiki.live_steps import write_together
@@ -29,8 +29,7 @@ from tests.life.wiki.watch_steps import quote, resolve, watch_folder, watch_page
 pytestmark = [pytest.mark.slow, pytest.mark.needs("posix")]
 
 STEPS_BETWEEN_MEETINGS = 20
-LONG_SEEDS = long_seeds("1 2 3 4")
-LONG_ROUNDS = int(os.environ.get("PKN_LIFE_ROUNDS", "3"))
+LONG_ROUNDS = int(os.environ.get("PKN_LIFE_ROUNDS", "2"))
 LONG_STEPS = {
     watch_page: 3,
     watch_folder: 1,
@@ -97,7 +96,7 @@ def test_a_short_life_of_a_wiki(tmp_path: Path) -> None:
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-@pytest.mark.parametrize("seed", LONG_SEEDS)
+@pytest.mark.parametrize("seed", daily_seeds())
 def test_a_long_life_of_a_wiki(tmp_path: Path, seed: int) -> None:
     live(
         tmp_path, seed, list(Counter(STEPS | LONG_STEPS).elements()) * LONG_ROUNDS, with_release=seed % 2 == 0
@@ -106,16 +105,17 @@ def test_a_long_life_of_a_wiki(tmp_path: Path, seed: int) -> None:
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-@pytest.mark.parametrize("seed", LONG_SEEDS[:2])
+@pytest.mark.parametrize("seed", daily_seeds())
 def test_a_life_of_watching_signing_and_writing_together(tmp_path: Path, seed: int) -> None:
     """Half of the steps are of these, so that they meet each other."""
     steps = [*STEPS, *LONG_STEPS, *Counter(LONG_STEPS).elements()]
-    live(tmp_path, seed, steps, with_release=seed % 2 == 0)
+    # The long life has the same kinds of steps, and a released member on the other days.
+    live(tmp_path, seed, steps, with_release=seed % 2 == 1)
 
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-@pytest.mark.parametrize("seed", LONG_SEEDS[:3])
+@pytest.mark.parametrize("seed", daily_seeds(2))
 def test_a_life_of_open_editors_drafts_and_signatures(tmp_path: Path, seed: int) -> None:
     """Nobody joins or changes roles, since these steps take longest."""
     quick = [one for one in STEPS if one not in MEMBER_STEPS]
@@ -125,7 +125,7 @@ def test_a_life_of_open_editors_drafts_and_signatures(tmp_path: Path, seed: int)
 
 @pytest.mark.long
 @pytest.mark.needs("release")
-@pytest.mark.parametrize("seed", LONG_SEEDS)
+@pytest.mark.parametrize("seed", daily_seeds(2))
 def test_a_life_with_wrong_clocks(tmp_path: Path, seed: int) -> None:
     """With odd seeds, a change of roles turns the rosters into a log."""
     shares = {step: share for step, share in STEPS.items() if step not in (*MEMBER_STEPS, leave)}

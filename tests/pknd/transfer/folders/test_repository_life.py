@@ -23,13 +23,13 @@ from pkn_protocol.control.summaries import ListFilter
 from pknd.formats.capture.syntax.conflicts import has_conflict_marks
 from pknd.storage.store.sources.kept_back import Reason
 from pknd.transfer.importing.kept_back.kept_back_check import REASON_MESSAGES
+from tests.life.common import daily_seeds
 from tests.support.folders import imported, write
 from tests.support.following import Garden
 from tests.support.inside import Inside
 from tests.support.machines import befriend, meet
 from tests.support.settling import settle
 
-SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "1 2 3 4").split()]
 RULES = ("journal/", "*.own.md", "attic/")
 MARK = "---\nprivate: true\n---\n"
 WORD = re.compile(r"(?:kept|open)\d+")
@@ -354,7 +354,10 @@ async def bring_back_an_export(repository: Repository, garden: Garden, exports: 
 @pytest.mark.skipif(shutil.which("git") is None, reason="needs git")
 @pytest.mark.parametrize(
     "seed",
-    [pytest.param(seed, marks=pytest.mark.long if at else pytest.mark.slow) for at, seed in enumerate(SEEDS)],
+    [
+        pytest.param(1, marks=pytest.mark.slow),
+        *(pytest.param(seed, marks=pytest.mark.long) for seed in daily_seeds()),
+    ],
 )
 async def test_a_life_of_a_followed_repository(tmp_path, seed):
     repository = Repository(tmp_path / "notes", seed)
