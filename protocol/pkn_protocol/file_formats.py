@@ -90,6 +90,8 @@ PAGE_BREAK = "\f"
 """The character that precedes each page or slide of an extracted text, except the first."""
 STRUCTURED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".pptx", ".odp", ".xlsx", ".ods")
 """Suffixes of the documents whose readers also extract headings, lists, tables and pictures."""
+SECTIONED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".xlsx", ".ods", ".epub", ".ipynb")
+"""Suffixes of the documents whose passages are labelled with the heading, or the sheet's name, above them."""
 ONCE_PLAIN_TEXT = ("message/rfc822", NOTEBOOK)
 """Media types of the documents that earlier releases published as notes in plain text."""
 UNREAD_SUFFIXES = (

@@ -13,7 +13,7 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.line_numbers import TYPED_LINE_NUMBER, positions_in
+from pkn_cli.line_numbers import TYPED_LINE_NUMBER, Position, positions_in
 from pkn_cli.output.amounts import ago, size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.detail import detail_lines, shown_version_ref
@@ -190,6 +190,9 @@ def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str]) -> Non
     if detail.hidden_comments:
         # Positions count in the text that other readers get.
         searched = app.client.call(ITEM.of(detail.id), ShowOptions(fetch=False, hidden=False, page=1))
+    if _is_beyond_text(searched, positions[0]):
+        _print_with_late_passage(app, detail, rows, positions[0])
+        return
     runs = [run for position in positions if (run := find_rows(searched, position, rows))]
     if not runs:
         if detail.document_cut or detail.text_state is TextState.CUT:
@@ -202,6 +205,26 @@ def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str]) -> Non
     ]
     target = range(sum(map(len, blocks[: runs[0].start])), sum(map(len, blocks[: runs[0].stop])))
     print_paged_at([row for block in blocks for row in block], target)
+
+
+def _is_beyond_text(detail: ItemDetail, position: Position) -> bool:
+    if detail.media_type == _HTML_MEDIA_TYPE:
+        return position.end > 0
+    is_cut = detail.document_cut or detail.text_state is TextState.CUT
+    return is_cut and position.end > len(detail.text or "")
+
+
+def _print_with_late_passage(app: App, detail: ItemDetail, rows: list[str], position: Position) -> None:
+    """Print the beginning of a text and then the part with its passage, and open there."""
+    from pkn_cli.output.landing import rows_around
+    from pkn_protocol.control.query import SPAN, SpanOptions
+
+    part = app.client.call(SPAN.of(detail.id), SpanOptions(position.start, position.end))
+    if not part.text:
+        print_paged(rows)
+        return
+    late_rows, target = rows_around(part)
+    print_paged_at([*rows, *late_rows], range(len(rows) + target.start, len(rows) + target.stop))
 
 
 def _with_org_as_markdown(app: App, item: str, detail: ItemDetail, show_options: ShowOptions) -> ItemDetail:

@@ -8,7 +8,7 @@ from enum import StrEnum
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.routes import Stream, between
+from pkn_protocol.control.routes import Route, Stream, between
 from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.summaries import ItemSummary, ParentNote
 from pkn_protocol.values import dataclass
@@ -348,6 +348,31 @@ def _join_names(names: tuple[str, ...]) -> str:
     return f"{', '.join(first)} and {last}" if first else last
 
 
+MAX_TEXT_OFFSET = 2**53
+
+
+@dataclass(frozen=True, slots=True)
+class SpanOptions:
+    """A position in an item's searched text, such as the `span` of a hit."""
+
+    start: int = between(0, MAX_TEXT_OFFSET, 0)
+    end: int = between(0, MAX_TEXT_OFFSET, 0)
+
+
+@dataclass(frozen=True, slots=True)
+class SpanText:
+    """The searched text at a position, with a few lines before it and a few pages after it.
+
+    `more` says that the searched text goes on. All is empty if this computer lacks the text at that position.
+    """
+
+    before: str = ""
+    text: str = ""
+    after: str = ""
+    more: bool = False
+
+
+SPAN = Route("GET /v1/items/{item}/span", SpanOptions, SpanText, "Read the text around a search's passage")
 _EVENTS = {StreamEvent.SNAPSHOT: QueryResult, StreamEvent.FINAL: QueryResult}
 QUERY = Stream("POST /v1/query", QueryRequest, QueryResult, "Search the disk, then ask peers", _EVENTS)
 

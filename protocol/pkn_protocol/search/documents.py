@@ -108,7 +108,11 @@ def text_stems(item: Item, content: str, seen: Callable[[str], str] | None = Non
 
 
 def build_indexed_text(
-    item: Item, content: str, stems: TextStems, strip_markdown: Callable[[str], str] | None = None
+    item: Item,
+    content: str,
+    stems: TextStems,
+    strip_markdown: Callable[[str], str] | None = None,
+    heading_lines: Sequence[int] = (),
 ) -> IndexedText:
     """Build the result of `text_stems` from stems that `item_stems` has already computed."""
     if item.payload is None:
@@ -117,7 +121,13 @@ def build_indexed_text(
         # There is no function to strip the Markdown, but the text's headings should still count.
         strip_markdown = str
     return index_text(
-        content, stems, analysed_as(item), title=item.title, excerpt=item.excerpt, strip_markup=strip_markdown
+        content,
+        stems,
+        analysed_as(item),
+        title=item.title,
+        excerpt=item.excerpt,
+        strip_markup=strip_markdown,
+        heading_lines=heading_lines,
     )
 
 

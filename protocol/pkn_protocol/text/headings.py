@@ -70,6 +70,17 @@ def find_headings(text: str) -> Iterator[tuple[int, int, str]]:
                 yield previous_line_start, end, text[previous_line_start:start].strip()
 
 
+def headings_in_lines(text: str, numbers: Collection[int]) -> Iterator[tuple[int, int, str]]:
+    """Yield the lines with these numbers, from 0, as `find_headings` does. An empty line ends a section."""
+    wanted = set(numbers)
+    start = 0
+    for number, line in enumerate(text.split("\n") if wanted else ()):
+        if number in wanted and len(line) <= _MAX_HEADING_CHARS and start < len(text):
+            heading = line or "\n"
+            yield start, start + len(heading), heading
+        start += len(line) + 1
+
+
 def _find_code_end(opening: re.Match[str], margin: int) -> int:
     """Find the end of fenced code: its closing fence, or the end of the list item indented by `margin`."""
     indent = len(opening["margin"])

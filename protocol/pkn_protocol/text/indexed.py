@@ -51,10 +51,17 @@ def index_text(
     title: str,
     excerpt: str,
     strip_markup: Callable[[str], str] | None,
+    heading_lines: Collection[int] = (),
 ) -> IndexedText:
     """Index a text with its passages and headings. The arguments are those of `index_passages`."""
     passages, headings, stems, rendered_tokens = index_passages(
-        text, stems, lang, title=title, excerpt=excerpt, strip_markup=strip_markup
+        text,
+        stems,
+        lang,
+        title=title,
+        excerpt=excerpt,
+        strip_markup=strip_markup,
+        heading_lines=heading_lines,
     )
     title_stems = both_stems(title, lang)
     indexed_text = stems_for_index(stems, listed_words(" ".join((text, *rendered_tokens))), title_stems)

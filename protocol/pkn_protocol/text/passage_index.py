@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import accumulate
 from typing import NamedTuple
 
@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 
 from pkn_protocol.file_formats import PAGE_BREAK
 from pkn_protocol.patterns import lazy_pattern
-from pkn_protocol.text.headings import find_headings
+from pkn_protocol.text.headings import find_headings, headings_in_lines
 from pkn_protocol.text.titles import without_title_heading
 from pkn_protocol.text.whole import TextStems, whole_stems
 from pkn_protocol.text.word_hashes import HASH_BYTES, word_hashes
@@ -103,10 +103,12 @@ def index_passages(
     title: str,
     excerpt: str,
     strip_markup: Callable[[str], str] | None,
+    heading_lines: Collection[int] = (),
 ) -> DividedText:
     """Split a text into passages, and index them.
 
     `stems` are those of the title and the text. `strip_markup` turns a passage of Markdown into plain text.
+    `heading_lines` numbers the headings of a text that is no Markdown. They do not count in its ranking.
     """
     begin = len(text) - len(without_title_heading(text, title))
     token_offset = len(title.split()) + len(text[:begin].split())
@@ -120,7 +122,8 @@ def index_passages(
     all_stems = stems.whole[:stem_offset]
     sizes = stems.sizes.copy()
     heading_counts = Counter([title.lower()] if begin else [])
-    for start, end, heading in _split_passages(text, begin, is_markdown=strip_markup is not None):
+    divisions = find_headings(text) if strip_markup else _divide_plain_text(text, heading_lines)
+    for start, end, heading in _split_passages(text, begin, divisions, is_markdown=strip_markup is not None):
         passage = text[start:end]
         token_count = len(passage.split())
         stem_count = sum(sizes[token_offset : token_offset + token_count])
@@ -135,7 +138,7 @@ def index_passages(
             sizes[token_offset + token_count - 1] += len(extra_stems)
         if heading:
             heading_counts[heading.lower()] += 1
-            if heading != title:
+            if strip_markup and heading != title:
                 headings.append(set(passage_stems if plain is passage else whole_stems(plain, lang)))
         rows.append(
             (
@@ -201,18 +204,20 @@ def _keep_differing_hashes(source_hashes: list[bytes], rendered_hashes: list[byt
     ]
 
 
-def _split_passages(text: str, position: int, *, is_markdown: bool) -> Iterator[tuple[int, int, str]]:
+def _divide_plain_text(text: str, heading_lines: Collection[int]) -> Iterator[tuple[int, int, str]]:
+    if PAGE_BREAK not in text:
+        return headings_in_lines(text, heading_lines)
+    return ((page_break.end(), page_break.end(), "") for page_break in re.finditer(f"{PAGE_BREAK}+", text))
+
+
+def _split_passages(
+    text: str, position: int, divisions: Iterable[tuple[int, int, str]], *, is_markdown: bool
+) -> Iterator[tuple[int, int, str]]:
     """Yield each passage from `position` on, as (start, end, heading).
 
     `heading` is the heading's text if the passage is a heading, and is empty for any other passage.
     """
-    page_breaks = (
-        (page_break.end(), page_break.end(), "") for page_break in re.finditer(f"{PAGE_BREAK}+", text)
-    )
-    for start, end, heading in (
-        *(find_headings(text) if is_markdown else page_breaks),
-        (len(text), len(text), ""),
-    ):
+    for start, end, heading in (*divisions, (len(text), len(text), "")):
         while position < start:
             min_end = position + _MIN_PASSAGE_CHARS
             max_end = min(start, position + _SOFT_MAX_PASSAGE_CHARS)

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from pkn_protocol.control.query import MAX_HITS, Hit, QueryRequest, QueryResult, Scope
 from pkn_protocol.search.filter_types import Condition
 from pkn_protocol.search.newest import good_hits, newest_first, shown_time
+from pkn_protocol.search.strong_hits import MAX_STRONG_HITS
 from pkn_protocol.search.typed_query import TypedQuery
 from pknd.finding.search.unquoted_retry import RunQuery, Updates, final_result
 
@@ -29,7 +30,14 @@ async def query_newest_first(request: QueryRequest, typed: TypedQuery, run_query
             result = update.result
             if update.final:
                 result = await _add_newer_hits(result, wide_request, typed, run_query, request.limit)
-            yield replace(update, result=replace(result, hits=newest_first(result.hits)[: request.limit]))
+            yield replace(update, result=replace(result, hits=_hits_to_show(result, request)))
+
+
+def _hits_to_show(result: QueryResult, request: QueryRequest) -> tuple[Hit, ...]:
+    """Sort the hits. Only the first keep further passages, unless the caller will drop some of them."""
+    hits = newest_first(result.hits)[: request.limit]
+    count = len(hits) if request.hides_private else MAX_STRONG_HITS
+    return (*hits[:count], *(replace(hit, further_passages=()) for hit in hits[count:]))
 
 
 async def _add_newer_hits(

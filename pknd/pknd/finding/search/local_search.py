@@ -167,6 +167,7 @@ class _Search:
             embedding=self.embedding,
             meaning_problem=self.meaning_problem,
             items_arriving=self.items_arriving or has_unindexed(db),
+            newest_first=self.typed.newest_first,
             solved={hit.stored.record.item_id for hit in result.hits if is_solved(db, hit.stored, self.view)},
         )
         for hit in result.hits:

@@ -64,6 +64,7 @@ class QueryState:
     parsed_query: ParsedQuery
     scoring: Scoring
     items_arriving: bool = False
+    newest_first: bool = False
     multilingual_query: Query | None = None
     """The query with the stems that any peer's sketch may have."""
     correctable_words: Collection[str] = ()

@@ -13,7 +13,15 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, ENOUGH_MS, QueryRequest, QueryResult, Scope
+from pkn_protocol.control.query import (
+    DEFAULT_TIMEOUT_MS,
+    ENOUGH_MS,
+    QueryRequest,
+    QueryResult,
+    Scope,
+    SpanOptions,
+    SpanText,
+)
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.budget import Budget
@@ -29,6 +37,7 @@ from pknd.finding.search.local_search import LocalSearch
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.query_filters import read_request
 from pknd.finding.search.meaning.service import MeaningSearch
+from pknd.finding.search.passages.spans import read_span
 from pknd.finding.search.peers.peer_answers import PeerHitMerger
 from pknd.finding.search.peers.peer_query import AnswerPart, PeerHit, build_ask_message, seen_hash
 from pknd.finding.search.peers.recent_hits import RecentHits, add_hit_sources
@@ -171,6 +180,11 @@ class Queries:
         """Rank the hits of a peer's answer among those of `state`. Return their scores by id."""
         add_hit_sources(state.hit_sources, part, connection, self._people.view)
         return await self._peer_hit_merger.merge_hits(state, part.hits, connection.peer.author)
+
+    async def read_span(self, ref: str, span: SpanOptions) -> SpanText:
+        """Read the text around the passage of a hit."""
+        store = self._env.store
+        return await store.read(lambda db: read_span(db, store.files, ref, span))
 
     async def is_word_prefix(self, prefix: str) -> bool:
         """Tell whether any word in the local texts begins with `prefix`."""

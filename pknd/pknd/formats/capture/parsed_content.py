@@ -109,6 +109,8 @@ class ParsedContent:
     asides: tuple[Aside, ...] = ()
     credentials: tuple[Credential, ...] = ()
     """The keys, tokens and passwords that readers of the file would get."""
+    heading_lines: tuple[int, ...] = ()
+    """The numbers of the lines of a document's `text` that are headings."""
     has_new_marks: bool = False
     """Whether the file keeps something back by a mark that releases up to 0.9.0 did not know."""
 

@@ -58,6 +58,8 @@ class Facts:
     covered: tuple[str, ...] = ()
     """The numbers (from 1) of the pictures that may be partly hidden behind a shape."""
     asides: tuple[Aside, ...] = ()
+    heading_lines: tuple[int, ...] = ()
+    """The numbers, from 0, of the lines of `text` that are headings. An empty one ends a section."""
     library_failure: str = ""
     """The library that kept the file from being read, and the cure. Only the daemon sets this."""
 
@@ -110,10 +112,12 @@ def decode_facts(data: bytes) -> Facts:
     for number in map(fields.get, ("width", "height", "duration_ms", "pages", "dated", "lost_pictures")):
         if number is not None and (type(number) is not int or not 0 <= number < 2**48):
             raise ValueError(f"{number!r} is no size or duration")
-    for key in ("hidden", "asides", "pictures", "lost_words", "covered"):
+    for key in ("hidden", "asides", "pictures", "lost_words", "covered", "heading_lines"):
         if not isinstance(fields[key], list):
             raise ValueError(f"{key} is no list")
         fields[key] = tuple(fields[key])
+    if not all(type(number) is int for number in fields["heading_lines"]):
+        raise ValueError("headings are given by the numbers of their lines")
     names = fields["pictures"] + fields["lost_words"] + fields["covered"]
     texts = (fields["title"], fields["text"], fields["html"], *names)
     if not all(isinstance(text, str) for text in texts) or type(fields["cover"]) is not bool:

@@ -56,6 +56,7 @@ def with_media_facts(parsed: ParsedContent, media_metadata: Facts | None) -> Par
         dated=media_metadata.dated if parsed.dated is None else parsed.dated,
         duration_ms=media_metadata.duration_ms,
         text=media_metadata.text or None,
+        heading_lines=media_metadata.heading_lines,
         problem=media_metadata.problem,
         hidden=in_order({*parsed.hidden, *media_metadata.hidden}),
         asides=media_metadata.asides,

@@ -16,7 +16,7 @@ from pkn_protocol.text.sketch import item_text
 from pkn_protocol.text.sketch_making import make_sketches
 from pkn_protocol.text.whole import read_stems
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, excerpt_of, markdown_excerpt, truncate_utf8
-from pknd.formats.capture.syntax.html import searchable_text
+from pknd.formats.capture.syntax.html import searchable_headings, searchable_text
 from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.formats.capture.syntax.transcripts import read_transcript
 
@@ -31,6 +31,7 @@ class AnalysisInput(NamedTuple):
     url: str | None
     lang: str | None
     default_lang: str  # used if no language is detected
+    heading_lines: Sequence[int] = ()
 
 
 class TextAnalysis(NamedTuple):
@@ -78,5 +79,6 @@ def _analyse_item(item: AnalysisInput) -> tuple[TextAnalysis, list[int] | None]:
         title=title,
         excerpt=excerpt,
         strip_markup=markup_stripper(item.media_type),
+        heading_lines=item.heading_lines or searchable_headings(text, item.media_type),
     )
     return TextAnalysis(title, lang, excerpt, indexed), stems  # the caller encodes many items' stems in bulk

@@ -22,7 +22,14 @@ def analysis_input_of(parsed: ParsedContent, default_lang: str) -> AnalysisInput
     """Select the input for text analysis from parsed content, with at most 4 MiB of text."""
     text = None if parsed.text is None else analysed_part(parsed.text)
     return AnalysisInput(
-        parsed.title, text, parsed.excerpt, parsed.media_type, parsed.url, parsed.lang, default_lang
+        parsed.title,
+        text,
+        parsed.excerpt,
+        parsed.media_type,
+        parsed.url,
+        parsed.lang,
+        default_lang,
+        parsed.heading_lines,
     )
 
 

@@ -22,6 +22,7 @@ from pknd.faces.web.news.watching import page_watch_button
 from pknd.faces.web.pages import documents
 from pknd.faces.web.pages.differences import suggestion_blocks
 from pknd.faces.web.pages.formatted import FormattedText, format_item_text, format_web_page
+from pknd.faces.web.pages.late_passages import load_late_passage
 from pknd.faces.web.pages.linked_texts import CommentLinks
 from pknd.faces.web.pages.players import enhance_players
 from pknd.faces.web.pages.threads import build_threads
@@ -108,6 +109,7 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
         by=author,
         document=document,
         text=text.html,
+        late_passage=await load_late_passage(request, detail, text.html),
         web_page=await format_web_page(face, detail),
         contents=text.outline,
         has_changed=has_changed_since_read and detail.versions > 1 and not (author.own or detail.moved_to),

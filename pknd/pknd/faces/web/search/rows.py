@@ -13,6 +13,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import STRANGER_DISTANCE, Speaker
 from pknd.faces.web.face import Face, KnownPeople
+from pknd.faces.web.pages.late_passages import span_query
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown
 
 _READERS_BY_AUDIENCE = {"private": "only you", "me": "only you", "trusted": "friends"}
@@ -58,7 +59,7 @@ class ResultRow:
 
     def passage_address(self, passage: Hit | FurtherPassage) -> str:
         fragment = f"#{passage.fragment}" if passage.fragment else ""
-        return f"/items/{self.item.item}{fragment}"
+        return f"/items/{self.item.item}{span_query(self.item, passage.span)}{fragment}"
 
     def pdf_page_address(self, passage: Hit | FurtherPassage) -> str:
         if passage.page and self.item.media_type == "application/pdf":

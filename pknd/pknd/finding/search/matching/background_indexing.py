@@ -188,7 +188,9 @@ class TextIndexer:
             and len(facts.text) < len(document.earlier_extraction.text)
         ):
             return replace(document, extracted=document.earlier_extraction)
-        return replace(document, extracted=DocumentText(facts.text, facts.problem))
+        return replace(
+            document, extracted=DocumentText(facts.text, facts.problem), heading_lines=facts.heading_lines
+        )
 
     def _write_batch(
         self, comments: Sequence[AnalysedComment], changes: Sequence[IndexChange], db: sqlite3.Connection

@@ -10,11 +10,13 @@ import sqlite3
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from pkn_protocol.file_formats import SECTIONED_SUFFIXES
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.documents import text_stems, without_sketch
+from pkn_protocol.search.believed import document_of
+from pkn_protocol.search.documents import build_indexed_text, item_stems, without_sketch
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
-from pknd.formats.capture.syntax.html import searchable_text
+from pknd.formats.capture.syntax.html import searchable_headings, searchable_text
 from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
@@ -37,6 +39,11 @@ class OutdatedEntry(NamedTuple):
     can_be_renewed: bool = False
     """False for a comment, for recognised words, and for a text whose file has gone."""
     is_extracted: bool = False
+
+    @property
+    def has_sections(self) -> bool:
+        kind = document_of(self.stored.record) if self.text else None
+        return kind is not None and kind.suffixes[0] in SECTIONED_SUFFIXES
 
 
 def load_outdated(db: sqlite3.Connection, files: BlockFiles) -> list[OutdatedEntry]:
@@ -83,7 +90,14 @@ def analyse_outdated(entries: Sequence[OutdatedEntry]) -> list[NewDocument]:
         media_type = item.payload.type if item.payload else "text/plain"
         stems = None
         if text is not None:
-            stems = text_stems(item, searchable_text(text, media_type), markup_stripper(media_type))
+            visible_text = searchable_text(text, media_type)
+            stems = build_indexed_text(
+                item,
+                visible_text,
+                item_stems(item, visible_text),
+                markup_stripper(media_type),
+                searchable_headings(text, media_type),
+            )
         record = without_sketch(stored.record) if is_extracted else stored.record
         documents.append(NewDocument(stored.rowid, record, not stored.scope, stems))
     return documents
@@ -108,6 +122,8 @@ def renew_outdated(
         )
     documents = [document for document in documents if document.rowid in rowids]
     renew_documents(db, documents)
+    # Only its file tells which lines of a document are headings.
+    queue_for_reading(db, *rowids.intersection(entry.stored.rowid for entry in entries if entry.has_sections))
     put_folder_words(
         db, ((entry.rowid, folder_of(db, entry.rowid), body_of(entry.record)) for entry in documents)
     )

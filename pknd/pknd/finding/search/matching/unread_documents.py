@@ -10,7 +10,7 @@ import sqlite3
 from collections.abc import Sequence
 from dataclasses import replace
 
-from pkn_protocol.file_formats import PAGE_LABEL_BY_SUFFIX
+from pkn_protocol.file_formats import PAGE_LABEL_BY_SUFFIX, SECTIONED_SUFFIXES
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.limits import TEXT_BYTES
 from pkn_protocol.records.model import Item, Payload, Record
@@ -23,9 +23,10 @@ from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.text.sketch_making import make_sketches
 from pkn_protocol.text.sketches import decode_sketches
+from pkn_protocol.text.term_vector import TermVector
 from pkn_protocol.values import value_class
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
-from pknd.formats.capture.syntax.html import searchable_text
+from pknd.formats.capture.syntax.html import searchable_headings, searchable_text
 from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.formats.missing_text import SCAN_PROBLEMS
 from pknd.storage.store.contents.files import BlockFiles
@@ -71,6 +72,10 @@ class PendingDocument:
     """The text that an earlier indexing run extracted from the document's file."""
     recognised: RecognisedText = NO_RECOGNISED_TEXT
     """The words that OCR or speech recognition found in the document's file."""
+    heading_lines: Sequence[int] = ()
+    """The numbers of the lines of `extracted` that are headings."""
+    earlier_vector: TermVector | None = None
+    """The indexed words of a document that may lack only its sections."""
 
     @property
     def file_to_extract(self) -> Payload | None:
@@ -141,15 +146,16 @@ def _load_batch(
             continue
         text = read_text(db, files, stored, max_bytes=MAX_ANALYSED_BYTES) if is_on_disk else None
         kind = document_of(stored.record) if is_fully_indexed and is_on_disk and not is_outdated else None
-        earlier_extraction = (
-            document_text(db, doc) if kind and not term_vectors.passages_of(db, stored) else None
-        )
-        # Earlier releases kept no page breaks.
+        has_sections = kind is not None and kind.suffixes[0] in SECTIONED_SUFFIXES
+        may_lack_passages = kind and (has_sections or not term_vectors.passages_of(db, stored))
+        earlier_extraction = document_text(db, doc) if may_lack_passages else None
+        # A stored text does not show its headings, and earlier releases kept no page breaks.
         is_final = (
             kind
             and earlier_extraction
             and earlier_extraction.problem is None
             and kind.suffixes[0] not in PAGE_LABEL_BY_SUFFIX
+            and not has_sections
         )
         # Each further part of a long scan must not extract the file again.
         if (recognised := searchable_words(db, stored.record)).parts and (scan := document_text(db, doc)):
@@ -169,6 +175,7 @@ def _load_batch(
                 outdated=bool(is_outdated),
                 earlier_extraction=earlier_extraction,
                 recognised=recognised,
+                earlier_vector=term_vectors.vector_of(db, stored) if has_sections else None,
             )
         )
         size += len(earlier_extraction.text if earlier_extraction else text or "") + TEXT_BYTES * len(
@@ -235,7 +242,8 @@ def _split_into_stems(document: PendingDocument) -> tuple[IndexedText | None, li
         return None, None
     visible_text = searchable_text(source, item.payload.type)
     stems = item_stems(item, visible_text)
-    text = build_indexed_text(item, visible_text, stems, markup_stripper(item.payload.type))
+    heading_lines = document.heading_lines or searchable_headings(source, item.payload.type)
+    text = build_indexed_text(item, visible_text, stems, markup_stripper(item.payload.type), heading_lines)
     if document.text is None or document.is_fully_indexed or item.lang is None:
         return text, None
     return text, (stems if visible_text == document.text else item_stems(item, document.text)).analysed
@@ -251,6 +259,9 @@ def _compute_change(
         return IndexChange(
             document, replace(text, classes={**sketch_stem_classes, **text.classes}), is_rewrite=True
         )
+    if text is not None and text.vector == document.earlier_vector:
+        # A rewrite would drop its embedding, and make it an arrival for stored searches.
+        return IndexChange(document, text)
     if document_of(document.record) is not None:
         # Another release may have indexed other words. Those of a moved original stay.
         return IndexChange(

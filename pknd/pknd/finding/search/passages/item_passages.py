@@ -35,14 +35,22 @@ from pknd.finding.search.matching.exact_matches import (
     option_patterns,
     phrase_pattern,
 )
-from pknd.finding.search.matching.texts import TextLoader, indexed_item, load_full_text
+from pknd.finding.search.matching.texts import PartialText, TextLoader, indexed_item, load_full_text
 from pknd.finding.search.passages.listings import Listings
-from pknd.finding.search.passages.plain_passages import TextPart, plain_passage, sentences_around
+from pknd.finding.search.passages.pieces import Syntax
+from pknd.finding.search.passages.plain_passages import (
+    TextPart,
+    first_passage,
+    plain_passage,
+    sentences_around,
+)
 from pknd.finding.search.passages.plain_text import syntax_of
-from pknd.finding.search.passages.sections import with_section
+from pknd.finding.search.passages.sections import headings_of_saved_page, with_heading_above, with_section
+from pknd.formats.capture.syntax.excerpts import EXCERPT_CHARS
 from pknd.library.contents.document_excerpts import local_excerpt
 from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
 from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.sources.web_pages import saved_page
 
 _MAX_WINDOWS = 6
 """Number of places in one text that are quoted to find passages that differ."""
@@ -90,7 +98,12 @@ class PassageSelector:
             passage = plain_passage(TextPart(local_excerpt(db, stored), item), self.query, self._weights)
             return passage and replace(passage, span=None)
         begin = len(text) - len(without_title_heading(text, item.title))
-        return plain_passage(TextPart(text, item, begin, section_start=begin), self.query, self._weights)
+        # A peer's text lacks the saved page.
+        page = None if isinstance(text, PartialText) else saved_page(db, stored.record)
+        headings = headings_of_saved_page(page.text, text) if page and page.is_markdown else []
+        part = TextPart(text, item, begin, section_start=begin, headings=headings)
+        passage = plain_passage(part, self.query, self._weights)
+        return passage and with_heading_above(passage, text, headings)
 
     def _select_by_index(self, text: _ScoredText, max_further: int) -> Passage | None:
         passages: list[Passage] = []
@@ -116,6 +129,27 @@ class PassageSelector:
         if exact_windows and self._is_exact:
             return exact_windows
         return [*dict.fromkeys([*exact_windows, *text.best_windows()])][:_MAX_WINDOWS]
+
+
+def opening_passage(
+    db: sqlite3.Connection, stored: StoredRecord, text: str | None, query: Query
+) -> Passage | None:
+    """Quote the start of a text whose excerpt would run a heading into its sentences."""
+    indexed = _load_indexed_text(db, stored, text)
+    if indexed is None or not indexed.heading_numbers:
+        return None
+    starts = indexed.starts
+    count = int(starts.chars[:-1].searchsorted(starts.chars.item(0) + EXCERPT_CHARS))
+    if indexed.heading_numbers[0] >= count:
+        return None
+    for number in range(count):
+        if starts.headings[number]:
+            continue
+        if passage := first_passage(indexed.part(_Window(number, number)), query):
+            # The whole text is meant, so it opens at the top.
+            passage = with_section(passage, indexed.text, indexed.item, starts, number)
+            return replace(passage, anchor="", target="", span=None)
+    return None
 
 
 def has_sentences(
@@ -178,6 +212,7 @@ class _IndexedText:
         self.vector = vector
         self.passages = passages
         self.starts = starts
+        self.heading_numbers: list[int] = starts.headings.nonzero()[0].tolist()
         self.listings = Listings(text, syntax_of(item, text))
 
     def read(self, window: _Window) -> list[str]:
@@ -196,11 +231,16 @@ class _IndexedText:
     def part(self, window: _Window) -> TextPart:
         self.read(window)
         chars = self.starts.chars.item
-        [headings] = self.starts.headings[: window.first + 1].nonzero()
-        section_start = chars(headings.item(-1) if len(headings) else 0)
-        return TextPart(
+        headings = self.heading_numbers
+        above = bisect_right(headings, window.first) - 1
+        section_start = chars(headings[above] if above >= 0 else 0)
+        part = TextPart(
             self.text, self.item, chars(window.first), chars(window.last + 1), section_start, self.listings
         )
+        if not headings or self.listings.syntax is Syntax.MARKDOWN:
+            return part
+        near = headings[max(0, above) : bisect_right(headings, window.last) + 1]
+        return part._replace(headings=[(chars(number), chars(number + 1)) for number in near])
 
     def other_tokens(self, window: _Window, positions: NDArray[np.intp]) -> set[str]:
         """Return the tokens in and around a window that are at no `positions` of the query's stems."""

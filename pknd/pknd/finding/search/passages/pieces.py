@@ -7,6 +7,7 @@ lines around a match.
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -47,6 +48,8 @@ class Piece(NamedTuple):
     opens_block: bool = True
 
 
+Span = tuple[int, int]
+
 MAX_LISTED_LINES = 3
 """Number of lines that a passage shows of a block of code, a list or a table."""
 _CHARS_BEFORE = 200
@@ -78,10 +81,12 @@ _BLOCK_START = re.compile(
 _QUOTE_MARKS = lazy_pattern(r"(?>[ \t]{0,3}> ?)*+")
 
 
-def pieces_around(text: str, begin: int, end: int, syntax: Syntax, section_start: int) -> list[Piece]:
+def pieces_around(
+    text: str, begin: int, end: int, syntax: Syntax, section_start: int, headings: Sequence[Span] = ()
+) -> list[Piece]:
     """Divide `text[begin:end]` and its surroundings. `section_start` is an earlier offset outside code.
 
-    If the first piece opens no block, it may lack the start of its sentence.
+    `headings` are those that no markup shows. If the first piece opens no block, it may lack its start.
     """
     start = _find_region_start(text, begin, section_start)
     fence = _open_fence(text, section_start, start)
@@ -91,7 +96,7 @@ def pieces_around(text: str, begin: int, end: int, syntax: Syntax, section_start
     may_have_code = _CODE_HINT.search(text, end, end + _CHARS_AFTER) is not None
     limit = min(len(text), end + (_CHARS_AFTER if may_have_code else _CHARS_AFTER_WITHOUT_CODE))
     pieces: list[Piece] = []
-    for block in _BlockReader(text, syntax, fence).read(start, end, limit):
+    for block in _BlockReader(text, syntax, fence).read(start, end, limit, headings):
         if block.kind in (Kind.PARAGRAPH, Kind.ITEM):
             spans = split_sentences(text, block.start, block.end)
             pieces += (Piece(*span, block.kind, span[0] == block.start) for span in spans)
@@ -154,14 +159,21 @@ class _BlockReader:
         self._is_in_container = False
         """Whether an indented line belongs to a list or a callout, and so is no code."""
 
-    def read(self, start: int, end: int, limit: int) -> list[Piece]:
+    def read(self, start: int, end: int, limit: int, headings: Sequence[Span]) -> list[Piece]:
         """Read from `start` to `end`, and on towards `limit` as far as a passage could reach."""
-        position = start
+        for heading_start, heading_end in headings:
+            if start <= heading_start < limit:
+                self._read_lines(start, end, heading_start)
+                self._add(heading_start, heading_end, Kind.HEADING)
+                start = heading_end
+        self._read_lines(start, end, limit)
+        return self._blocks
+
+    def _read_lines(self, position: int, end: int, limit: int) -> None:
         while position < limit and not (position > end and self._has_enough(end)):
             if self._fence is None and self._syntax not in (Syntax.CODE, Syntax.CSV):
                 position = self._read_word_lines(position, limit)
             position = self._read_next_line(position, limit)
-        return self._blocks
 
     def _has_enough(self, end: int) -> bool:
         """Tell whether a heading or the first lines of a listing have been read after `end`."""

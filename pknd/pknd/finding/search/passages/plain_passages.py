@@ -26,7 +26,7 @@ from pkn_protocol.search.repetition import all_sentences
 from pkn_protocol.text.titles import without_title_heading
 from pknd.finding.search.passages.layout import Anchor, Layouter
 from pknd.finding.search.passages.listings import Listings
-from pknd.finding.search.passages.pieces import Kind, Piece, pieces_around
+from pknd.finding.search.passages.pieces import Kind, Piece, Span, pieces_around
 from pknd.finding.search.passages.plain_text import CELL_SEPARATOR, PlainPieces, syntax_of
 from pknd.finding.search.passages.sections import link_target
 
@@ -47,6 +47,8 @@ class TextPart(NamedTuple):
     listings: Listings | None = None
     finder: WordFinder | None = None
     """The finder for the item's language, if it knows tokens from the index or from other texts."""
+    headings: Sequence[Span] = ()
+    """The headings in and around the range, if no markup shows them."""
 
 
 def plain_passage(
@@ -65,16 +67,23 @@ def passage_at(text: str, offset: int, item: Item, query: Query) -> Passage | No
     """Make the passage of the sentence at an `offset` after the title, and mark the query's words."""
     title_end = len(text) - len(without_title_heading(text, item.title))
     start = title_end + offset
-    quoter = _Quoter(TextPart(text, item, start, start + PASSAGE_CHARS, title_end), query)
-    number = next(iter(quoter.focus), None)
-    return None if number is None else replace(quoter.quote(Anchor(number, 0, 1)), start=start)
+    passage = first_passage(TextPart(text, item, start, start + PASSAGE_CHARS, title_end), query)
+    return passage and replace(passage, start=start)
+
+
+def first_passage(part: TextPart, query: Query) -> Passage | None:
+    """Make the passage with which a part begins, whether or not it has a word of the query."""
+    quoter = _Quoter(part, query)
+    return quoter.quote(Anchor(quoter.focus[0], 0, 1)) if quoter.focus else None
 
 
 def sentences_around(part: TextPart) -> set[str]:
     """Return the sentences and lines in and near a part, in the form that `matching_sentences` has."""
     syntax = syntax_of(part.item, part.text)
     plain = PlainPieces(part.text, part.item, syntax)
-    pieces = pieces_around(part.text, part.begin, part.end or len(part.text), syntax, part.section_start)
+    pieces = pieces_around(
+        part.text, part.begin, part.end or len(part.text), syntax, part.section_start, part.headings
+    )
     texts = [plain[piece] for piece in pieces]
     return all_sentences(" ".join(texts)).union(*map(all_sentences, texts))
 
@@ -94,13 +103,13 @@ class _Quoter:
     """Maker of one passage."""
 
     def __init__(self, part: TextPart, query: Query, shown_text: str = "") -> None:
-        text, item, begin, end, section_start, listings, finder = part
+        text, item, begin, end, section_start, listings, finder, headings = part
         end = len(text) if end is None else end
         self._text = text
         self._finder = finder or WordFinder(query, item.lang or "")
         self._shown_text = shown_text
         self._listings = listings or Listings(text, syntax_of(item, text))
-        self._pieces = pieces_around(text, begin, end, self._listings.syntax, section_start)
+        self._pieces = pieces_around(text, begin, end, self._listings.syntax, section_start, headings)
         self._plain = PlainPieces(text, item, self._listings.syntax)
         self._matches_by_text: dict[str, list[WordMatch]] = {}
         self._link_text = ""

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from dataclasses import replace
+from itertools import islice
 from urllib.parse import quote
 
 from pkn_protocol.amounts import format_duration
 from pkn_protocol.file_formats import PAGE_BREAK, PAGE_LABEL_BY_SUFFIX, document_format
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import Passage
+from pkn_protocol.text.headings import find_headings
 from pkn_protocol.text.passage_index import PassageStarts
-from pknd.finding.search.passages.plain_text import CELL_SEPARATOR
+from pknd.finding.search.passages.pieces import Span, Syntax
+from pknd.finding.search.passages.plain_text import CELL_SEPARATOR, syntax_of
 from pknd.formats.capture.syntax.headings import plain_title
 from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
@@ -32,6 +36,7 @@ _MAX_HEADING_DISTANCE_CHARS = 200
 The link to such a passage opens the page at that title or heading.
 """
 _MAX_WINDOW_CHARS = 4000
+_MAX_SAVED_PAGE_HEADINGS = 500
 
 
 def link_target(line: str, start: int, end: int, text_before: str | None = None) -> str:
@@ -84,15 +89,16 @@ def with_section(
         explicit_id = HEADING_ID.search(line)
         duplicate_number = starts.headings.item(heading_number) - 1
         section = plain_title(line[: explicit_id.start()] if explicit_id else line)
-        section_anchor = normalise_anchor(
-            explicit_id[1] if explicit_id else f"{section}-{duplicate_number or ''}"
-        )
+        # The browser shows the headings of other formats without anchors.
+        if (section or explicit_id) and syntax_of(item, text) in (Syntax.MARKDOWN, Syntax.OFFICE):
+            section_anchor = normalise_anchor(
+                explicit_id[1] if explicit_id else f"{section}-{duplicate_number or ''}"
+            )
     begin = starts.chars.item(passage_number)
     target = passage.target
     # A browser goes to the first place with the words, which may be the sidebar or the table of contents.
-    if begin - heading_offset < _MAX_HEADING_DISTANCE_CHARS or (
-        section_anchor and text.find(target, 0, heading_offset) >= 0
-    ):
+    anchor_offset = heading_offset if section_anchor else 0
+    if begin - anchor_offset < _MAX_HEADING_DISTANCE_CHARS or text.find(target, 0, anchor_offset) >= 0:
         target = ""
     if section == item.title and heading_offset < _MAX_HEADING_DISTANCE_CHARS:
         section = section_anchor = ""
@@ -111,6 +117,27 @@ def with_section(
         if PAGE_BREAK in text
         else passage
     )
+
+
+def headings_of_saved_page(markdown: str, text: str) -> list[Span]:
+    """Find the headings of a saved web page in its searched `text`, which has no markup."""
+    padded_text = f"\n{text}\n"
+    headings = []
+    position = 0
+    for *_, heading in islice(find_headings(markdown), _MAX_SAVED_PAGE_HEADINGS):
+        words = plain_title(heading)
+        start = padded_text.find(f"\n{words}\n", position)
+        if words and start >= 0:
+            position = start + len(words)
+            headings.append((start, position))
+    return headings
+
+
+def with_heading_above(passage: Passage, text: str, headings: Sequence[Span]) -> Passage:
+    """Label a passage of a text that the index has not divided."""
+    position = passage.span[0] if passage.span else passage.start
+    sections = [text[start:end] for start, end in headings if start <= position]
+    return replace(passage, section=sections[-1]) if sections else passage
 
 
 def with_sent_section(passage: Passage, section: str) -> Passage:

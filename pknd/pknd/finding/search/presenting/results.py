@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from pkn_protocol.control.query import (
@@ -15,11 +16,13 @@ from pkn_protocol.control.query import (
 )
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.paths import TOP
-from pkn_protocol.search.strong_hits import are_strong
+from pkn_protocol.search.newest import good_hits
+from pkn_protocol.search.strong_hits import MAX_STRONG_HITS, are_strong
 from pkn_protocol.search.variants import VariantGroup
 from pkn_protocol.search.weak_hits import with_weak_marks
 from pkn_protocol.values import value_class
 from pknd.finding.search.hit_source import HitSource
+from pknd.finding.search.passages.item_passages import opening_passage
 from pknd.finding.search.presenting.found_comments import present_comments
 from pknd.finding.search.presenting.missing_words import find_missing_words
 from pknd.finding.search.presenting.passage_fields import hit_fields
@@ -67,10 +70,25 @@ class Presenter:
             self._build_hit(db, group, summary, is_strong=is_strong or self.request.hides_private)
             for group, summary, is_strong in zip(groups, summaries, strengths, strict=True)
         )
+        hits = with_weak_marks(hits)
+        if self.state.newest_first:
+            hits = self._quote_newest_further(db, ids, hits)
         corrections = self.state.list_corrections(ids)
         suggestions = self.state.remaining_suggestions(corrections) if final else ()
         has_good_hit = any(self.state.is_good(db, cid) for cid in ids[:_JUDGED_HITS])
-        return DisplayedResults(with_weak_marks(hits), suggestions, corrections, has_good_hit)
+        return DisplayedResults(hits, suggestions, corrections, has_good_hit)
+
+    def _quote_newest_further(
+        self, db: sqlite3.Connection, ids: Sequence[Cid], hits: Sequence[Hit]
+    ) -> tuple[Hit, ...]:
+        """Give further passages to the hits that will come first once they are sorted by date."""
+        newest = {hit.id for hit in good_hits(hits)[:MAX_STRONG_HITS]}
+        return tuple(
+            replace(hit, **hit_fields(self.state.passage_of(db, cid, further=True), is_strong=True))
+            if hit.id in newest
+            else hit
+            for cid, hit in zip(ids, hits, strict=True)
+        )
 
     def _build_hit(
         self, db: sqlite3.Connection, group: VariantGroup, summary: Mapping[str, Any], *, is_strong: bool
@@ -85,12 +103,15 @@ class Presenter:
         place = place_of(db, item_id)
         folder = place.path if place and place.path else TOP
         remarks = present_comments(db, stored, comments, state.query, state.statistics, self.view)
+        passage = state.passage_of(db, cid, further=is_strong)
+        if passage is None and not remarks:
+            passage = opening_passage(db, stored, state.text_of(db, stored), state.query)
         return Hit(
             **summary,
             folder=folder,
             attached_to=parent_note(db, item_id) if place and place.is_attached else None,
             score=rank.score,
-            **hit_fields(state.passage_of(db, cid, further=is_strong), is_strong=is_strong),
+            **hit_fields(passage, is_strong=is_strong),
             explain=rank.explained() if self.request.explain else None,
             signals=dict(rank.shares) if self.request.explain else None,
             confirmed=cid in state.confirmed,

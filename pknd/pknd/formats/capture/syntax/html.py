@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from collections.abc import Iterator
 
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.entities import unescape
@@ -66,6 +67,7 @@ _DATA_ATTRIBUTE = lazy_pattern(
 )
 _MAX_PLAIN_SCRIPT_CHARS = 2000
 """A longer script may hold data in any encoding."""
+_HEADING_TAG = lazy_pattern(r"<(/?)h[1-6][\s/>]", re.IGNORECASE)
 _LINE_ENDS = lazy_pattern(r" ?\n\s*+")
 _SPACES = lazy_pattern(r"[^\S\n]+")
 
@@ -91,6 +93,21 @@ def searchable_text(source: str, media_type: str) -> str:
     if media_type == "text/plain":
         return read_transcript(source, media_type) or with_plain_letters(source)
     return source
+
+
+def searchable_headings(source: str, media_type: str) -> list[int]:
+    """Return the numbers, from 0, of the lines of `searchable_text` with which HTML's headings begin."""
+    if media_type.partition(";")[0].strip() != "text/html":
+        return []
+    title, blocks = _extract_title_and_blocks(source)
+    return [number + bool(title) for number in _find_heading_lines(blocks)]
+
+
+def body_lines(source: str) -> list[tuple[str, bool]]:
+    """List the lines of `body_text`, and tell of each whether it begins a heading."""
+    _, blocks = _extract_title_and_blocks(source)
+    headings = set(_find_heading_lines(blocks))
+    return [(line, number in headings) for number, line in enumerate(_text_of_blocks(blocks).splitlines())]
 
 
 def title_and_text(source: str) -> tuple[str | None, str]:
@@ -181,10 +198,34 @@ def _is_hidden(name: str, attributes: str) -> bool:
 
 
 def _extract_title_and_text(source: str) -> tuple[str, str]:
+    title, blocks = _extract_title_and_blocks(source)
+    return title, _text_of_blocks(blocks)
+
+
+def _extract_title_and_blocks(source: str) -> tuple[str, str]:
+    """Return the title, and the visible HTML with only those tags that end a line."""
     visible_html = without_hidden(source)
     # The title of a drawing is a tooltip, not the document's.
     title = _TITLE.search(visible_html.partition("<svg")[0])
     # Line ends of the source are spaces to a reader.
-    text = _INLINE_TAG.sub("", _TITLE.sub("", visible_html).replace("\n", " "))
-    text = _SPACES.sub(" ", unescape(_TAG.sub("\n", text)))
-    return " ".join(unescape(title[1] or "").split()) if title else "", _LINE_ENDS.sub("\n", text).strip()
+    blocks = _INLINE_TAG.sub("", _TITLE.sub("", visible_html).replace("\n", " "))
+    return " ".join(unescape(title[1] or "").split()) if title else "", blocks
+
+
+def _text_of_blocks(blocks: str) -> str:
+    text = _SPACES.sub(" ", unescape(_TAG.sub("\n", blocks)))
+    return _LINE_ENDS.sub("\n", text).strip()
+
+
+def _find_heading_lines(blocks: str) -> Iterator[int]:
+    line_count = 0
+    offset = 0
+    is_in_heading = False
+    for tag in _TAG.finditer(blocks):
+        if heading_tag := _HEADING_TAG.match(tag[0]):
+            lines = _text_of_blocks(blocks[offset : tag.start()]).splitlines()
+            if is_in_heading and lines:
+                yield line_count
+            line_count += len(lines)
+            offset = tag.end()
+            is_in_heading = not heading_tag[1]

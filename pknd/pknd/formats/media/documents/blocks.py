@@ -69,14 +69,20 @@ def list_marker(level: int, label: str) -> str:
 
 def paragraph_texts(block: Element) -> Iterator[str]:
     """Yield the text of each paragraph. A row of a table counts as one."""
+    return (text for text, _ in paragraphs(block))
+
+
+def paragraphs(block: Element) -> Iterator[tuple[str, bool]]:
+    """Yield each of the `paragraph_texts`, and whether it is a heading."""
     if block.tag in _PARAGRAPH_TAGS:
-        yield _list_markers_to_labels(_inline_text(block)).replace("~~~~", "")
+        yield _list_markers_to_labels(_inline_text(block)).replace("~~~~", ""), block.tag != "p"
     elif block.tag == "tr":
-        yield row_text([" ".join(" ".join(paragraph_texts(table_cell)).split()) for table_cell in block])
+        cells = [" ".join(" ".join(paragraph_texts(table_cell)).split()) for table_cell in block]
+        yield row_text(cells), False
     else:
-        yield block.text or ""
+        yield block.text or "", False
         for child in block:
-            yield from paragraph_texts(child)
+            yield from paragraphs(child)
 
 
 def row_text(cells: list[str]) -> str:

@@ -12,7 +12,14 @@ from collections.abc import Callable, Sequence
 from importlib import import_module
 from typing import TYPE_CHECKING, BinaryIO
 
-from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, PAGE_BREAK, UNREAD_SUFFIXES, FileFormat, suffix_of
+from pkn_protocol.file_formats import (
+    DOCUMENT_BY_SUFFIX,
+    PAGE_BREAK,
+    SECTIONED_SUFFIXES,
+    UNREAD_SUFFIXES,
+    FileFormat,
+    suffix_of,
+)
 from pknd.base.libraries.catalogue import find_culprit
 from pknd.formats.hidden_content import Aside, HiddenContent, in_order
 from pknd.formats.media.facts import Facts
@@ -80,6 +87,8 @@ class Extraction:
         self.page_count: int | None = None
         self.problem: ExtractionProblem | None = None
         self.lines: list[str] = []
+        self.heading_lines: list[int] = []
+        self._next_line = 0
         self.hidden: set[HiddenContent] = set()
         """Kinds of content that the document contains but does not display, such as hidden rows."""
         self.asides: set[Aside] = set()
@@ -124,10 +133,20 @@ class Extraction:
         self._pending_page_breaks += self._has_begun_first_page
         self._has_begun_first_page = True
 
-    def add_text(self, text: str, *, checks_deadline: bool = True) -> None:
-        """Add a paragraph to the text. Raise `UnreadableDocument` at the size or time limit."""
+    def end_section(self) -> None:
+        """Note that what follows, such as footnotes, does not belong to the last heading."""
+        if self.heading_lines:
+            self.heading_lines.append(self._next_line - 1)
+
+    def add_text(self, text: str, *, checks_deadline: bool = True, heading_lines: Sequence[int] = ()) -> None:
+        """Add a paragraph to the text. Raise `UnreadableDocument` at the size or time limit.
+
+        `heading_lines` has the numbers, from 0, of those of its lines that are headings.
+        """
         if text := _INVISIBLE_CHARS.sub("", text[: MAX_TEXT_CHARS + 1]).strip():
             self.lines.append(PAGE_BREAK * self._pending_page_breaks + "\n".join(text.splitlines()))
+            self.heading_lines += [self._next_line + number for number in heading_lines]
+            self._next_line += self.lines[-1].count("\n") + 2
             self._char_count += len(text) + 2 + self._pending_page_breaks
             self._pending_page_breaks = 0
         if self._char_count > MAX_TEXT_CHARS:
@@ -141,7 +160,7 @@ class Extraction:
         `page_starts` are the indexes of the children at which a page begins.
         """
         # Formats without blocks, such as PDF, need no lxml.
-        from pknd.formats.media.documents.blocks import paragraph_texts
+        from pknd.formats.media.documents.blocks import paragraphs
 
         if self.layout is not None:
             self.layout.append(block)
@@ -149,8 +168,8 @@ class Extraction:
         for index, part in enumerate(block if page_starts else [block]):
             for _ in range(pages_by_index[index]):
                 self.begin_page()
-            for text in paragraph_texts(part):
-                self.add_text(text, checks_deadline=False)
+            for text, is_heading in paragraphs(part):
+                self.add_text(text, checks_deadline=False, heading_lines=[0] if is_heading else ())
 
     @property
     def is_timed_out(self) -> bool:
@@ -205,10 +224,12 @@ def document_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
     text = "\n\n".join(extraction.lines)[:MAX_TEXT_CHARS]
     problem = extraction.problem or (None if text else ExtractionProblem.EMPTY)
     hidden = in_order(extraction.hidden)
+    has_sections = file_format.suffixes[0] in SECTIONED_SUFFIXES
     return Facts(
         extraction.title,
         pages=extraction.page_count,
         text=text,
+        heading_lines=tuple(extraction.heading_lines) if has_sections else (),
         dated=extraction.date_ms,
         problem=problem,
         hidden=hidden,

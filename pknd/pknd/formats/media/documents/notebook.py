@@ -6,6 +6,7 @@ import json
 import re
 from typing import BinaryIO
 
+from pkn_protocol.text.headings import find_headings
 from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.notes.notebooks import Json, cell_source, shown_cells
 from pknd.formats.capture.syntax.headings import title_heading
@@ -29,9 +30,14 @@ def read_notebook(file: BinaryIO, extraction: Extraction) -> None:
         source = _clean_text(cell["source"])
         if number < _TITLE_SEARCH_CELL_COUNT and cell["cell_type"] == "markdown":
             extraction.offer_title(title_heading(source))
-        extraction.add_text(source)
+        is_markdown = cell["cell_type"] == "markdown"
+        extraction.add_text(source, heading_lines=_heading_lines(source.strip()) if is_markdown else ())
         for output in cell["outputs"]:
             extraction.add_text(output_text(output))
+
+
+def _heading_lines(markdown: str) -> list[int]:
+    return [markdown.count("\n", 0, start) for start, *_ in find_headings(markdown)]
 
 
 def output_text(output: Json) -> str:

@@ -106,6 +106,7 @@ def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
         if any(map(str.isalpha, text))
     ]
     if converter.footnotes or texts:
+        extraction.end_section()
         for block in (
             make_element("hr"),
             *converter.footnotes,

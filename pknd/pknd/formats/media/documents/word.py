@@ -77,6 +77,7 @@ def read_docx(file: BinaryIO, extraction: Extraction) -> None:
         extraction.layout.append(make_element("p", text=SIMPLE_LAYOUT_NOTICE) if layout is None else layout)
     for part, tree in trees.items() if layout is None else ():
         extraction.add_block(BlockConverter(package, part, extraction, _mark_heading).convert(tree))
+        extraction.end_section()
     seen_texts: set[str] = set()
     comment_parts = related_parts(package, main_part, "comments").values()
     for part in auxiliary_parts(package, main_part, normaliser.hidden_ids[main_part], *_AUXILIARY_PART_KINDS):

@@ -1,0 +1,72 @@
+"""A search's passage that lies beyond what the view of a long text or a large sheet shows."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from typing import NamedTuple
+
+from aiohttp import web
+
+from pkn_protocol.control.items import ItemDetail, TextState
+from pkn_protocol.control.query import Mark, SpanOptions, SpanText
+from pkn_protocol.control.summaries import ItemSummary
+from pknd.faces.web.face import FACE
+from pknd.formats.capture.syntax.html import body_text
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
+
+_ALWAYS_SHOWN_CHARS = MAX_SHOWN_TEXT_BYTES // 4
+_ALWAYS_SHOWN_SHEET_CHARS = 4000
+"""The length of a thousand very short rows."""
+_SHEET_TYPE_ENDINGS = ("text/csv", ".sheet", ".spreadsheet")
+_STEP_BACK_CHARS = 20_000
+_SPAN = re.compile(r"([0-9]{1,9})-([0-9]{1,9})")
+
+
+class LatePassage(NamedTuple):
+    """The text around a passage, and the queries of the addresses of the parts before and after it."""
+
+    part: SpanText
+    earlier: str
+    later: str
+
+
+def span_query(item: ItemSummary, span: Mark | None) -> str:
+    """Return the query for a passage's address, which is empty if the view is sure to show the passage."""
+    shown_chars = _ALWAYS_SHOWN_SHEET_CHARS if _is_sheet(item.media_type) else _ALWAYS_SHOWN_CHARS
+    return _query(span.start, span.end) if span and span.end > shown_chars else ""
+
+
+async def load_late_passage(request: web.Request, item: ItemDetail, html: str | None) -> LatePassage | None:
+    """Read the part that the address names, unless the view's text, or its `html`, has it."""
+    match = _SPAN.fullmatch(request.query.get("span", ""))
+    if match is None:
+        return None
+    start, end = map(int, match.groups())
+    is_cut = item.document_cut or item.text_state is TextState.CUT
+    is_beyond_text = is_cut and end > len(item.document_text or item.text or "")
+    is_step = start == end
+    if not (is_step or is_beyond_text or _is_sheet(item.media_type)):
+        return None
+    part = await request.app[FACE].finding.queries.read_span(item.id, SpanOptions(start, end))
+    length = len(part.text) + len(part.after)
+    is_shown = not (is_step or is_beyond_text) and await asyncio.to_thread(_has_row, html, part.text)
+    if is_shown or not length:
+        return None
+    earlier = max(0, start - _STEP_BACK_CHARS)
+    later = start + length
+    return LatePassage(
+        part, _query(earlier, earlier) if start else "", _query(later, later) if part.more else ""
+    )
+
+
+def _query(start: int, end: int) -> str:
+    return f"?span={start}-{end}"
+
+
+def _is_sheet(media_type: str | None) -> bool:
+    return (media_type or "").endswith(_SHEET_TYPE_ENDINGS)
+
+
+def _has_row(html: str | None, row: str) -> bool:
+    return html is None or re.sub(r"\W+", "", row) in re.sub(r"\W+", "", body_text(str(html)))
