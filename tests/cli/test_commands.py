@@ -234,6 +234,12 @@ def test_the_last_result_counts(run: Run, ask: Ask, daemon: FakeDaemon) -> None:
     assert ask("query", "drag") == _result(HIT)["result"]
 
 
+@pytest.mark.parametrize("narrowing", ["--tag=boats", "tag:boats"])
+def test_an_empty_result_points_at_its_filters(narrowing: str, run: Run, daemon: FakeDaemon) -> None:
+    daemon.stream("POST", "/v1/query", _result())
+    assert "your filters" in run("query", "drag", narrowing).stderr
+
+
 def test_no_hit_is_no_error(run: Run, daemon: FakeDaemon) -> None:
     daemon.stream("POST", "/v1/query", _result())
     result = run("query", "drag")

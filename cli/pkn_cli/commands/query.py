@@ -150,7 +150,10 @@ def query(
         result = app.read_result(QueryResult, _wait_for_final_result(app, request))
     has_nobody_to_ask = scope is Scope.HORIZON and team is None and not result.peers_asked
     trust_advice = _fetch_advice_on_strangers(app) if has_nobody_to_ask and result.peers_known else ""
-    report = report_lines(result, app.home, local=local, timeout=timeout, trust_advice=trust_advice)
+    is_filtered = filters != Filters() or bool(typed_query.conditions)
+    report = report_lines(
+        result, app.home, local=local, timeout=timeout, trust_advice=trust_advice, is_filtered=is_filtered
+    )
     report += describe_beginning(search) if search else offer_looking(result)
     _print_result(app, result, report, fits_screen=not _is_given("limit"))
     if not result.hits and team is None:

@@ -19,16 +19,18 @@ _MAX_OTHER_AUDIENCES = 3
 
 
 def report_lines(
-    result: QueryResult, home: Path, *, local: bool, timeout: float, trust_advice: str
+    result: QueryResult, home: Path, *, local: bool, timeout: float, trust_advice: str, is_filtered: bool
 ) -> list[str]:
     """Return all warnings about a result, and the advice.
 
     A terminal gets only the most useful advice, and none after a good result.
     """
+    filter_warning = "your filters may have left out what you seek" if is_filtered and not result.hits else ""
     if is_piped():
         lines = [
             _describe_gaps(result, timeout),
             *_piped_outcome(result, local=local),
+            filter_warning,
             *_piped_advice_to_ask(result),
             trust_advice,
             result.meaning_problem or _advise_meaning(result),
@@ -36,6 +38,7 @@ def report_lines(
     else:
         lines = [
             _describe_outcome(result),
+            filter_warning,
             _describe_corrections(result),
             _choose_hint(result),
             result.meaning_problem,
