@@ -100,6 +100,14 @@ def test_links_by_strangers_are_a_count(run: Run, daemon: FakeDaemon) -> None:
     assert "linked by  near  Near\n           3 more: --all\n" in _shown(run)
 
 
+def test_an_edited_note_that_links_here_is_not_also_listed_as_similar(run: Run, daemon: FakeDaemon) -> None:
+    link = Reference("bafyreifirst", "Glazes", author=ADA)
+    related = (replace(link, id="bafyreisecond"), Reference("bafyreiother", "Kilns", author=ADA))
+    daemon.on("GET", "/v1/items/x", replace(DETAIL, backlinks=(link,), related=related))
+    shown = _shown(run)
+    assert shown.count("Glazes") == shown.count("Kilns") == 1
+
+
 def test_what_people_made_of_it_stands_below(run: Run, daemon: FakeDaemon) -> None:
     detail = replace(
         DETAIL,

@@ -274,11 +274,12 @@ def _related_fields(item: ItemDetail, *, show_all: bool, all_links: bool) -> Ite
     links = [link for link in item.backlinks if link.id not in listed_ids]
     link_rows = [_format_reference(link) for link in links if all_links or not link.stranger]
     yield from _build_multiline_field("linked by", link_rows, all_links, total=len(links))
-    listed_ids |= {link.id for link in links}
+    # A similar item has the id of its current version, which differs from a link's id after an edit.
+    listed = {(link.title, link.author) for link in links}
+    listed |= {(cutting.title, cutting.author) for cutting in item.cuttings}
+    similar = [related for related in item.related if (related.title, related.author) not in listed]
     yield from _build_multiline_field(
-        wording("similar"),
-        [_format_reference(related) for related in item.related if related.id not in listed_ids],
-        show_all,
+        wording("similar"), [_format_reference(related) for related in similar], show_all
     )
 
 
