@@ -15,10 +15,11 @@ from pkn_protocol.control.folders import FollowedFolder
 from pkn_protocol.control.people import Announcement, Peers, PeerState, Trust
 from pkn_protocol.control.query import QueryResult, Suggestion, describe_exclusions
 from pkn_protocol.control.reach import Reachability
+from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.control.work import FileNote
 from tests.cli.conftest import Run, Terminal
 from tests.cli.daemon import FakeDaemon
-from tests.cli.shapes import DETAIL, HIT, ITEM, NOW, PEER, STATUS
+from tests.cli.shapes import ADA, BEA, DETAIL, HIT, ITEM, NOW, PEER, STATUS
 
 Screen = Callable[..., list[str]]
 TWO_DAYS_AGO = NOW - 2 * 86_400_000
@@ -82,6 +83,12 @@ def test_show_has_ids_only_on_request(daemon: FakeDaemon, screen: Screen, run: R
     ]
     assert ["item", ITEM] in map(cells, screen("show", "x", "--ids"))
     assert "\nh2kq7xmv3a · Carla · distance 1 · 2 d ago · trusted\nitem " in run("show", "x").stdout
+
+
+def test_named_readers_are_joined_as_in_a_sentence(daemon: FakeDaemon, screen: Screen) -> None:
+    readers = (Contributor(ADA, "Ada", False, own=True), Contributor(BEA, "Bea", True))
+    daemon.on("GET", "/v1/items/x", replace(NOTE, audience="you, “Bea”", named_readers=readers))
+    assert "shared with you and “Bea”" in " ".join(screen("show", "x"))
 
 
 def test_show_keeps_its_warnings(daemon: FakeDaemon, screen: Screen) -> None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from pkn_cli.output.piped import released_audience, released_distance, released_membership, wording
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_piped
+from pkn_protocol.amounts import join_with_and
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
 from pkn_protocol.control.summaries import ItemSummary
@@ -169,5 +170,8 @@ def audience_label(item: ItemSummary | ItemDetail) -> str | None:
 
 def readers_label(item: ItemSummary | ItemDetail) -> str:
     """Say who can read an item, as in `public`, `shared with Bea` or `shared with team aero`."""
+    if item.named_readers:
+        names = [str(name_author(reader)) for reader in item.named_readers]
+        return f"shared with {sanitized(join_with_and(names))}"
     readers = f"team {item.audience}" if item.in_circle else item.audience
     return _READERS_LABELS.get(item.audience, f"shared with {sanitized(readers)}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
+from pkn_protocol.amounts import join_with_and
 from pkn_protocol.control.audiences import NAME_SEPARATOR
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -93,7 +94,11 @@ def check_widening(
 def describe_audience(view: PeopleView, audience: str) -> str:
     """Describe an audience for use in a message, such as "trusted people" or a circle's name."""
     phrases = {PRIVATE: "you alone", TRUSTED: "trusted people", PUBLIC: "everybody"}
-    return phrases.get(audience) or audience_label(view, audience)
+    return (
+        phrases.get(audience)
+        or join_with_and(_names_in_set(view, audience))
+        or audience_label(view, audience)
+    )
 
 
 def choose_audience(requested: str | None, in_text: str | None, default: str) -> str:
@@ -329,12 +334,15 @@ def audience_label(view: PeopleView, audience: str) -> str:
     return f"{_OWNER_LABEL_PLACEHOLDER}/{name}"
 
 
-def _set_label(view: PeopleView, audience: str) -> str:
-    label = ", ".join(
+def _names_in_set(view: PeopleView, audience: str) -> list[str]:
+    return [
         "you" if reader.own else str(PersonName(reader.author_name, reader.author_claimed))
         for reader in view.named_readers(audience)
-    )
-    label = label or SET_PREFIX.strip()
+    ]
+
+
+def _set_label(view: PeopleView, audience: str) -> str:
+    label = ", ".join(_names_in_set(view, audience)) or SET_PREFIX.strip()
     # Front ends hand the label back, and a friend could give a team that very name.
     while _is_single_name(view, label):
         label += ","
