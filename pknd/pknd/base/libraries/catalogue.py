@@ -96,6 +96,8 @@ LIBRARIES = {
         Library("ctranslate2", "ctranslate2", "speech is not recognised", is_optional=True),
     )
 }
+COMPILED_PARSERS = [LIBRARIES[package].module for package in ("pypdfium2", "lxml", "PIL", "nh3", "chardet")]
+"""The modules whose import can crash the process that reads files."""
 
 
 def find_culprit(error: BaseException) -> Library | None:

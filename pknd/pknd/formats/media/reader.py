@@ -13,7 +13,7 @@ from pkn_protocol.file_formats import PDF, FileFormat
 from pknd.base import log
 from pknd.base.descriptors import OutOfDescriptors
 from pknd.base.failures import known_cause
-from pknd.base.libraries.catalogue import LIBRARIES, LIBRARY_BROKEN, Library
+from pknd.base.libraries.catalogue import COMPILED_PARSERS, LIBRARIES, LIBRARY_BROKEN, Library
 from pknd.base.libraries.probe import find_failure
 from pknd.base.libraries.registry import LibraryError, known_failures
 from pknd.base.worker import Pipes, ProcessCrashed, ProcessKilled, Worker, WorkerFailed
@@ -45,8 +45,6 @@ The process may still be starting, or may have switched off its own timer.
 _MAX_LOGGED_FAILURES = 5
 """Limit on the log lines for one file."""
 _MAX_TRIES = 2
-_COMPILED_MODULES = [LIBRARIES[package].module for package in ("pypdfium2", "lxml", "PIL", "nh3", "chardet")]
-"""The libraries whose import can crash the process."""
 _MAX_PAGES = 100_000
 _MEDIA_TYPE_PREFIXES = ("image/", "audio/", "video/")
 _EXTRA_READABLE_MEDIA_TYPES = frozenset({PDF, "application/ogg"})
@@ -188,7 +186,7 @@ class MediaReader:
             if self._raises_if_worker_killed:
                 raise error
             return True
-        if isinstance(error, ProcessCrashed) and not exchange.has_read and find_failure(*_COMPILED_MODULES):
+        if isinstance(error, ProcessCrashed) and not exchange.has_read and find_failure(*COMPILED_PARSERS):
             self._restart_without_broken_libraries()
             return True
         return False
