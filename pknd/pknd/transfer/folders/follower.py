@@ -641,6 +641,17 @@ class FolderFollower:
                     "it is empty now, and its published version stays as it was"
                 )
 
+    async def take_unasked_warnings(self) -> dict[str, str]:
+        """Return and forget the unseen warnings in one transaction, since a scan may be adding others."""
+
+        def take(db: sqlite3.Connection) -> dict[str, str]:
+            warnings: dict[str, str] = self.unasked_warnings.get(db) or {}
+            self.unasked_warnings.remove(db)
+            return warnings
+
+        store = self._env.store
+        return await store.write(take) if await store.read(self.unasked_warnings.get) else {}
+
     async def _store_unasked_warnings(self, summary: ImportSummary) -> None:
         new = {file.path: file.note for file in summary.notes if NoticeCode.SHARED_UNASKED.matches(file.note)}
 

@@ -394,15 +394,13 @@ class FollowedFolderService:
             gone_items = {file.path: parse_cid(file.id) for file in gone}
             return sent_copy_notes(db, people, changed_items | gone_items)
 
-        unasked = await self._env.store.read(follower.unasked_warnings.get) or {}
+        unasked = await follower.take_unasked_warnings()
         paths_and_notes = (
             *follower.picture_warnings.items(),
             *(dict(follower.file_notes) | unasked | follower.unreported_notes).items(),
         )
         notes = [FileNote(path, note) for path, note in paths_and_notes]
         follower.unreported_picture_paths.clear()
-        if unasked:
-            await self._env.store.write(follower.unasked_warnings.remove)
         await self._mark_notes_reported(follower)
         notes = [*await self._env.store.read(name_sent_copies), *notes]
         file_count, summary = await self._env.store.read(read)
