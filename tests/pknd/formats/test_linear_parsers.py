@@ -321,6 +321,7 @@ def test_unclosed_strings_and_runs_of_signs_do_not_stall(name, beginning, piece,
 
 
 @pytest.mark.long
+@pytest.mark.timed
 @pytest.mark.parametrize(
     ("parse", "signs"),
     [
