@@ -74,7 +74,7 @@ def test_notes_are_published_and_found_without_any_of_them(tmp_path):
         found = cures(anna)
         assert found.keys() == {library.distribution for library in LIBRARIES.values()}
         assert all(re.search(f'--force-reinstall "{name}[<>="]', cure) for name, cure in found.items())
-        assert anna.pkn("status")["errors"] == 0
+        assert anna.pkn("status")["errors"] == 0, re.findall("level=error.*", anna.log_path.read_text())
         anna.stop()
         assert anna.start().titles("clay", "--local") == ["Wheel"]
 

@@ -8,7 +8,9 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
+from importlib import import_module
 from importlib.metadata import requires
+from types import ModuleType
 
 from pkn_protocol.control.status import LogLevel
 from pkn_system import system
@@ -65,12 +67,29 @@ def known_failures() -> list[LibraryError]:
 
 def explain_import_error(error: BaseException) -> DomainError | None:
     """Record and explain an error that comes from loading a library. Return None for any other error."""
+    if find_culprit(error) is None:
+        error = _find_import_failure(error) or error
     library = find_culprit(error)
     if library is None:
         return None
     if are_exhausted():
         return OutOfDescriptors()
     return record_failure(library, describe_error(error))
+
+
+def _find_import_failure(error: BaseException) -> Exception | None:
+    """If an error is about a name that a module lacks, return the error of importing that module, if any.
+
+    When two threads import a module that fails, only the first gets its error. Python hands the
+    unfinished module to the second.
+    """
+    match error:
+        case AttributeError(obj=ModuleType(__name__=module)) | ImportError(name=str(module), path=str()):
+            try:
+                import_module(module)
+            except Exception as failure:
+                return failure
+    return None
 
 
 @contextmanager
