@@ -141,6 +141,10 @@ def test_hosts_meet_over_a_direct_cable_beside_an_idle_bridge(tmp_path: Path) ->
             wait_for("Anna and Bruno to meet", lambda: anna.online() == bruno.online() == 1)
 
 
+def instances(node: Node, event: str) -> set[str]:
+    return {re.findall(r"instance=(\S+)", line)[0] for line in node.events(event)}
+
+
 def test_a_hidden_host_finds_a_friend_and_no_stranger_finds_it(tmp_path: Path) -> None:
     with local_network() as lan:
         home, cafe = lan.bridge(), lan.bridge()
@@ -158,7 +162,8 @@ def test_a_hidden_host_finds_a_friend_and_no_stranger_finds_it(tmp_path: Path) -
             anna.publish("# Swifts")
             wait_for("her note", lambda: bruno.titles("swifts", "--local") == ["Swifts"])
             wait_for("Sam to find Bruno", lambda: bool(sam.events("peer.found") and sam.online()))
-            assert len(set(re.findall(r"instance\W+(\w+)", str(sam.events("peer.found"))))) == 1
+            # Bruno takes a new name at each change of his addresses.
+            assert instances(sam, "peer.found") <= instances(bruno, "mdns.starting")
             assert [peer["author"] for peer in sam.pkn("peers")["peers"]] == [bruno.id]
 
 

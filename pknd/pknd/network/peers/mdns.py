@@ -212,6 +212,7 @@ class LocalDiscovery:
         """Announce this daemon and look for others. On a network without multicast, only log the failure."""
         self._instance_name = self._random_bytes(_INSTANCE_NAME_BYTES).hex()
         self._own_names.append(f"{self._instance_name}.{SERVICE_TYPE}")
+        log.event("mdns.starting", LogLevel.DEBUG, instance=self._instance_name, announces=announces)
         self._port, self._subnets = port, own_subnets()
         self._state = Announcement.WAITING if announces else Announcement.OFF
         self._started_at = asyncio.get_running_loop().time()
