@@ -8,7 +8,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, Page, Route, expect
+from playwright.sync_api import Browser, Error, Page, Route, expect
 
 import pkn_client
 from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest
@@ -39,6 +39,16 @@ def write(anna: InsideNode, text: str) -> str:
 def open_page(page: Page, title: str) -> None:
     page.locator("#places").get_by_role("link", name=title, exact=True).click()
     expect(page.locator("h1")).to_have_text(title)
+
+
+def press_back(page: Page) -> None:
+    """Go back without waiting for a load, which a page that the browser has kept never has."""
+    try:
+        page.evaluate("() => history.back()")
+    except Error as error:
+        # The answer may go with its document.
+        if "context was destroyed" not in error.message:
+            raise
 
 
 def test_a_click_keeps_the_document_and_the_habits(chromium: Browser, anna: InsideNode) -> None:
@@ -157,7 +167,7 @@ def test_unsent_words_wait_while_another_page_is_read(whole_chromium: Browser, a
     expect(page.get_by_label("Your reply")).to_be_visible()
     page.get_by_label("Your comment").fill("Unsent words")
     open_page(page, "Wing")
-    page.evaluate("() => history.back()")
+    press_back(page)
     expect(page.get_by_role("heading", name="Wax")).to_be_visible()
     expect(page.get_by_label("Your comment")).to_have_value("Unsent words")
     expect(page.get_by_label("Your reply")).to_have_value("Three times")
@@ -174,7 +184,7 @@ def test_back_shows_no_erased_page(whole_chromium: Browser, anna: InsideNode) ->
         expect(page.locator("h1")).not_to_have_text(title)
         anna.pkn("retract", item, "--erase", "--yes")
         settle()
-        page.evaluate("() => history.back()")
+        press_back(page)
         expect(page).to_have_url(re.compile(item))
         expect(page.locator("main")).to_contain_text(re.compile("erased|deleted", re.IGNORECASE))
         assert "zebra" not in page.content() and title not in page.content()
