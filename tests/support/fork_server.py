@@ -44,6 +44,7 @@ def _load(module: str, templates: Path) -> None:
         for name in _LOADED_LATE:
             import_module(name)
         _beside("compiled_templates")["install"](templates)
+        _beside("copied_schema")["install"](templates)
         if os.environ.get("PKN_JITTER") == "1" and "releases" not in Path(sys.prefix).parts:
             _beside("jitter")["install"]()
     elif module == "pkn_cli":

@@ -1,0 +1,29 @@
+"""A forked daemon copies the schema of a new home, since migrating takes half of its start.
+
+A release's interpreter runs this file too.
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+from pknd.storage.store.engine import database
+
+
+def install(folder: Path) -> None:
+    migrate = getattr(database, "migrate", None)
+    if migrate is None:  # The first releases have few migrations.
+        return
+    template = folder / f"schema-{os.urandom(8).hex()}.db"
+    database.open_database(template).close()
+
+    def copy_and_migrate(connection, *arguments):
+        if not connection.execute("SELECT 1 FROM sqlite_master LIMIT 1").fetchall():
+            with closing(sqlite3.connect(f"{template.as_uri()}?immutable=1", uri=True)) as source:
+                source.backup(connection)
+        migrate(connection, *arguments)
+
+    setattr(database, "migrate", copy_and_migrate)  # noqa: B010
