@@ -31,7 +31,6 @@ def _parse_time(context: click.Context, parameter: click.Parameter, text: str | 
 
     from pkn_protocol.control.moments import moment_of
 
-    context.meta[f"typed_{parameter.name}"] = text.strip()
     try:
         return moment_of(text, datetime.now())  # noqa: TID251
     except ValueError as error:
@@ -93,11 +92,6 @@ def ready() -> _Decorator:
 
 def since(help_text: str) -> _Decorator:
     return combined(click.option("--since", callback=_parse_time, metavar="WHEN", help=help_text))
-
-
-def typed_since() -> str:
-    """Return the value of --since as it was typed, or an empty text."""
-    return str(click.get_current_context().meta.get("typed_since", ""))
 
 
 def audience(help_text: str) -> _Decorator:

@@ -191,7 +191,7 @@ def export_feed(app: App, file: str, base: str, **selection: Any) -> None:
     """
     path = output_path_for_daemon(file)
     base = f"{base.rstrip('/')}/" if base else ""
-    request = ExportFeedRequest(path, parse_feed_choice(**selection), base, options.typed_since())
+    request = ExportFeedRequest(path, parse_feed_choice(**selection), base)
     reply = run_with_progress(app, EXPORT_FEED, request, "exporting")
     summary = app.read_result(ExportedFeed, reply)
     media = (

@@ -240,14 +240,11 @@ class ExportFeedRequest:
 
     Pictures and recordings go into a folder beside the file. In the feed, the address of that folder begins
     with `base`. If `base` is empty, feed readers look for the folder beside the feed.
-
-    `typed_since` is the wording of `choice.since`, such as `7d`. It becomes part of the id of the feed.
     """
 
     path: str
     choice: FeedChoice = FeedChoice()
     base: str = ""
-    typed_since: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,6 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.feeds import ExportFeedRequest, FeedChoice
 from pkn_protocol.control.items import PublishRequest
-from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import WatchRequest
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.records.ids import did_key
@@ -156,10 +155,8 @@ async def test_feeds_differ_by_their_filters_and_show_no_names(anna, tmp_path):
     await anna.daemon.social.circles.create("secretteam", CircleRequest())
     await anna.daemon.finding.news.save_search("kiln, secretteam", WatchRequest("kiln", circle="secretteam"))
 
-    async def export_id(query, typed_since="", **choice):
-        request = ExportFeedRequest(
-            str(tmp_path / "feed.xml"), FeedChoice(query=query, **choice), "", typed_since
-        )
+    async def export_id(query):
+        request = ExportFeedRequest(str(tmp_path / "feed.xml"), FeedChoice(query=query))
         async for _ in anna.daemon.transfer.own_feeds.export(request):
             pass
         text = (tmp_path / "feed.xml").read_text()
@@ -172,9 +169,6 @@ async def test_feeds_differ_by_their_filters_and_show_no_names(anna, tmp_path):
     ids = [await export_id(query) for query in queries]
     assert len(set(ids)) == len(ids)
     assert await export_id(queries[-1]) == ids[-1]
-    weekly = await export_id(None, "7d", since=1)
-    assert await export_id(None, "7d", since=2) == weekly
-    assert len({weekly, await export_id(None), await export_id(None, kind=Kind.NOTE)}) == 3
     feeds = anna.daemon.transfer.own_feeds
     served = await feeds.serve(FeedChoice(query=queries[0]))
     await anna.daemon.finding.news.remove_search(queries[0])

@@ -26,9 +26,6 @@ class FeedLabel(NamedTuple):
     query: str = ""
     hidden: str = ""
     """The whole query, if `query` lacks a part of it."""
-    kind: str | None = None
-    since: str = ""
-    """The time as it was typed, since `7d` is another moment at each export."""
 
     @property
     def title(self) -> str:
@@ -37,7 +34,6 @@ class FeedLabel(NamedTuple):
     def parameters(self, secret: bytes) -> str:
         """Encode the label for the feed's id. Without the `secret`, readers cannot test a guessed name."""
         parameters = {"tag": self.tags, "author": self.author or (), "q": self.query or ()}
-        parameters |= {"kind": self.kind or (), "since": self.since or ()}
         if self.hidden:
             digest = hmac.digest(secret, self.hidden.encode(errors="replace"), "sha256")
             parameters["filter"] = digest.hex()[:_DIGEST_CHARS]

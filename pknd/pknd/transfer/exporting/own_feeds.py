@@ -77,8 +77,6 @@ class FeedExport:
             return request.base + quote(f"{folder.name}/{name}")
 
         selection = await self._writer.select_items(request.choice)
-        label = selection.label._replace(kind=request.choice.kind, since=request.typed_since)
-        selection = replace(selection, label=label)
         url = request.base + quote(path.name, errors="surrogateescape") if request.base else None
         text, entry_count = await self._writer.write(selection, content_url, url=url)
         missing = []
