@@ -108,6 +108,9 @@ def tail_rows(hit: Hit, max_passage_rows: int | None = None) -> list[str]:
         if hit.signals:
             shares = ", ".join(f"{sanitized(name)} {value:+.3g}" for name, value in hit.signals.items())
             rows += _dim_rows(f"signals of text: {shares}")
+        if hit.moves:
+            moves = ", ".join(f"{sanitized(name)} {places:+}" for name, places in hit.moves.items())
+            rows += _dim_rows(f"places gained: {moves}")
     return _indented(rows)
 
 

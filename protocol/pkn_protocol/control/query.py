@@ -192,6 +192,8 @@ class Hit(ItemSummary):
     """Whether the hit lacks a word or is scattered, and scores far below the best. Screens fold it away."""
     signals: Mapping[str, float] | None = None
     """With `explain`, the amount that each ranking signal has added. Their sum is the factor `text`."""
+    moves: Mapping[str, int] | None = None
+    """With `explain`, the places by which signals have moved the hit up without changing its score."""
     scattered: bool | None = False
     """Whether the text is long, and no part of it has all the words. None if its summary cannot tell."""
     span: Mark | None = None

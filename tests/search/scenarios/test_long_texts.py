@@ -3,8 +3,9 @@
 import pytest
 
 from pkn_protocol.control.discovering import WhoRequest
+from pkn_protocol.control.news import NEWS
 from tests.support.chain import link, publish, run, without_leads
-from tests.support.harness import running
+from tests.support.harness import running, wait_for
 from tests.support.inside_node import InsideNode, settle
 from tests.support.keep_looking import keep_looking, news, wake
 from tests.support.long_texts import book, filler, import_files, jottings, paragraphs
@@ -109,6 +110,75 @@ def test_a_long_summary_is_listed_below_texts_with_most_words_together(three, ga
     assert ("Handbook", None) in [(hit["title"], hit["scattered"]) for hit in anna.query(PUMP)]
 
 
+@pytest.mark.parametrize("meaning", [False, pytest.param(True, marks=pytest.mark.needs("model"))])
+def test_a_summary_passes_a_text_only_by_words_that_it_shows_together(three, meaning, monkeypatch):
+    anna, carla, bea = three
+    import_files(anna, {**jottings(*MENTIONS, each=3), "journeys.md": f"{JOURNEYS} {filler(12)}"})
+    word_list = [f"{word} " * 8 for word in REFUND.split()]
+    publish(bea, book("Refund offers", *word_list, gap=2))
+    publish(bea, book("Train ticket rules", *word_list, gap=2))
+    settle(10)
+    bea.stop()
+    carla.stop()
+    if meaning:
+        monkeypatch.setattr("pknd.finding.search.meaning.model._ANSWER_TIMEOUT_SECONDS", 60)
+        anna.pkn("config", "set", "meaning", "english")
+        wait_for("the model", lambda: anna.pkn("status")["meaning"]["ready"])
+    settle()
+    for words in (REFUND, "Is there a refund for a train ticket?"):
+        assert anna.titles(words)[:3] == ["Train ticket rules", "Journeys", "Refund offers"]
+
+
+def test_one_word_lists_a_long_summary_right_below_the_notes(three):
+    anna, carla, bea = three
+    import_files(anna, jottings(*MENTIONS, each=2))
+    publish(bea, HANDBOOK)
+    settle(10)
+    bea.stop()
+    carla.stop()
+    settle()
+    _, note, summary = anna.query("pump")
+    assert summary["title"] == "Handbook" and summary["score"] > note["score"] / 2
+
+
+def test_the_last_place_goes_to_a_passer_by_who_has_the_words_together(anna, tmp_path):
+    import_files(anna, jottings("The train is late.", "Nothing.", each=8))
+    with running(seller := InsideNode("Seller", tmp_path)):
+        publish(seller, book("Offers", *[f"{word} " * 8 for word in REFUND.split()], gap=2))
+        seller.connect(anna)
+        settle()
+        anna.pkn("show", anna.query("offers")[0]["id"])
+        settle()
+        assert "Offers" not in anna.titles(REFUND, "--limit", "5")
+        publish(seller, f"{JOURNEYS} Ask for the refund. {filler(30)}")
+        last = anna.query(REFUND, "--limit", "5", "--explain")[-1]
+        assert last["title"] == "Journeys" and last["moves"]["passer_by"] > 0
+
+
+def test_scattered_words_bring_no_question_into_the_news(three):
+    anna, carla, _ = three
+    publish(carla, GARDEN)
+    publish(carla, HANDBOOK)
+    questions = ("Is there a refund for a train ticket?", "How do I clean the filter of a pump?")
+    for question in questions:
+        anna.pkn("ask", question, "--to", "public")
+    settle()
+    reasons = {line["item"]["title"]: line["reason"] for line in carla.control.json(NEWS)["lines"]}
+    assert [reasons[question] for question in questions] == ["published", "question"]
+
+
+def test_the_header_of_a_sheet_counts_for_a_hint(three):
+    anna, carla, _ = three
+    rows = [f"thing{number},{number},firm{number}" for number in range(400)]
+    import_files(
+        carla, {"stock.csv": "\n".join(["part,price,supplier", *rows, "brass impeller,9,Acme"])}, "trusted"
+    )
+    settle(10)
+    anna.pkn("show", anna.query("impeller")[0]["id"])
+    settle(10)
+    assert may_know(anna, "What is the price and supplier of a brass impeller?") == ["Carla"]
+
+
 @pytest.mark.parametrize("way", ["friend", "lead", "late answer"])
 def test_keep_looking_announces_a_book_only_if_it_has_the_words_together(three, way):
     anna, carla, bea = three
@@ -157,6 +227,17 @@ def test_a_holder_of_two_books_is_not_buried_by_the_askers_short_notes(three):
     publish(bea, GARDEN)
     assert anna.titles(PUMP, "--timeout", "30")[0] == "Handbook"
     assert [hit["scattered"] for hit in anna.query(REFUND, "--timeout", "30")] == [True]
+
+
+def test_a_released_forwarder_brings_the_book_and_lifts_no_word_list(anna, tmp_path):
+    with running(otto := ReleasedNode("Otto", tmp_path, "0.10.0"), bea := InsideNode("Bea", tmp_path)):
+        otto.pkn("config", "set", "give_leads", "false")
+        offers = book("Offers", *[f"{word} " * 8 for word in REFUND.split()], gap=2)
+        import_files(anna, {**jottings(*MENTIONS), "journeys.md": JOURNEYS})
+        import_files(bea, {"handbook.md": HANDBOOK, "offers.md": offers}, "public")
+        link(anna, otto, bea)
+        assert anna.titles(PUMP, "--timeout", "30")[0] == "Handbook"
+        assert anna.titles(REFUND, "--timeout", "30") == ["Journeys", "Offers"]
 
 
 def test_a_released_asker_gets_the_book_of_a_holder_with_few_texts(three, tmp_path):

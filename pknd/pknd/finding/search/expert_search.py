@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
+from functools import cache
 from typing import TYPE_CHECKING, NamedTuple
 
 from pkn_protocol.control.discovering import Expert, Experts, Related, SolvedRequest, WhoRequest
@@ -27,9 +28,9 @@ from pknd.finding.search.far_experts import FarMatch, FarWriter, describe_far_ex
 from pknd.finding.search.guess_cache import GuessCache
 from pknd.finding.search.matching.answer_candidates import AnswerSearch
 from pknd.finding.search.matching.answering import shows_knowledge
-from pknd.finding.search.matching.evidence import weigh_as_evidence
+from pknd.finding.search.matching.evidence import weigh_as_evidence, weigh_for_question
 from pknd.finding.search.matching.local import LocalHit
-from pknd.finding.search.matching.matcher import Matcher, MatcherFactory
+from pknd.finding.search.matching.matcher import Matcher, MatcherFactory, MatchResult
 from pknd.finding.search.matching.query_filters import build_filter, may_find_leads, parse_words
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.solutions import Solution, solution_behind, solution_documents
@@ -45,7 +46,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.index.index import IndexReader, languages
+from pknd.storage.store.index.index import languages
 from pknd.storage.store.records.deleting.kept_copies import is_rescued
 from pknd.storage.store.records.items.places import folder_moves, place_of
 from pknd.storage.store.records.items.states import owner_of
@@ -172,7 +173,7 @@ class ExpertSearch:
                 return False
             return any(credit.person in people for credit in _credit_version(db, note, view, _NO_RANK))
 
-        search = AnswerSearch(db, self._index_reader(db), request.query, self._config.config.lang, embedding)
+        search = self._search_answers(db, request.query, self._config.config.lang, embedding)
         credited = _credit_hits(db, search.find_notes(ItemFilter(now=self._env.now()), is_eligible), view)
         solutions = (solution for solution in self._find_solutions(db, search) if solution.person in people)
         return [*credited, *(_credit_solution(solution, _SOLUTION_RANK) for solution in solutions)]
@@ -241,7 +242,7 @@ class ExpertSearch:
         holders = self._get_source_devices()
 
         def load_questions(db: sqlite3.Connection) -> Related:
-            search = AnswerSearch(db, self._index_reader(db), request.question, self._config.config.lang)
+            search = self._search_answers(db, request.question, self._config.config.lang)
             questions = search.find_similar_solved(self._env.now(), view)
             return Related(tuple(summary_of(db, question, view, holders) for question in questions))
 
@@ -281,14 +282,14 @@ class ExpertSearch:
         # Ratings make no item more like another.
         weights = replace(self._config.config.rank_weights, ratings=0.0)
         matcher = replace(self._build_matcher(db, self._people.view), weights=weights)
-        hits = self._search_similar(
+        result = self._search_similar(
             matcher,
             stored,
             limit + _OWN_VERSION_HIT_ALLOWANCE,
             self._semantic_search.embedding_of_item(db, stored.rowid),
         )
         others: dict[Cid, StoredRecord] = {}
-        for hit in hits:
+        for hit in result.hits if result else ():
             others.setdefault(hit.stored.record.item_id, hit.stored)
         others.pop(stored.record.item_id, None)
         places = ((version, place_of(db, item)) for item, version in others.items())
@@ -313,8 +314,7 @@ class ExpertSearch:
         if not is_close and _count_recent_questions(db, question, view) >= _MAX_INDIRECT_QUESTIONS_PER_DAY:
             return False
         # A question in other words than the user's notes misses the threshold, and should still reach them.
-        hits = self._search_similar(self._build_matcher(db, view), question, MAX_RANKED_MATCHES)
-        if may_know(_rank_people(_credit_hits(db, hits, view)), view.me, record.author):
+        if self._is_top_expert(db, question, view):
             return True
         if self._embedded_question(db, question) and self.guess_answers(db, question).own_notes:
             return True
@@ -322,6 +322,18 @@ class ExpertSearch:
         return (
             is_close and may_pass_on(record, record.author) and bool(self.guess_answers(db, question).people)
         )
+
+    def _is_top_expert(self, db: sqlite3.Connection, question: StoredRecord, view: PeopleView) -> bool:
+        result = self._search_similar(self._build_matcher(db, view), question, MAX_RANKED_MATCHES)
+        if result is None:
+            return False
+        item = body_of(question.record)
+        # Most homes have no long text among the hits.
+        title_search = cache(lambda: self._search_answers(db, item.title, analysed_as(item)))
+        hits = weigh_for_question(
+            db, result.scoring, result.hits, lambda note: title_search().has_words_together(note)
+        )
+        return may_know(_rank_people(_credit_hits(db, hits, view)), view.me, question.record.author)
 
     def guess_answers(self, db: sqlite3.Connection, question: StoredRecord) -> Guesses:
         """Find the notes, people and solved questions that may answer a question.
@@ -335,7 +347,7 @@ class ExpertSearch:
         def guess() -> tuple[Guesses, list[Collection[int]] | None]:
             item = body_of(question.record)
             embedding = self._embedded_question(db, question)
-            search = AnswerSearch(db, self._index_reader(db), item.title, analysed_as(item), embedding)
+            search = self._search_answers(db, item.title, analysed_as(item), embedding)
             return self._guess_with(db, search, question.record), search.required_words()
 
         return self._guesses_cache.get(db, question.record.id, stamp, guess)
@@ -400,8 +412,11 @@ class ExpertSearch:
             db, question.rowid, analysed_as(body_of(question.record))
         )
 
-    def _index_reader(self, db: sqlite3.Connection) -> IndexReader:
-        return self._matchers.hidden_leads.index_without_leads(db, self._people.view)
+    def _search_answers(
+        self, db: sqlite3.Connection, title: str, lang: str, embedding: QueryEmbedding | None = None
+    ) -> AnswerSearch:
+        index = self._matchers.hidden_leads.index_without_leads(db, self._people.view)
+        return AnswerSearch(db, index, title, lang, embedding, cached_text_loader(self._texts.read_text))
 
     def _build_matcher(self, db: sqlite3.Connection, view: PeopleView) -> Matcher:
         return self._matchers.for_user(
@@ -410,16 +425,16 @@ class ExpertSearch:
 
     def _search_similar(
         self, matcher: Matcher, stored: StoredRecord, limit: int, question: QueryEmbedding | None = None
-    ) -> Sequence[LocalHit]:
+    ) -> MatchResult | None:
         """Search for items that share the most distinctive word stems of `stored`."""
         index = matcher.index
         class_by_stem = terms_of(stored.record).classes
         frequencies = {stem: index.document_frequency([stem], public_only=False) for stem in class_by_stem}
         query = query_of_stems(telling_stems(class_by_stem, frequencies, index.totals().documents))
         if not query.terms and question is None:
-            return []
+            return None
         item_filter = ItemFilter(now=self._env.now())
-        return matcher.match(ParsedQuery(query), item_filter, limit, rescore=False, embedding=question).hits
+        return matcher.match(ParsedQuery(query), item_filter, limit, rescore=False, embedding=question)
 
 
 def _credit_hits(db: sqlite3.Connection, hits: Iterable[LocalHit], view: PeopleView) -> list[_Credit]:

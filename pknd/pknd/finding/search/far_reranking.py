@@ -15,8 +15,7 @@ from pkn_protocol.search.meaning import MAX_EMBEDDED_REMOTE_HITS
 from pkn_protocol.search.rank import DAY_MS
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.local import LocalHit
-from pknd.finding.search.matching.long_texts import place_long_summaries
-from pknd.finding.search.matching.signals import Meaning
+from pknd.finding.search.matching.signals import Meaning, compare_hits
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView
@@ -119,7 +118,7 @@ class FarReranker:
 
         def rank_again(db: sqlite3.Connection) -> list[LocalHit]:
             hits = question.blend_with_far_hits(db, [*state.hits_by_id().values()], vectors_by_id)
-            return place_long_summaries(db, state.scoring, hits)
+            return compare_hits(db, state.scoring, hits, state.comments)
 
         # Two tabs may resume one query.
         async with self._rerank_lock:

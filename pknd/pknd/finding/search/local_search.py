@@ -17,7 +17,6 @@ from pkn_protocol.text.languages import STEMMERS
 from pknd.finding.search.far_reranking import hits_to_collect
 from pknd.finding.search.matching.accents import with_accent_variants
 from pknd.finding.search.matching.affixes import with_affixed_forms
-from pknd.finding.search.matching.answering import is_solved
 from pknd.finding.search.matching.local import statistics_for_peers
 from pknd.finding.search.matching.matcher import MAX_MATCHES, SPARE_MATCHES, Matcher, MatcherFactory
 from pknd.finding.search.matching.query_filters import build_filter, may_find_leads, parse_words
@@ -151,7 +150,13 @@ class _Search:
         # The next keystroke replaces the hits of an unfinished word, so they are not rescored.
         rescore = not _is_user_still_typing(self.request)
         result = matcher.match(
-            parsed_query, filters, self.limit, rescore=rescore, in_comments=True, embedding=self.embedding
+            parsed_query,
+            filters,
+            self.limit,
+            rescore=rescore,
+            in_comments=True,
+            favours_solved=True,
+            embedding=self.embedding,
         )
         state = QueryState(
             query=parsed_query.query,
@@ -168,7 +173,7 @@ class _Search:
             meaning_problem=self.meaning_problem,
             items_arriving=self.items_arriving or has_unindexed(db),
             newest_first=self.typed.newest_first,
-            solved={hit.stored.record.item_id for hit in result.hits if is_solved(db, hit.stored, self.view)},
+            solved=result.solved,
         )
         for hit in result.hits:
             state.add_hit(hit.stored, hit.rank, None, confirmed=hit.confirmed)
@@ -180,7 +185,7 @@ class _Search:
         if not self._has_enough_hits(state, arrangement):
             return None
         presenter = Presenter(self.request, state, self.view, self.holders, {})
-        return presenter.build_results(db, arrangement.groups, final=self.is_local_only)
+        return presenter.build_results(db, arrangement, final=self.is_local_only)
 
     def _has_enough_hits(self, state: QueryState, arrangement: Arrangement) -> bool:
         """Tell whether the result is full, or another pass could add nothing."""

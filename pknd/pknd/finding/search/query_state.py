@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from heapq import nsmallest
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -21,12 +21,12 @@ from pkn_protocol.search.ongoing import is_good_result
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.phrases import has_phrases
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.rank import SOLVED_FACTOR, Rank
+from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.repetition import matching_sentences
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.variants import VariantGroup, Variants
 from pknd.finding.search.hit_source import HitSource
-from pknd.finding.search.matching.comments import CommentsByItem
+from pknd.finding.search.matching.comments import CommentsByItem, has_full_comment
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.ranking_context import Scoring
@@ -46,6 +46,8 @@ class Arrangement(NamedTuple):
     groups: list[VariantGroup]
     wants_more: bool
     """Whether further matches could take the places of hits that repeat one line."""
+    moves: Mapping[Cid, Mapping[str, int]]
+    """With `explain`, the places by which each signal has moved a hit up."""
 
 
 @dataclass(slots=True)
@@ -108,8 +110,6 @@ class QueryState:
     def add_hit(self, stored: StoredRecord, rank: Rank, passage: Passage | None, *, confirmed: bool) -> None:
         """Add a hit, or replace its rank. `passage` is a peer's, and is kept only if it is the first."""
         cid = stored.record.id
-        if stored.record.item_id in self.solved:
-            rank = replace(rank, solved=SOLVED_FACTOR)
         if self.ranks.get(cid) != rank or (
             passage and cid not in self.peer_passages and cid not in self.locally_searched
         ):
@@ -129,7 +129,7 @@ class QueryState:
 
     def is_scattered(self, db: sqlite3.Connection, stored: StoredRecord) -> bool | None:
         """Tell whether a hit has words of the query only far apart. None if its summary cannot tell."""
-        if any(comment.has_all_words for comment in self.comments.get(stored.record.item_id, ())):
+        if has_full_comment(self.comments, stored.record):
             return False
         return self.scoring.coverage.is_scattered(db, stored)
 

@@ -410,7 +410,7 @@ class Queries:
         view = self._people.view
         presenter = Presenter(run.request, state, view, self._get_source_devices(), run.planner.sources)
         shown = await self._env.store.read(
-            lambda db: presenter.build_results(db, arrange(db, state, view, run.request).groups, final=final)
+            lambda db: presenter.build_results(db, arrange(db, state, view, run.request), final=final)
         )
         self._recent_hits.remember(
             {cid: state.hit_sources[cid] for cid in state.summaries if cid in state.hit_sources}

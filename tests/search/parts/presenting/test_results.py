@@ -63,7 +63,7 @@ def test_texts_are_read_only_for_the_passages_that_are_shown(
     found = replace(found, text_of=text_of)
     request, view = QueryRequest("wing", limit=2, each=True), PeopleView(anna.author, {}, {}, {}, {}, {}, {})
     shown = Presenter(request, found, view, SourceDevices("", {}), {}).build_results(
-        db, arrange(db, found, view, request).groups, final=True
+        db, arrange(db, found, view, request), final=True
     )
     assert [hit.passage for hit in shown.hits] == ["A wing lifts."] * 2
     assert read == [anna.author, bruno.author]

@@ -42,7 +42,7 @@ from pknd.finding.search.matching.coverage import CoverageCheck
 from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.local import LocalHit, filter_documents
 from pknd.finding.search.matching.solutions import Solution, find_solution
-from pknd.finding.search.matching.texts import no_text
+from pknd.finding.search.matching.texts import TextLoader, no_text
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.comments import comments_with_any
 from pknd.storage.store.index.index import IndexReader, documents_longer_than
@@ -112,7 +112,9 @@ class AnswerSearch:
         title: str,
         lang: str,
         embedding: Embedding | None = None,
+        text_of: TextLoader = no_text,
     ) -> None:
+        self._text_of = text_of
         self._db = db
         self._index = index
         self._embedding = embedding
@@ -149,6 +151,10 @@ class AnswerSearch:
 
         return [*suggest_notes(by_meaning, MEANING_THRESHOLD), *suggest_notes(by_words, WORD_THRESHOLD)]
 
+    def has_words_together(self, note: StoredRecord) -> bool:
+        """Tell whether an item is known to have most of the question's words together."""
+        return self._coverage is not None and self._coverage.of(self._db, note).has_most
+
     def find_similar_solved(self, now: int, view: PeopleView) -> list[StoredRecord]:
         """List the solved questions that have most of the question's words, the best first."""
         parsed = self._parsed
@@ -176,11 +182,16 @@ class AnswerSearch:
         parsed = self._parsed
         if parsed is None or not questions_by_doc:
             return []
+        scattered_docs = self._find_scattered(
+            questions_by_doc.keys() & np.concatenate(parsed.all_docs_by_term).tolist()
+        )
         numbers: dict[Cid, int] = {}
         numbers_by_term = []
         for term, item_docs in zip(parsed.query.terms, parsed.all_docs_by_term, strict=True):
             docs = np.concatenate((item_docs, comments_with_any(self._index, term.stems))).tolist()
-            questions = {question for doc in docs for question in questions_by_doc.get(doc, ())}
+            questions = {
+                question for doc in set(docs) - scattered_docs for question in questions_by_doc.get(doc, ())
+            }
             term_numbers = [numbers.setdefault(question, len(numbers)) for question in sorted(questions)]
             numbers_by_term.append(np.array(term_numbers, np.uint32))
         weights = parsed.statistics.weights()
@@ -195,10 +206,22 @@ class AnswerSearch:
         solutions = (find_solution(self._db, view, question) for question in ranked[:_MAX_EXAMINED_SOLUTIONS])
         return list(filter(None, solutions))
 
+    def _find_scattered(self, docs: Collection[int]) -> set[int]:
+        """Return the long texts among `docs` that are not known to have most of the words together."""
+        long_docs = set(documents_longer_than(self._db, [*docs], LONG_TEXT_STEMS))
+        notes = (get_by_rowid(self._db, doc) for doc in nlargest(_MAX_LONG_TEXTS, long_docs))
+        return long_docs - {note.rowid for note in notes if note and self.has_words_together(note)}
+
+    @cached_property
+    def _coverage(self) -> CoverageCheck | None:
+        parsed = self._parsed
+        return CoverageCheck(parsed.query, parsed.statistics, self._text_of) if parsed else None
+
     @cached_property
     def _note_scores(self) -> _NoteScores:
         parsed = self._parsed
-        if parsed is None:
+        check = self._coverage
+        if parsed is None or check is None:
             return _NoteScores({}, {}, {})
         matches = RankedMatches(self._db, parsed.query, parsed.statistics, self._index, plain=True)
         total_weight = sum(parsed.statistics.weights())
@@ -206,7 +229,6 @@ class AnswerSearch:
             lambda match: match[1] >= MIN_RELEVANCE * total_weight, islice(matches, _MAX_MATCHES)
         )
         relevances = {doc: score / total_weight for doc, score in relevant_matches}
-        check = CoverageCheck(parsed.query, parsed.statistics, no_text)
         by_words = _scores_by_words(
             self._index, parsed, self._judge_long_texts(parsed, matches, check, relevances)
         )

@@ -19,7 +19,7 @@ from pkn_protocol.control.verdicts import mark_note
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Comment, Item
+from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.quotes import text_without_quote
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.comments import may_bring_up
@@ -92,6 +92,11 @@ class ScoredComment:
 
 CommentsByItem: TypeAlias = Mapping[Cid, Sequence[ScoredComment]]
 """Matching comments by item id, the best first."""
+
+
+def has_full_comment(comments: CommentsByItem, record: Record) -> bool:
+    """Tell whether a comment on an item has all the words of the query."""
+    return any(comment.has_all_words for comment in comments.get(record.item_id, ()))
 
 
 def merge_comment_matches(

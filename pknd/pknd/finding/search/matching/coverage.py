@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Container, Mapping, Sequence
+from dataclasses import replace
+from enum import IntEnum, auto
 from functools import partial
 from typing import NamedTuple
 
@@ -16,7 +18,6 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.recognised import recognition_kind_of
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.best_part import (
-    LONG_TEXT_STEMS,
     MAX_TERMS,
     Coverage,
     Part,
@@ -53,6 +54,14 @@ _MAX_HEADER_CHARS = 400
 _COMPUTED_VECTORS = Memo(8 * MAX_ANALYSED_TEXT_BYTES)
 
 
+class Seen(IntEnum):
+    """How much of an item this computer or a holder has seen, from least to most."""
+
+    SUMMARY = auto()
+    PASSAGE = auto()
+    TEXT = auto()
+
+
 class Finding(NamedTuple):
     """An item's coverage of a query. An outsized text also has its best part, and the text score by that."""
 
@@ -63,6 +72,7 @@ class Finding(NamedTuple):
     """Whether the part has a word only inside a longer one."""
     visible: Coverage | None = None
     """For the summary of an outsized text, the coverage that its names, excerpt or passage show."""
+    seen: Seen = Seen.TEXT
 
 
 class HolderReport(NamedTuple):
@@ -107,9 +117,6 @@ class CoverageCheck:
         if report != earlier:
             self._findings.pop(cid, None)
         return earlier
-
-    def has_report(self, cid: Cid) -> bool:
-        return cid in self._reports
 
     def may_be_outsized(self, stored: StoredRecord) -> bool:
         """Rule out a short text by its record, which spares most notes all further work."""
@@ -214,20 +221,24 @@ class CoverageCheck:
             terms_among(query, (*names, *whole_stems(text, analysed_as(item))))
             for text in (passage, "" if is_doubted else item.excerpt)
         )
+        in_part = part.terms if part else max(visible_parts, key=len)
+        anywhere = terms_among(query, terms.classes)
         judge = partial(
-            judge_coverage,
-            query,
-            self._statistics,
-            anywhere=terms_among(query, terms.classes),
-            in_part=part.terms if part else max(visible_parts, key=len),
-            is_best_part=part is not None,
+            judge_coverage, query, self._statistics, in_part=in_part, is_best_part=part is not None
         )
-        coverage = judge(length=terms.length)
-        if part is None and terms.length > self._outsized_length:
-            # Among very short items, even a list of a few hundred words must not rank as if it were one part.
-            visible = judge(length=LONG_TEXT_STEMS + 1)
-            return Finding(coverage, visible=visible if visible.is_long else None)
-        return self._with_part(coverage, part, names)
+        coverage = judge(length=terms.length, anywhere=anywhere)
+        if part is not None:
+            return self._with_part(coverage, part, names)
+        seen = Seen.SUMMARY
+        if passage:
+            seen = Seen.TEXT if coverage.is_known else Seen.PASSAGE
+        if terms.length <= self._outsized_length:
+            return Finding(coverage, seen=seen)
+        # Among very short items, even a list of a few hundred words must not rank as if it were one part.
+        visible = replace(
+            judge(length=terms.length, anywhere=()), share_anywhere=coverage.share_anywhere, is_known=False
+        )
+        return Finding(coverage, visible=visible, seen=seen)
 
     def _with_part(self, coverage: Coverage, part: Part | None, names: Mapping[int, int]) -> Finding:
         if part is None:

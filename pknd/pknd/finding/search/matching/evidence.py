@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from pkn_protocol.search.experts import find_full_matches, partial_match_factor
 from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.long_texts import score_by_best_part
 from pknd.finding.search.matching.ranking_context import Scoring
-from pknd.finding.search.matching.signals import BestPart
+from pknd.storage.store.records.lookup import StoredRecord
 
 
 def weigh_as_evidence(
@@ -28,7 +29,7 @@ def weigh_as_evidence(
         if coverage.has_most or not coverage.is_long:
             evidence.append(hit)
         elif by_meaning or not coverage.is_scattered:
-            evidence.append(_scored_whole(hit))
+            evidence.append(_scored_whole(db, scoring, hit))
     coverages = [scoring.coverage.of(db, hit.stored) for hit in evidence]
     # In a search by meaning, a match with fewer words may well be the better one.
     judged = [
@@ -44,13 +45,32 @@ def weigh_as_evidence(
     return [hit if is_full else hit.with_score(hit.rank.text * factor) for hit, is_full in judged]
 
 
-def _scored_whole(hit: LocalHit) -> LocalHit:
+def weigh_for_question(
+    db: sqlite3.Connection,
+    scoring: Scoring,
+    hits: Iterable[LocalHit],
+    fits_title: Callable[[StoredRecord], bool],
+) -> Iterator[LocalHit]:
+    """Score the long texts that resemble a question by their best parts, and drop those with scattered words.
+
+    A wordy question fits into no part, so `fits_title` tells whether a text has the title's words together.
+    """
+    check = scoring.coverage
+    for hit in hits:
+        if not check.may_be_outsized(hit.stored):
+            yield hit
+        elif check.of(db, hit.stored).has_most or fits_title(hit.stored):
+            yield hit.with_score(score_by_best_part(db, scoring, hit))
+        elif check.of(db, hit.stored).is_scattered is False:
+            yield hit
+
+
+def _scored_whole(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> LocalHit:
     """Take back what a long text has gained by a part or a summary that shows few of the words."""
-    shares = dict(hit.rank.shares)
-    part_gain = shares.get(BestPart.name, 0.0)
-    whole_share = (
-        1 - part_gain / sum(share for share in shares.values() if share > 0) if part_gain > 0 else 1.0
-    )
+    whole_share = 1.0
+    part_gain = scoring.part_gains.get(hit.stored.record.id)
+    if part_gain:
+        whole_share -= part_gain / max(hit.rank.text, scoring.coverage.examine(db, hit.stored).part_score)
     return replace(
         hit, rank=replace(hit.rank, text=hit.rank.text * whole_share, summary=min(1.0, hit.rank.summary))
     )

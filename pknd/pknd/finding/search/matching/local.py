@@ -14,6 +14,8 @@ from typing import Protocol
 from pkn_protocol.records.codec import glance_at
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.best_part import LONG_TEXT_STEMS
+from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.names import MAX_QUERY_WORDS
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Shares, Weights, claims_much, rank
@@ -186,8 +188,8 @@ def search_index(
 
     If `scored` is given, its (document, text score) pairs are ranked, and the index is not searched.
 
-    If `outsiders` is given, hits by unknown strangers rank last. The best such hit that has all query words
-    is then returned even if it exceeds `limit`.
+    If `outsiders` is given, hits by unknown strangers rank last. The best such hits with all query words
+    are then returned even if they exceed `limit`.
     """
     weights = {} if weights is None else weights
     ratings = (
@@ -241,8 +243,16 @@ def search_index(
             if len(stranger_hits) == limit + _EXTRA_STRANGER_HIT_COUNT:
                 top_hits.narrowed_filter = replace(filters, strangers=outsiders.strangers())
     hits = top_hits.sorted_hits()
-    exact_hit = next((hit for hit in stranger_hits if has_all_words(hit.stored.record, query)), None)
-    return hits if exact_hit is None or exact_hit in hits else [*hits, exact_hit]
+    return [*hits, *(hit for hit in _full_matches(stranger_hits, query) if hit not in hits)]
+
+
+def _full_matches(hits: Iterable[LocalHit], query: Query) -> Iterator[LocalHit]:
+    """Yield the hits with all the words, up to the first that is too short to have them scattered."""
+    for hit in hits:
+        if has_all_words(hit.stored.record, query):
+            yield hit
+            if terms_of(hit.stored.record).length <= LONG_TEXT_STEMS:
+                return
 
 
 class _TopHits:

@@ -16,6 +16,9 @@ from math import inf, sqrt
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.best_part import MAX_TERMS, Coverage, outsized_length
+from pkn_protocol.search.rank import WORDS_SIGNAL
+from pknd.finding.search.matching.comments import CommentsByItem, has_full_comment
+from pknd.finding.search.matching.coverage import Seen
 from pknd.finding.search.matching.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.ranking_context import IndexSearch, Scoring
@@ -39,7 +42,11 @@ def score_by_best_part(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) 
     """Return the better of a hit's score so far and that of its best part."""
     if not scoring.coverage.may_be_outsized(hit.stored):
         return hit.rank.text
-    return max(hit.rank.text, scoring.coverage.examine(db, hit.stored).part_score)
+    part_score = scoring.coverage.examine(db, hit.stored).part_score
+    if part_score <= hit.rank.text:
+        return hit.rank.text
+    scoring.part_gains[hit.stored.record.id] = part_score - hit.rank.text
+    return part_score
 
 
 def score_without_scattered(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
@@ -111,24 +118,25 @@ def _score_candidates(
     collision_check = CollisionCheck(scoring.parsed_query.widened_query or scoring.query)
     hits = []
     for candidate in candidates:
-        doc = candidate.stored.rowid
         finding = scoring.coverage.examine(search.db, candidate.stored)
-        part_score = finding.part_score
-        if finding.visible and finding.visible.share_anywhere == 1.0:
-            hits.append(candidate.with_score(search.matches.scores_of([doc])[doc]))
-        elif part_score > min_score and collision_check.is_real_match(
-            search.db, candidate.stored, scoring.text_of
+        is_full_summary = finding.visible is not None and finding.visible.share_anywhere == 1.0
+        if is_full_summary or (
+            finding.part_score > min_score
+            and collision_check.is_real_match(search.db, candidate.stored, scoring.text_of)
         ):
-            hits.append(candidate.with_score(part_score))
-    return hits
+            hits.append(candidate)
+    word_scores = search.matches.scores_of([hit.stored.rowid for hit in hits]) if hits else {}
+    hits = [hit.with_score(word_scores.get(hit.stored.rowid, 0.0)).credited_to(WORDS_SIGNAL) for hit in hits]
+    return [hit.with_score(score_by_best_part(search.db, scoring, hit)) for hit in hits]
 
 
 def place_long_summaries(
-    db: sqlite3.Connection, scoring: Scoring, hits: Iterable[LocalHit]
+    db: sqlite3.Connection, scoring: Scoring, hits: Iterable[LocalHit], comments: CommentsByItem
 ) -> list[LocalHit]:
     """Set the factor `summary` of each hit anew, which is 1 unless the hit is a long text's summary.
 
-    Such a summary is raised if it has all the words. It stays below the hits that have most of them together.
+    A summary that shows most of the words together counts like a text. Any other is raised if it has them
+    all, but past no hit that has most together. It falls below such a hit if more has been seen of that one.
     """
     check = scoring.coverage
     hits = sorted((_with_factor(hit, 1.0) for hit in hits), key=lambda hit: -hit.rank.score)
@@ -146,7 +154,9 @@ def place_long_summaries(
             hits[position] = _with_factor(hit, max(1.0, coverage.share * total_weight / hit.rank.text))
         else:
             unproven.append((position, hit, coverage))
-    ceiling = _lowest_score_with_most_words(db, scoring, hits)
+    if not unproven:
+        return hits
+    ceilings = _lowest_scores_with_most_words(db, scoring, hits)
     raised_counts = Counter[AuthorId]()
     for position, hit, coverage in unproven:
         record = hit.stored.record
@@ -154,11 +164,12 @@ def place_long_summaries(
         if coverage.is_undecided and raised_counts[record.author] < _MAX_LISTED_PER_AUTHOR:
             raised_counts[record.author] += 1
             factor = max(1.0, 1 + _LISTED_RELEVANCE * (total_weight / hit.rank.text - 1))
-        factor = _squeezed(factor, ceiling / hit.rank.score)
-        # A word in the title or excerpt shows the subject. A holder or a model may have seen more, too.
-        is_on_subject = coverage.share > 0 or not check.of(db, hit.stored).is_long
-        has_other_evidence = is_on_subject or check.has_report(record.id) or scoring.embedding is not None
-        hits[position] = _with_factor(hit, max(factor, 1.0) if has_other_evidence else factor)
+        factor = max(1.0, _squeezed(factor, min(ceilings.values(), default=inf) / hit.rank.score))
+        finding = check.examine(db, hit.stored)
+        if finding.coverage.is_long and not has_full_comment(comments, record):
+            ceiling = min((score for seen, score in ceilings.items() if seen > finding.seen), default=inf)
+            factor = _squeezed(factor, ceiling / hit.rank.score)
+        hits[position] = _with_factor(hit, factor)
     return hits
 
 
@@ -167,17 +178,21 @@ def _visible_coverage(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -
     return check.examine(db, hit.stored).visible if check.may_be_outsized(hit.stored) else None
 
 
-def _lowest_score_with_most_words(
+def _lowest_scores_with_most_words(
     db: sqlite3.Connection, scoring: Scoring, hits: Sequence[LocalHit]
-) -> float:
+) -> dict[Seen, float]:
+    """Find the lowest score with most words together for each kind of evidence, up to the first text."""
+    scores: dict[Seen, float] = {}
     for hit in sorted(hits, key=lambda hit: hit.rank.score):
         # A passer-by must not drag a friend's summary down with it.
         if not hit.rank.score or hit.rank.claim < 1.0:
             continue
         finding = scoring.coverage.examine(db, hit.stored)
         if (finding.visible or finding.coverage).has_most:
-            return hit.rank.score
-    return inf
+            scores.setdefault(finding.seen, hit.rank.score)
+            if finding.seen is Seen.TEXT:
+                break
+    return scores
 
 
 def _squeezed(value: float, ceiling: float) -> float:

@@ -50,6 +50,7 @@ class MatchResult:
     scoring: Scoring
     compound_docs: Collection[int]
     comments: CommentsByItem
+    solved: Collection[Cid]
 
     @property
     def statistics(self) -> Statistics:
@@ -104,6 +105,7 @@ class Matcher:
         *,
         rescore: bool = True,
         in_comments: bool = False,
+        favours_solved: bool = False,
         embedding: Embedding | None = None,
     ) -> MatchResult:
         """Find at least the best `limit` items. With the query's `embedding`, search by meaning too."""
@@ -123,6 +125,7 @@ class Matcher:
                 weights=self.weights,
                 rescore=rescore,
                 in_comments=in_comments,
+                favours_solved=favours_solved,
             )
 
         search = begin_search(self)
@@ -131,7 +134,7 @@ class Matcher:
                 replace(self, index=self.index_without_leads(), finds_leads=False)
             )
         hits = rank_local_hits(search)
-        return MatchResult(hits, search.scoring, search.compound_docs, search.comments)
+        return MatchResult(hits, search.scoring, search.compound_docs, search.comments, search.solved)
 
     def _make_ranker(self, statistics: Statistics, filters: ItemFilter, limit: int) -> Ranker:
         view = self.view

@@ -1,4 +1,4 @@
-"""The inputs of the ranking signals: `Scoring` for any hit, and `IndexSearch` for the local index."""
+"""The inputs of the signals: `Scoring` for any hit, `IndexSearch` for local ones, `Receipt` for a peer's."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Weights
 from pkn_protocol.search.scoring import Statistics
@@ -16,6 +16,7 @@ from pknd.finding.search.matching.coverage import CoverageCheck
 from pknd.finding.search.matching.embedding import Embedding
 from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.query_parsing import ParsedQuery
+from pknd.finding.search.matching.ratings import Ratings
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.finding.search.matching.typed_order import WordOrderBooster
 from pknd.finding.search.matching.typed_spelling import SpellingCheck
@@ -35,6 +36,8 @@ class Scoring:
     embedding: Embedding | None = None
     doubted: frozenset[AuthorId] = frozenset()
     """The authors who have published a false sketch."""
+    part_gains: dict[Cid, float] = field(default_factory=dict)
+    """A result: the hits that are scored by their best parts, each with the amount that this has added."""
 
     @property
     def query(self) -> Query:
@@ -77,12 +80,15 @@ class IndexSearch:
     rescore: bool
     """Whether the best hits are scored again by their texts."""
     in_comments: bool
+    favours_solved: bool
     without_leads: IndexSearch | None = None
     """The same search without the items of leads, if these would distort the statistics."""
     compound_docs: set[int] = field(default_factory=set)
     """A result: the documents that have a query word only inside a compound."""
     comments: CommentsByItem = field(default_factory=dict)
     """A result: the matching comments."""
+    solved: set[Cid] = field(default_factory=set)
+    """A result: the matching questions that are solved, by item."""
 
     @cached_property
     def ranker(self) -> Ranker:
@@ -95,3 +101,22 @@ class IndexSearch:
     def rank(self, scored: Iterable[tuple[int, float]]) -> list[LocalHit]:
         """Turn (document, text score) pairs into hits, and return the best that pass the filters."""
         return self.ranker(self.scoring.query, scored=scored)
+
+
+@dataclass(kw_only=True)
+class Receipt:
+    """The circumstances in which one hit has come from `peer`."""
+
+    db: sqlite3.Connection
+    scoring: Scoring
+    view: PeopleView
+    weights: Weights
+    ratings: Ratings
+    now: int
+    peer: AuthorId
+    supplier: AuthorId | None
+    """The nearest person who has sent the hit in this query."""
+    is_claimed: bool
+    """Whether the hit begins with the score that the peer claims."""
+    is_withheld: bool
+    is_solved: bool

@@ -1,24 +1,38 @@
-"""The ordered list of signals that make a hit's text score (SPEC, Search, Signals).
+"""The ordered list of signals that make the scores and the order of hits (SPEC, Search, Signals).
 
-A hit begins with the BM25 score of its words, or with the score that a peer claims. Each of `SIGNALS` may
-then change it, and the change is recorded under the signal's name for `--explain`. Trust, age and ratings
-multiply the result (`pkn_protocol.search.rank`).
+A hit begins with the BM25 score of its words, or with the score that a peer claims. The first `SIGNALS`
+change this text score, the next ones set the factors that multiply it, and the last ones arrange the list.
+Each change is recorded for `--explain`.
 """
 
 from __future__ import annotations
 
 import sqlite3
+from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import ClassVar
 
-from pkn_protocol.search.rank import WORDS_SIGNAL
+from pkn_protocol.control.query import Hit
+from pkn_protocol.search.rank import SOLVED_FACTOR, WORDS_SIGNAL
+from pkn_protocol.search.variants import VariantGroup
+from pkn_protocol.search.weak_hits import with_weak_marks
+from pknd.finding.search.matching.answering import is_solved
 from pknd.finding.search.matching.command_options import find_option_hits
-from pknd.finding.search.matching.comments import merge_comment_matches
+from pknd.finding.search.matching.comments import CommentsByItem, merge_comment_matches
 from pknd.finding.search.matching.compound_parts import find_compound_hits
 from pknd.finding.search.matching.compounds import add_split_compound_hits
 from pknd.finding.search.matching.full_texts import rescore_by_full_texts
-from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.listing import (
+    Listing,
+    admit_passer_by,
+    drop_outdated,
+    fold_variants,
+    list_by_score,
+    move_repeats_back,
+)
+from pknd.finding.search.matching.local import LocalHit, rank_hit
 from pknd.finding.search.matching.long_texts import (
     documents_with_compound_parts,
     find_buried_hits,
@@ -27,7 +41,8 @@ from pknd.finding.search.matching.long_texts import (
     score_without_scattered,
 )
 from pknd.finding.search.matching.originals import drop_original_files
-from pknd.finding.search.matching.ranking_context import IndexSearch, Scoring
+from pknd.finding.search.matching.outsiders import OutsiderRanker
+from pknd.finding.search.matching.ranking_context import IndexSearch, Receipt, Scoring
 from pknd.finding.search.matching.texts import no_text
 from pknd.finding.search.matching.typed_forms import (
     add_displaced_forms,
@@ -39,23 +54,54 @@ from pknd.finding.search.matching.whole_codes import boost_exact_codes
 
 
 class Signal:
-    """One reason to raise or lower a text score.
+    """One reason to raise or lower a hit. A signal overrides the steps of a query in which it takes part.
 
-    A signal that judges each hit alone overrides `score`, which serves local and received hits. A signal that
-    compares hits, or finds further ones in the index, overrides `rank`.
+    The steps are `rank` for the local index, `receive` and `compare` for each answer of a peer, and `arrange`
+    and `mark` for each list that is shown.
     """
 
     name: ClassVar[str]
-    is_in_claims: ClassVar[bool] = True
-    """Whether a hit skips this signal if its score is the one that a peer claims."""
-
-    def score(self, db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
-        """Return a hit's new text score. A hit that is not stored here has the row number 0."""
-        return hit.rank.text
 
     def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
         """Return the local hits with their new scores, and any further hits."""
+        return hits
+
+    def receive(self, receipt: Receipt, hit: LocalHit) -> LocalHit:
+        """Return a peer's hit with its new rank."""
+        return hit
+
+    def compare(
+        self, db: sqlite3.Connection, scoring: Scoring, hits: list[LocalHit], comments: CommentsByItem
+    ) -> list[LocalHit]:
+        """Return all local and received hits, with the ranks that depend on the other hits."""
+        return hits
+
+    def arrange(self, listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+        """Return the hits in their new order, also those beyond the limit. No score changes."""
+        return groups
+
+    def mark(self, hits: tuple[Hit, ...]) -> tuple[Hit, ...]:
+        """Return the shown hits with their new marks. No place changes."""
+        return hits
+
+
+class TextSignal(Signal, ABC):
+    """A signal that can score each text alone, and so treats local and received hits alike."""
+
+    is_in_claims: ClassVar[bool] = True
+    """Whether a hit skips this signal if its score is the one that a peer claims."""
+
+    @abstractmethod
+    def score(self, db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
+        """Return a hit's new text score. A hit that is not stored here has the row number 0."""
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
         return [hit.with_score(self.score(search.db, search.scoring, hit)) for hit in hits]
+
+    def receive(self, receipt: Receipt, hit: LocalHit) -> LocalHit:
+        if receipt.is_claimed and self.is_in_claims:
+            return hit
+        return hit.with_score(self.score(receipt.db, receipt.scoring, hit)).credited_to(self.name)
 
 
 class DisplacedForms(Signal):
@@ -129,7 +175,7 @@ class SplitWords(Signal):
         )
 
 
-class Scattered(Signal):
+class Scattered(TextSignal):
     """A long text has the words far apart."""
 
     name = "scattered"
@@ -141,7 +187,7 @@ class Scattered(Signal):
         return super().rank(search, hits) if search.rescore else hits
 
 
-class BestPart(Signal):
+class BestPart(TextSignal):
     """One part of a long text matches better than the whole."""
 
     name = "best_part"
@@ -183,7 +229,7 @@ class Compounds(Signal):
         return [*(_by_document(hits) | compound_hits).values()]
 
 
-class WordOrder(Signal):
+class WordOrder(TextSignal):
     """A title or text has the words in the typed order."""
 
     name = "word_order"
@@ -197,7 +243,7 @@ class WordOrder(Signal):
         return scoring.word_order.boost_hits(search.db, search.index, hits, scoring.text_of, search.ranker)
 
 
-class Spelling(Signal):
+class Spelling(TextSignal):
     """A text has a word only with other accents."""
 
     name = "spelling"
@@ -209,7 +255,7 @@ class Spelling(Signal):
         return search.scoring.spelling.demote_other_spellings(search.db, hits)
 
 
-class Form(Signal):
+class Form(TextSignal):
     """A text has a word only in another form, inside a name, or by another language's stem."""
 
     name = "form"
@@ -281,7 +327,7 @@ class OwnStatistics(Signal):
         return [*best_hits.values()]
 
 
-class Meaning(Signal):
+class Meaning(TextSignal):
     """A text is near the query by the user's sentence model."""
 
     name = "meaning"
@@ -309,13 +355,77 @@ class Meaning(Signal):
         )
 
 
+class Standing(Signal):
+    """Trust in the author, ratings and age give the factors of `pkn_protocol.search.rank`.
+
+    A local hit has them from the start, and those of `Supplier`, since they decide which matches are loaded.
+    """
+
+    name = "standing"
+
+    def receive(self, receipt: Receipt, hit: LocalHit) -> LocalHit:
+        view = receipt.view
+        rank = rank_hit(
+            receipt.db,
+            hit,
+            receipt.now,
+            view.search_distances,
+            view.weights,
+            view.colleagues,
+            receipt.ratings,
+            receipt.weights,
+            text_withheld=receipt.is_withheld,
+        )
+        return replace(hit, rank=replace(rank, shares=hit.rank.shares))
+
+
+class Supplier(Signal):
+    """A stranger's item counts by the trust in the person who has supplied it."""
+
+    name = "supplier"
+
+    def receive(self, receipt: Receipt, hit: LocalHit) -> LocalHit:
+        ranker = OutsiderRanker(receipt.db, receipt.view, receipt.weights)
+        rank = ranker.adjust_rank(hit.rank, hit.stored, receipt.supplier)
+        if receipt.is_claimed and hit.stored.record.author != receipt.peer:
+            # A peer's claimed score must not profit from the higher trust in the item's author.
+            rank = min(rank, ranker.rank_by_supplier(rank, receipt.peer), key=lambda factors: factors.score)
+        return replace(hit, rank=rank)
+
+
+class Solved(Signal):
+    """A question is solved."""
+
+    name = "solved"
+
+    def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
+        if search.favours_solved and search.view:
+            search.solved = {
+                hit.stored.record.item_id for hit in hits if is_solved(search.db, hit.stored, search.view)
+            }
+        if not search.solved:
+            return hits
+        return [self._favour(hit) if hit.stored.record.item_id in search.solved else hit for hit in hits]
+
+    def receive(self, receipt: Receipt, hit: LocalHit) -> LocalHit:
+        return self._favour(hit) if receipt.is_solved else hit
+
+    def _favour(self, hit: LocalHit) -> LocalHit:
+        return replace(hit, rank=replace(hit.rank, solved=SOLVED_FACTOR))
+
+
 class LongSummaries(Signal):
-    """A long text's summary cannot tell whether its words stand together. This signal sets a factor."""
+    """A long text's summary cannot tell whether its words stand together."""
 
     name = "summary"
 
     def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
-        return place_long_summaries(search.db, search.scoring, hits) if search.rescore else hits
+        return self.compare(search.db, search.scoring, hits, search.comments) if search.rescore else hits
+
+    def compare(
+        self, db: sqlite3.Connection, scoring: Scoring, hits: list[LocalHit], comments: CommentsByItem
+    ) -> list[LocalHit]:
+        return place_long_summaries(db, scoring, hits, comments)
 
 
 class Originals(Signal):
@@ -327,7 +437,53 @@ class Originals(Signal):
         return drop_original_files(search.db, hits, search.scoring.text_of)
 
 
+class Versions(Signal):
+    """An item is listed once, in its current version."""
+
+    name = "versions"
+
+    def arrange(self, listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+        return drop_outdated(listing, groups)
+
+
+class Repeats(Signal):
+    """Many hits match by the same line."""
+
+    name = "repeats"
+
+    def arrange(self, listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+        return move_repeats_back(listing, groups)
+
+
+class Copies(Signal):
+    """Several hits have nearly the same text."""
+
+    name = "variants"
+
+    def arrange(self, listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+        return fold_variants(listing, groups)
+
+
+class PasserBy(Signal):
+    """Weak matches by known people must not hide a newcomer who has the answer."""
+
+    name = "passer_by"
+
+    def arrange(self, listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+        return admit_passer_by(listing, groups)
+
+
+class Weak(Signal):
+    """A hit lacks words and scores far below the best, so that screens fold it away."""
+
+    name = "weak"
+
+    def mark(self, hits: tuple[Hit, ...]) -> tuple[Hit, ...]:
+        return with_weak_marks(hits)
+
+
 SIGNALS: Sequence[Signal] = (
+    # The text score
     DisplacedForms(),
     FullText(),
     DisplacedSpellings(),
@@ -343,8 +499,18 @@ SIGNALS: Sequence[Signal] = (
     Codes(),
     OwnStatistics(),
     Meaning(),
+    # Its factors
+    Standing(),
+    Supplier(),
+    Solved(),
     LongSummaries(),
+    # The list
     Originals(),
+    Versions(),
+    Repeats(),
+    Copies(),
+    PasserBy(),
+    Weak(),
 )
 
 
@@ -358,14 +524,48 @@ def rank_local_hits(search: IndexSearch, signals: Sequence[Signal] = SIGNALS) ->
     return sorted(hits, key=lambda hit: -hit.rank.score)
 
 
-def score_received_hit(
-    db: sqlite3.Connection, scoring: Scoring, hit: LocalHit, *, is_claimed: bool
-) -> LocalHit:
-    """Pass a peer's hit through the signals. `is_claimed` means that its score so far is the peer's."""
+def rank_received_hit(receipt: Receipt, hit: LocalHit) -> LocalHit:
+    """Pass a peer's hit through the signals."""
     for signal in SIGNALS:
-        if not (is_claimed and signal.is_in_claims):
-            hit = hit.with_score(signal.score(db, scoring, hit)).credited_to(signal.name)
+        hit = signal.receive(receipt, hit)
     return hit
+
+
+def compare_hits(
+    db: sqlite3.Connection, scoring: Scoring, hits: list[LocalHit], comments: CommentsByItem
+) -> list[LocalHit]:
+    """Pass all hits through the signals, after some have been added or have new scores."""
+    for signal in SIGNALS:
+        hits = signal.compare(db, scoring, hits, comments)
+    return hits
+
+
+def arrange_hits(listing: Listing) -> list[VariantGroup]:
+    """Return the hits to show, in their order and with their variants."""
+    groups = list_by_score(listing)
+    for signal in SIGNALS:
+        new_groups = signal.arrange(listing, groups)
+        if listing.request.explain and new_groups is not groups:
+            _credit_moves(listing, signal, groups, new_groups)
+        groups = new_groups
+    return groups[: listing.request.limit]
+
+
+def mark_hits(hits: tuple[Hit, ...]) -> tuple[Hit, ...]:
+    """Pass the shown hits through the signals."""
+    for signal in SIGNALS:
+        hits = signal.mark(hits)
+    return hits
+
+
+def _credit_moves(
+    listing: Listing, signal: Signal, old_groups: Sequence[VariantGroup], new_groups: Sequence[VariantGroup]
+) -> None:
+    old_places = {group.shown.record.id: place for place, group in enumerate(old_groups)}
+    for place, group in enumerate(new_groups):
+        cid = group.shown.record.id
+        if place != old_places[cid]:
+            listing.moves.setdefault(cid, {})[signal.name] = old_places[cid] - place
 
 
 def _credit_changes(
@@ -373,14 +573,14 @@ def _credit_changes(
 ) -> list[LocalHit]:
     """Record a signal's share in each hit. A hit that it has added begins with the score of its words."""
     old_by_doc = _by_document(old_hits)
-    added_docs = _by_document(new_hits).keys() - old_by_doc.keys()
+    added_docs = {hit.stored.rowid for hit in new_hits if not hit.rank.shares} - old_by_doc.keys()
     word_scores = search.matches.scores_of(added_docs) if added_docs else {}
     credited_hits = []
     for hit in new_hits:
         doc = hit.stored.rowid
         old_hit = old_by_doc.get(doc)
         if hit is not old_hit:
-            shares = old_hit.rank.shares if old_hit else ((WORDS_SIGNAL, word_scores.get(doc, 0.0)),)
+            shares = (old_hit or hit).rank.shares or ((WORDS_SIGNAL, word_scores.get(doc, 0.0)),)
             hit = hit.credited_to(signal.name, shares)
         credited_hits.append(hit)
     return credited_hits

@@ -1,7 +1,7 @@
 """Ranking of peers' hits among the user's own (SPEC, Queries, Merging).
 
-`PeerHitMerger` drops untrusted claims and updates the query's state. `_AnswerRanker` decides each hit's
-rank, from the text score that `_Scorer` gives it.
+`PeerHitMerger` drops untrusted claims and updates the query's state. `_AnswerRanker` passes each hit
+through the signals, beginning with the text score that `_Scorer` gives it.
 """
 
 from __future__ import annotations
@@ -25,12 +25,12 @@ from pknd.finding.search.matching.coverage import HolderReport
 from pknd.finding.search.matching.exact_matches import check_phrases
 from pknd.finding.search.matching.full_texts import load_term_vector
 from pknd.finding.search.matching.hash_collisions import CollisionCheck
-from pknd.finding.search.matching.local import LocalHit, is_withheld, rank_hit
-from pknd.finding.search.matching.long_texts import place_long_summaries
+from pknd.finding.search.matching.local import LocalHit, is_withheld
 from pknd.finding.search.matching.outsiders import OutsiderRanker
 from pknd.finding.search.matching.query_filters import find_obsolete_ids
+from pknd.finding.search.matching.ranking_context import Receipt
 from pknd.finding.search.matching.ratings import Ratings
-from pknd.finding.search.matching.signals import OwnStatistics, score_received_hit
+from pknd.finding.search.matching.signals import OwnStatistics, compare_hits, rank_received_hit
 from pknd.finding.search.matching.texts import FIRST_READ_BYTES, TextLoader, is_searchable, no_text
 from pknd.finding.search.peers.peer_query import PeerHit
 from pknd.finding.search.query_state import QueryState
@@ -74,7 +74,8 @@ class PeerHitMerger:
             matches = _AnswerRanker(db, state, view, peer, now, weights, self._withheld).rank_hits(
                 hits_to_rank
             )
-            return matches, place_long_summaries(db, state.scoring, (state.hits_by_id() | matches).values())
+            all_hits = [*(state.hits_by_id() | matches).values()]
+            return matches, compare_hits(db, state.scoring, all_hits, state.comments)
 
         matches: dict[Cid, LocalHit] = {}
         placed_hits: list[LocalHit] = []
@@ -184,7 +185,7 @@ class _AnswerRanker:
         """Rank a hit by a claim. The peer's report on the text stays if the claim wins."""
         record = hit.record
         coverage = self._state.scoring.coverage
-        earlier_report = coverage.swap_report(record.id, self._report_in(hit, claim))
+        earlier_report = coverage.swap_report(record.id, self._report_in(hit, stored, claim))
         match = self._improve_rank(stored, claim)
         # A report on a known person's item would count by the trust in her, and not in the peer.
         may_speak_for_author = record.author == self._peer or record.author not in self._view.search_distances
@@ -192,12 +193,14 @@ class _AnswerRanker:
             coverage.swap_report(record.id, earlier_report)
         return match
 
-    def _report_in(self, hit: PeerHit, claim: HitDetail) -> HolderReport | None:
+    def _report_in(self, hit: PeerHit, stored: StoredRecord, claim: HitDetail) -> HolderReport | None:
         """Return what a peer says of a text. A peer with only the summary quotes the excerpt, or nothing."""
         part = Part.from_wire(claim.part, self._state.query, self._state.sent_query)
         passage = hit.passage.text if hit.passage else ""
         has_text = part is not None or passage.strip("… ") not in body_of(hit.record).excerpt
-        return HolderReport(part, passage) if has_text else None
+        # The excerpt of a short note may be all of it.
+        is_short = not self._state.scoring.coverage.may_be_outsized(stored)
+        return HolderReport(part, passage) if has_text or is_short else None
 
     def _was_searched_locally(self, stored: StoredRecord) -> bool:
         """Tell whether the local search has seen an item's text, so that a peer's score adds nothing."""
@@ -237,7 +240,7 @@ class _AnswerRanker:
         match = self._scorer.match(stored, claim)
         if match is None:
             return improved_hit
-        rank = self._rank_match(match, supplier, is_claimed=bool(claim))
+        match = rank_received_hit(self._make_receipt(stored, supplier, is_claimed=bool(claim)), match)
         # A lead's summary gives only an estimate. The first holder's score replaces it, also a lower one.
         is_estimate = stored.record.author in self._view.leads and cid not in self._state.peer_claims
         # A summary knows nothing of scattered words, so a report on the text replaces its score too.
@@ -246,35 +249,27 @@ class _AnswerRanker:
         )
         if (
             best_rank is None
-            or rank.score > best_rank.own_score
+            or match.rank.score > best_rank.own_score
             or (claim and is_estimate)
             or is_first_report
         ):
-            return replace(match, rank=rank)
+            return match
         return improved_hit
 
-    def _rank_match(self, match: LocalHit, supplier: AuthorId | None, *, is_claimed: bool) -> Rank:
-        """Combine a text score with trust, age and ratings. `is_claimed` means that it is the peer's."""
-        view = self._view
-        rank = rank_hit(
-            self._db,
-            match,
-            self._now,
-            view.search_distances,
-            view.weights,
-            view.colleagues,
-            self._ratings,
-            self._rank_weights,
-            text_withheld=is_withheld(self._db, match.stored, self._withheld.demoted_records),
+    def _make_receipt(self, stored: StoredRecord, supplier: AuthorId | None, *, is_claimed: bool) -> Receipt:
+        return Receipt(
+            db=self._db,
+            scoring=self._state.scoring,
+            view=self._view,
+            weights=self._rank_weights,
+            ratings=self._ratings,
+            now=self._now,
+            peer=self._peer,
+            supplier=supplier,
+            is_claimed=is_claimed,
+            is_withheld=is_withheld(self._db, stored, self._withheld.demoted_records),
+            is_solved=stored.record.item_id in self._state.solved,
         )
-        rank = self._outsider_ranker.adjust_rank(
-            replace(rank, shares=match.rank.shares), match.stored, supplier
-        )
-        if is_claimed and match.stored.record.author != self._peer:
-            # A peer's claimed score must not profit from the higher trust in the item's author.
-            supplier_rank = self._outsider_ranker.rank_by_supplier(rank, self._peer)
-            return min(rank, supplier_rank, key=lambda factors: factors.score)
-        return rank
 
 
 class _Scorer:
@@ -300,8 +295,7 @@ class _Scorer:
         verdict = check_phrases(db, stored, state.query, text_of)
         if verdict is False:
             return None
-        hit = LocalHit(stored, rank.text, bool(verdict), rank)
-        return score_received_hit(db, state.scoring, hit, is_claimed=bool(claim))
+        return LocalHit(stored, rank.text, bool(verdict), rank)
 
     def _claimed_rank(self, record: Record, claim: HitDetail) -> Rank:
         weight = self._state.sent_terms_weight()

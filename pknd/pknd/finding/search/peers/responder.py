@@ -22,7 +22,6 @@ from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.matcher import Matcher, MatcherFactory, MatchResult
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.ranking_context import Scoring
-from pknd.finding.search.matching.signals import BestPart
 from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader, is_searchable
 from pknd.finding.search.peers.forwarding import Forwarder
 from pknd.finding.search.peers.peer_query import (
@@ -227,7 +226,7 @@ def _build_hits(
         cid = hit.stored.record.id
         passage = passages.get(cid)
         # An asker corrects by the statistics as if the whole length had counted.
-        is_scored_whole = BestPart.name not in dict(hit.rank.shares)
+        is_scored_whole = cid not in result.scoring.part_gains
         detail = m.HitDetail(
             score_to_relevance(hit.rank.own_score, result.statistics),
             corrected=tuple(pair for pair, docs in docs_by_correction.items() if hit.stored.rowid in docs),

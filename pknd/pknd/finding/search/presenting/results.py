@@ -19,14 +19,14 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.search.newest import good_hits
 from pkn_protocol.search.strong_hits import MAX_STRONG_HITS, are_strong
 from pkn_protocol.search.variants import VariantGroup
-from pkn_protocol.search.weak_hits import with_weak_marks
 from pkn_protocol.values import value_class
 from pknd.finding.search.hit_source import HitSource
+from pknd.finding.search.matching.signals import mark_hits
 from pknd.finding.search.passages.item_passages import opening_passage
 from pknd.finding.search.presenting.found_comments import present_comments
 from pknd.finding.search.presenting.missing_words import find_missing_words
 from pknd.finding.search.presenting.passage_fields import hit_fields
-from pknd.finding.search.query_state import QueryState
+from pknd.finding.search.query_state import Arrangement, QueryState
 from pknd.library.reading.item_location import parent_note
 from pknd.library.reading.summaries import SourceDevices, summary_fields, summary_of, supplier_name
 from pknd.social.trust.view import PeopleView
@@ -60,9 +60,10 @@ class Presenter:
     sources: Sources
 
     def build_results(
-        self, db: sqlite3.Connection, groups: Sequence[VariantGroup], *, final: bool
+        self, db: sqlite3.Connection, arrangement: Arrangement, *, final: bool
     ) -> DisplayedResults:
         """Build the hits with their summaries and passages. Only a final result suggests spellings."""
+        groups = arrangement.groups
         ids = [group.shown.record.id for group in groups]
         strengths = are_strong([self.state.ranks[cid].score for cid in ids])
         summaries = [self._summary_fields(db, cid) for cid in ids]
@@ -70,9 +71,13 @@ class Presenter:
             self._build_hit(db, group, summary, is_strong=is_strong or self.request.hides_private)
             for group, summary, is_strong in zip(groups, summaries, strengths, strict=True)
         )
-        hits = with_weak_marks(hits)
+        hits = mark_hits(hits)
         if self.state.newest_first:
             hits = self._quote_newest_further(db, ids, hits)
+        if self.request.explain:
+            hits = tuple(
+                replace(hit, moves=arrangement.moves.get(cid, {})) for cid, hit in zip(ids, hits, strict=True)
+            )
         corrections = self.state.list_corrections(ids)
         suggestions = self.state.remaining_suggestions(corrections) if final else ()
         has_good_hit = any(self.state.is_good(db, cid) for cid in ids[:_JUDGED_HITS])
