@@ -6,7 +6,6 @@ import json
 import random
 from collections import defaultdict
 from collections.abc import Callable, Iterable
-from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
@@ -45,13 +44,13 @@ class Conversation:
 class Life:
     """The seed fixes the choices, but neither keys nor timing."""
 
-    def __init__(self, folder: Path, seed: int) -> None:
+    def __init__(self, world: World, seed: int) -> None:
         self.seed = seed
         self.chance = random.Random(seed)
-        self.world = World(folder)
+        self.world = world
         self.ledger = Ledger()
         self.wire = Wire()
-        self.story = Story(str(folder), self.world.people)
+        self.story = Story(str(world.folder), world.people)
         self.requests: set[tuple[str, str]] = set()
         """The method and path of each request that an act has sent with success."""
         self.new_words: set[Word] = set()

@@ -24,7 +24,7 @@ from tests.life.whole.checks import check_rest, meet
 from tests.life.whole.computer import RUNNING, Refused
 from tests.life.whole.life import Life
 from tests.life.whole.network import FAR_AWAY
-from tests.life.whole.world import members_by_group
+from tests.life.whole.world import World, members_by_group
 from tests.support.harness import WAIT_SECONDS
 from tests.support.inside_node import settle
 from tests.support.page import _renderer
@@ -41,9 +41,9 @@ _MAX_DRAWS_PER_STEP = 5
 
 
 @contextmanager
-def living(folder: Path, seed: int) -> Iterator[Life]:
+def living(folder: Path, seed: int, world: type[World] = World) -> Iterator[Life]:
     """Begin a life. The findings of its meetings are printed at its end."""
-    life = Life(folder, seed)
+    life = Life(world(folder), seed)
     log = logging.getLogger("pkn")
     level = log.level
     log.setLevel(logging.INFO)

@@ -18,6 +18,7 @@ from tests.life.whole.computer import PATIENT_QUERY
 from tests.life.whole.ledger import Role, team
 from tests.life.whole.life import Life
 from tests.life.whole.living import living
+from tests.life.whole.world import SmallWorld
 from tests.support.inside_node import settle
 
 pytestmark = pytest.mark.slow
@@ -44,7 +45,7 @@ def erase_page(life: Life) -> None:
 
 def test_a_published_hidden_passage_is_a_leak(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pknd.library.contents.hidden_comments.comment_spans", lambda *_: [])
-    with living(tmp_path, seed=1) as life:
+    with living(tmp_path, seed=1, world=SmallWorld) as life:
         _, secret = write_page(life)
     assert list(life.story.findings) == [f"leak: Bea has {secret}"]
 
@@ -57,7 +58,7 @@ def test_an_erasure_without_a_rescue_is_a_loss(tmp_path: Path, monkeypatch: pyte
         return plan and replace(plan, drafts=[])
 
     monkeypatch.setattr(ErasedWorkSaver, "_plan_saving", save_nothing)
-    with living(tmp_path, seed=1) as life:
+    with living(tmp_path, seed=1, world=SmallWorld) as life:
         line, _ = write_page(life)
         erase_page(life)
     assert f"loss: Carla cannot reach {line}" in life.story.findings
@@ -69,14 +70,14 @@ def test_traces_of_an_erasure_are_found_on_disk(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setattr(
         "pknd.storage.store.engine.page_file.PageFile.erase_unused", lambda file, _: file.size
     )
-    with living(tmp_path, seed=1) as life:
+    with living(tmp_path, seed=1, world=SmallWorld) as life:
         line, _ = write_page(life)
         erase_page(life)
     assert list(life.story.findings) == [f"remains: Bea has the erased {line}"]
 
 
 def test_a_private_passage_in_an_answer_is_a_leak(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with living(tmp_path, seed=1) as life:
+    with living(tmp_path, seed=1, world=SmallWorld) as life:
         bea = life.world.computers["Bea"]
         monkeypatch.setattr(
             bea.inside.daemon.finding._responder, "_sync", SimpleNamespace(may_see=lambda *_: True)
@@ -90,7 +91,7 @@ def test_a_private_passage_in_an_answer_is_a_leak(tmp_path: Path, monkeypatch: p
 
 
 def test_a_draft_that_goes_with_its_page_is_a_loss(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with living(tmp_path, seed=1) as life:
+    with living(tmp_path, seed=1, world=SmallWorld) as life:
         drafts = life.world.computers["Carla"].inside.daemon.library.drafts
         monkeypatch.setattr(drafts, "keep_own_words", lambda draft, _: drafts.delete_while_locked(draft))
         crossings.cross(life, crossings.erase, online=[crossings.draft])

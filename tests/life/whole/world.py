@@ -34,11 +34,11 @@ class Beliefs(NamedTuple):
 
 
 class World:
+    NAMES: tuple[str, ...] = ("Anna", "Bea", "Carla", "Dora", "Eve", "Sam")
+
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.computers = {
-            name: Computer(name, folder) for name in ("Anna", "Bea", "Carla", "Dora", "Eve", "Sam")
-        }
+        self.computers = {name: Computer(name, folder) for name in self.NAMES}
         self.network = Network(folder, self.computers.values())
         self.people: dict[str, str] = {}
         """The person who has each key."""
@@ -48,14 +48,9 @@ class World:
 
     def begin(self) -> None:
         anna, bea, carla, dora, eve, sam = self.computers.values()
-        Background.current().run(self.network.open())
-        for pair in ((anna, carla), (bea, carla), (anna, dora), (carla, dora), (anna, sam), (carla, carla)):
-            self.network.introduce(*(computer.person for computer in pair))
-        for computer in self.computers.values():
-            self.start(computer)
+        self._start_all((anna, carla), (bea, carla), (anna, dora), (carla, dora), (anna, sam), (carla, carla))
         for friend in (anna, bea):
-            friend.ask("POST", f"people/{carla.key}/trust", petname=carla.name)
-            carla.ask("POST", f"people/{friend.key}/trust", petname=friend.name)
+            _befriend(friend, carla)
         self._found_team("works", bea, carla)
         self._found_team(MAILBOX_TEAM, dora, anna, carla)
         dora.ask("POST", f"circles/{MAILBOX_TEAM}/admin", people=[carla.key])
@@ -66,6 +61,13 @@ class World:
         self.network.exchange_mail()
         dora.ask("POST", f"circles/{SECTION}/new", people=[carla.key, eve.key], team=MAILBOX_TEAM)
         self.add_computer("Laptop", carla)
+
+    def _start_all(self, *acquainted: tuple[Computer, Computer]) -> None:
+        Background.current().run(self.network.open())
+        for pair in acquainted:
+            self.network.introduce(*(computer.person for computer in pair))
+        for computer in self.computers.values():
+            self.start(computer)
 
     def _found_team(self, name: str, founder: Computer, *guests: Computer) -> None:
         founder.ask("POST", f"circles/{name}/new")
@@ -139,6 +141,24 @@ class World:
         settle(_RELAY_SECONDS)
         self.network.exchange_mail()
         return {computer: self.beliefs(computer) for computer in self.honest()}
+
+
+class SmallWorld(World):
+    """Only the team "works": Bea, and Carla with her two computers."""
+
+    NAMES = ("Bea", "Carla")
+
+    def begin(self) -> None:
+        bea, carla = self.computers.values()
+        self._start_all((bea, carla), (carla, carla))
+        _befriend(bea, carla)
+        self._found_team("works", bea, carla)
+        self.add_computer("Laptop", carla)
+
+
+def _befriend(first: Computer, second: Computer) -> None:
+    first.ask("POST", f"people/{second.key}/trust", petname=second.name)
+    second.ask("POST", f"people/{first.key}/trust", petname=first.name)
 
 
 def members_by_group(beliefs: dict[Computer, Beliefs]) -> dict[Group, set[str]]:
