@@ -33,6 +33,15 @@ def chain(tmp_path, patient_copies):
         yield people
 
 
+@pytest.fixture
+def short_chain(tmp_path, patient_copies):
+    """The chain without Dora, for tests that need no third step."""
+    people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea")]
+    with running(*people):
+        link(*people)
+        yield people
+
+
 def without_leads(person):
     """Let a person name no friends, so that their notes reach her other friends only as results."""
     person.pkn("config", "set", "give_leads", "false")

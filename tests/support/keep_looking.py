@@ -8,8 +8,9 @@ import pytest
 
 from pkn_protocol.channel import messages as m
 from pknd.finding.search.peers.responder import Responder
-from tests.support.chain import publish
-from tests.support.inside_node import settle
+from tests.support.chain import link, publish
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
 
 ZEOLITE = f"# Zeolite\n\n{'The workshop has long made its own moulds. ' * 12}\n\nDry it at sixty degrees.\n"
 
@@ -48,6 +49,19 @@ def asleep(chain):
         person.stop()
     settle()
     return anna, carla, item
+
+
+@pytest.fixture
+def friend_asleep(tmp_path):
+    """Anna and her sleeping friend Carla, who has no notes. They suffice to show who is asked."""
+    anna = InsideNode("Anna", tmp_path)
+    carla = InsideNode("Carla", tmp_path)
+    with running(anna, carla):
+        link(anna, carla)
+        settle(10)
+        carla.stop()
+        settle()
+        yield anna, carla
 
 
 def wake(person, *friends):

@@ -31,6 +31,14 @@ def star(tmp_path: Path) -> Iterator[list[InsideNode]]:
 
 
 @pytest.fixture
+def trio(tmp_path: Path) -> Iterator[list[InsideNode]]:
+    people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben", "Carla")]
+    with running(*people):
+        befriend(*people)
+        yield people
+
+
+@pytest.fixture
 def pair(tmp_path: Path) -> Iterator[list[InsideNode]]:
     people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben")]
     with running(*people):
