@@ -33,6 +33,7 @@ from tests.support.chain import (
     publish,
     records_of,
     run,
+    short_chain,  # noqa: F401
 )
 from tests.support.chromium import Visit, chromium  # noqa: F401
 from tests.support.harness import running
@@ -68,8 +69,8 @@ def test_two_steps_are_found_offline_and_three_through_a_friend_who_is_awake(cha
 
 
 @slow
-def test_only_a_query_shows_a_lead_until_it_is_opened(chain):
-    anna, carla, bea, _ = chain
+def test_only_a_query_shows_a_lead_until_it_is_opened(short_chain):
+    anna, carla, bea = short_chain
     own = anna.publish("# My autoclave\n\nDescale it.\n", "--to", "public")
     settle()
     before = anna.pkn("status")
@@ -98,8 +99,8 @@ def test_only_a_query_shows_a_lead_until_it_is_opened(chain):
 
 
 @slow
-def test_who_names_three_friends_friends_through_one_partner_below_the_known_people(chain):
-    anna, carla, bea, _ = chain
+def test_who_names_three_friends_friends_through_one_partner_below_the_known_people(short_chain):
+    anna, carla, bea = short_chain
     publish(carla, "# Kilns\n\nAn autoclave is no kiln.\n")
     publish(bea)
     publish(bea, "# Autoclave seals\n\nGrease them.\n")
@@ -123,8 +124,8 @@ def test_who_names_three_friends_friends_through_one_partner_below_the_known_peo
 
 
 @slow
-def test_leads_choose_no_language_fill_no_sidebar_and_miss_no_text(chain):
-    anna, carla, bea, _ = chain
+def test_leads_choose_no_language_fill_no_sidebar_and_miss_no_text(short_chain):
+    anna, carla, bea = short_chain
     store = anna.inside.env.store
     anna.publish(KILN, "--lang", "en")
     before = run(store.read(language_totals))
@@ -141,8 +142,8 @@ def test_leads_choose_no_language_fill_no_sidebar_and_miss_no_text(chain):
 
 
 @slow
-def test_a_lead_waits_for_no_vector_until_it_is_opened_or_trusted(chain):
-    anna, _, bea, _ = chain
+def test_a_lead_waits_for_no_vector_until_it_is_opened_or_trusted(short_chain):
+    anna, _, bea = short_chain
 
     def waiting():
         query = "SELECT item FROM unembedded_document JOIN record ON record.rowid = doc"
@@ -160,8 +161,8 @@ def test_a_lead_waits_for_no_vector_until_it_is_opened_or_trusted(chain):
 
 
 @slow
-def test_a_leads_new_note_is_not_passed_to_a_stranger_who_wants_it(chain, tmp_path):
-    anna, _, bea, _ = chain
+def test_a_leads_new_note_is_not_passed_to_a_stranger_who_wants_it(short_chain, tmp_path):
+    anna, _, bea = short_chain
     publish(bea)
     with running(stranger := InsideNode("Stranger", tmp_path)):
         stranger.trust(anna)
@@ -189,8 +190,8 @@ def test_passages_and_late_words_come_from_the_holder(chain):
 
 
 @slow
-def test_a_prefix_is_not_corrected_to_a_word_of_the_summaries(chain):
-    anna, _, bea, _ = chain
+def test_a_prefix_is_not_corrected_to_a_word_of_the_summaries(short_chain):
+    anna, _, bea = short_chain
     anna.pkn("config", "set", "lead_texts", "false")
     filler = " ".join(f"word{number}" for number in range(200))
     publish(bea, f"# Capsules\n\n{filler}\n\nThe reentry is hot.\n")
@@ -200,8 +201,8 @@ def test_a_prefix_is_not_corrected_to_a_word_of_the_summaries(chain):
 
 
 @slow
-def test_leads_in_a_small_home_leave_the_users_own_note_in_its_place(chain):
-    anna, _, bea, _ = chain
+def test_leads_in_a_small_home_leave_the_users_own_note_in_its_place(short_chain):
+    anna, _, bea = short_chain
     filler = " ".join(f"step{number}" for number in range(150))
     anna.publish(f"# Tuesday\n\nI descaled the autoclave. The autoclave runs again. {filler}\n")
     for number in range(30):
@@ -213,8 +214,8 @@ def test_leads_in_a_small_home_leave_the_users_own_note_in_its_place(chain):
 
 @slow
 @pytest.mark.parametrize("ending", ["retraction", "setting", "untrust", "untrust there", "block", "month"])
-def test_leads_end(chain, ending):
-    anna, carla, bea, _ = chain
+def test_leads_end(short_chain, ending):
+    anna, carla, bea = short_chain
     item = publish(bea)
     assert found(anna, "autoclave") == ["Autoclave"]
     match ending:
@@ -240,8 +241,8 @@ def test_leads_end(chain, ending):
 
 
 @slow
-def test_a_list_that_was_emptied_meanwhile_ends_at_the_next_meeting_but_a_copy_stays(chain):
-    anna, carla, bea, _ = chain
+def test_a_list_that_was_emptied_meanwhile_ends_at_the_next_meeting_but_a_copy_stays(short_chain):
+    anna, carla, bea = short_chain
     publish(bea)
     publish(bea, KILN)
     opened(anna)
@@ -256,10 +257,10 @@ def test_a_list_that_was_emptied_meanwhile_ends_at_the_next_meeting_but_a_copy_s
 
 
 @slow
-def test_a_thousand_invented_people_displace_nobody_and_flood_no_inbox(chain, tmp_path, monkeypatch):
+def test_a_thousand_invented_people_displace_nobody_and_flood_no_inbox(short_chain, tmp_path, monkeypatch):
     # The deadline is there to name a hang. On a busy machine, a thousand authors take over a minute.
     monkeypatch.setattr("tests.support.settling.DEADLINE_SECONDS", 240.0)
-    anna, _, bea, _ = chain
+    anna, _, bea = short_chain
     anna.pkn("config", "set", "max_disk", "16 MiB")
     anna.pkn("watch", "pills", "--save", "pills")
     own = parse_cid(publish(anna, "# Headaches\n"))
@@ -288,8 +289,8 @@ def test_a_thousand_invented_people_displace_nobody_and_flood_no_inbox(chain, tm
 
 
 @slow
-def test_a_note_below_a_floor_opens_and_the_floor_goes_with_trust(chain):
-    anna, carla, bea, _ = chain
+def test_a_note_below_a_floor_opens_and_the_floor_goes_with_trust(short_chain):
+    anna, carla, bea = short_chain
     anna.pkn("config", "set", "max_disk", "16 MiB")
     publish(bea)
     env, filler = bea.inside.env, "x" * 270
@@ -400,8 +401,8 @@ QUERIES = ("garden", "gard*", "gardenr", "timesheet", "time sheet", "wing -garde
 
 
 @slow
-def test_a_strangers_answers_do_not_depend_on_leads(chain, tmp_path):
-    anna, carla, _, _ = chain
+def test_a_strangers_answers_do_not_depend_on_leads(short_chain, tmp_path):
+    anna, carla, _ = short_chain
     publish(anna, "# Gardens\n\nA wing of the garden.\n")
     publish(carla, "# Time sheets\n\nThe gardener fills them in.\n")
     numbers = itertools.count()
