@@ -8,7 +8,16 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import parse_cid
 from pknd.network.channel.fetching import fetch_records
-from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish, without_leads  # noqa: F401
+from tests.support.chain import (
+    MONTH_MS,
+    chain,  # noqa: F401
+    link,
+    listed,
+    opened,
+    publish,
+    short_chain,  # noqa: F401
+    without_leads,
+)
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.page import browser_of
@@ -95,8 +104,8 @@ def test_a_question_comes_with_its_answers_which_no_stranger_gets(chain):
     assert not anna.asked_of_disk("SELECT 1 FROM record WHERE kind = 'comment'")
 
 
-def test_a_warning_is_not_crowded_out(chain):
-    anna, carla, bea, _ = chain
+def test_a_warning_is_not_crowded_out(short_chain):
+    anna, carla, bea = short_chain
     without_leads(carla)
     item = publish(bea)
     bea.pkn("comment", item, "--out-of-date", "Stop.")
@@ -107,8 +116,8 @@ def test_a_warning_is_not_crowded_out(chain):
 
 
 @pytest.mark.parametrize("edits", [0, 20])
-def test_a_page_follows_its_author_after_a_friends_edit(chain, edits):
-    anna, carla, bea, _ = chain
+def test_a_page_follows_its_author_after_a_friends_edit(short_chain, edits):
+    anna, carla, bea = short_chain
     item = publish(bea, PAGE, "--kind", "page")
     for number in range(edits):
         bea.pkn("edit", item, "--append", f"Step {number}.")
@@ -125,8 +134,8 @@ def test_a_page_follows_its_author_after_a_friends_edit(chain, edits):
     assert anna.run("show", item).returncode == 1 and listed(anna) == []
 
 
-def test_a_readers_own_edit_merges_with_the_authors(chain):
-    anna, _, bea, _ = chain
+def test_a_readers_own_edit_merges_with_the_authors(short_chain):
+    anna, _, bea = short_chain
     item = publish(bea, PAGE, "--kind", "page")
     opened(anna)
     do(anna, "edit", item, "-", text=PAGE.replace("Fill", "Load"))
@@ -154,8 +163,8 @@ def test_two_heads_merge_and_erased_versions_leave(chain):
     assert not anna.files_with(b"xyzzy") and not carla.files_with(b"xyzzy")
 
 
-def test_watching_opens_a_result_and_a_download_updates_it(chain, tmp_path):
-    anna, _, bea, _ = chain
+def test_watching_opens_a_result_and_a_download_updates_it(short_chain, tmp_path):
+    anna, _, bea = short_chain
     item = publish(bea)
     anna.query("autoclave", "--timeout", "30")
     anna.pkn("watch", "--page", item)
@@ -189,8 +198,8 @@ def test_a_shared_item_arrives_unasked_and_stays(chain, is_passer_by):
 
 
 @pytest.mark.parametrize("has_leads", [False, True])
-def test_links_in_a_friends_texts_open_through_her(chain, has_leads):
-    anna, carla, bea, _ = chain
+def test_links_in_a_friends_texts_open_through_her(short_chain, has_leads):
+    anna, carla, bea = short_chain
     if not has_leads:
         without_leads(carla)
     kettle, oven, mixer, fridge, unlinked = (
@@ -239,8 +248,8 @@ def test_release_0_6_may_stand_in_any_place(tmp_path, old):
         wait_for("the end", lambda: "deleted by its author" in anna.run("show", item).stderr)
 
 
-def test_titles_in_answers_lead_to_public_notes_alone(chain):
-    anna, carla, bea, _ = chain
+def test_titles_in_answers_lead_to_public_notes_alone(short_chain):
+    anna, carla, bea = short_chain
     kettle, oven = (publish(bea, f"# {word}\n\nClean it.\n") for word in ("Kettle", "Oven"))
     bea.publish("# Safe\n\nLock it.\n", "--to", "trusted")
     question = do(anna, "ask", "How do I clean things?", "--onward")
@@ -255,8 +264,8 @@ def test_titles_in_answers_lead_to_public_notes_alone(chain):
     assert "Clean it" in in_browser(anna, f"/items/{kettle}")
 
 
-def test_a_suggestion_that_may_not_arrive_is_not_called_sent(chain):
-    anna, _, bea, _ = chain
+def test_a_suggestion_that_may_not_arrive_is_not_called_sent(short_chain):
+    anna, _, bea = short_chain
     item = publish(bea)
     opened(anna)
     assert "may never get it" in in_browser(anna, f"/items/{item}/suggest")
@@ -268,8 +277,8 @@ def test_a_suggestion_that_may_not_arrive_is_not_called_sent(chain):
     assert "sent" not in said.stdout and "Bea gets it only if" in said.stderr
 
 
-def test_a_far_edit_starts_no_erasure(chain, monkeypatch):
-    anna, _, bea, _ = chain
+def test_a_far_edit_starts_no_erasure(short_chain, monkeypatch):
+    anna, _, bea = short_chain
     item, erasures = publish(bea), list[object]()
     opened(anna)
     monkeypatch.setattr("pknd.finding.copies.storing.schedule_erasure", erasures.append)
@@ -279,8 +288,8 @@ def test_a_far_edit_starts_no_erasure(chain, monkeypatch):
     assert not erasures
 
 
-def test_a_link_to_a_deleted_note_asks_nobody(chain, requests):
-    anna, carla, _, _ = chain
+def test_a_link_to_a_deleted_note_asks_nobody(short_chain, requests):
+    anna, carla, _ = short_chain
     oven = carla.publish("# Oven\n\nClean it.\n")
     note = carla.publish(f"# Kitchen\n\npkn:{oven}\n")
     do(carla, "retract", oven, "--yes")
