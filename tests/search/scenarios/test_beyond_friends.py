@@ -14,7 +14,15 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
 from pknd.finding.search.unquoted_retry import final_result
-from tests.support.chain import MONTH_MS, chain, link, listed, opened, publish  # noqa: F401
+from tests.support.chain import (
+    MONTH_MS,
+    chain,  # noqa: F401
+    link,
+    listed,
+    opened,
+    publish,
+    short_chain,  # noqa: F401
+)
 from tests.support.chromium import Visit, chromium, go  # noqa: F401
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
@@ -106,8 +114,10 @@ def test_an_edit_whose_text_cannot_be_had_leaves_the_earlier_text(chain):
 
 
 @slow
-def test_a_leads_earlier_text_shows_if_the_friend_passes_on_only_the_version(chain, chromium, monkeypatch):
-    anna, carla, bea, _ = chain
+def test_a_leads_earlier_text_shows_if_the_friend_passes_on_only_the_version(
+    short_chain, chromium, monkeypatch
+):
+    anna, carla, bea = short_chain
     item = publish(bea)
     opened(anna)
 
@@ -161,8 +171,8 @@ def test_a_public_page_follows_its_writers(chain):
 
 
 @slow
-def test_a_stranger_cannot_put_his_version_in_the_place_of_a_copy(chain):
-    anna, _, bea, _ = chain
+def test_a_stranger_cannot_put_his_version_in_the_place_of_a_copy(short_chain):
+    anna, _, bea = short_chain
     item, liar = publish(bea), Liar("Mallory")
     opened(anna)
     forged = sign_record(
@@ -249,8 +259,8 @@ def test_a_stranger_cannot_find_out_what_was_opened(chain):
 
 
 @slow
-def test_the_author_of_a_result_can_be_trusted_by_her_short_key(chain):
-    anna, _, bea, _ = chain
+def test_the_author_of_a_result_can_be_trusted_by_her_short_key(short_chain):
+    anna, _, bea = short_chain
     publish(bea)
     anna.pkn("trust", anna.query("autoclave")[0]["author"][8:20], "--yes")
     settle()
@@ -259,8 +269,8 @@ def test_the_author_of_a_result_can_be_trusted_by_her_short_key(chain):
 
 
 @slow
-def test_passers_by_come_last_but_a_friends_supply_does_not(chain, tmp_path):
-    anna, carla, bea, _ = chain
+def test_passers_by_come_last_but_a_friends_supply_does_not(short_chain, tmp_path):
+    anna, carla, bea = short_chain
     for number in range(6):
         carla.publish(f"# Diary {number}\n\nThe last day of week {number} was {'very ' * number}long.\n")
     publish(bea, "# Git\n\nTo undo the last commit, reset to the one before.\n")
@@ -332,8 +342,8 @@ def test_a_release_may_stand_in_any_place(tmp_path, old):
 
 
 @slow
-def test_a_newcomer_ranks_a_long_note_on_her_subject_above_a_short_mention(chain):
-    anna, _, bea, _ = chain
+def test_a_newcomer_ranks_a_long_note_on_her_subject_above_a_short_mention(short_chain):
+    anna, _, bea = short_chain
     filler = " ".join(f"step{number}" for number in range(120))
     publish(bea, f"# Care\n\nDescale the autoclave. {filler}\n\nDry the autoclave, and lock the autoclave.\n")
     publish(bea, "# Rooms\n\nAutoclave, desk, lamp, sink, shelf.\n")
