@@ -19,10 +19,11 @@ from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.store import Store
 from tests.support.chain import chain as chain
 from tests.support.chain import publish
+from tests.support.chain import short_chain as short_chain
 from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
-from tests.support.harness import wait_for
-from tests.support.inside_node import settle
+from tests.support.harness import running, wait_for
+from tests.support.inside_node import InsideNode, settle
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("model")]
 
@@ -52,6 +53,12 @@ def embedded(monkeypatch):
     return titles
 
 
+@pytest.fixture
+def anna(tmp_path):
+    with running(node := InsideNode("Anna", tmp_path)):
+        yield node
+
+
 def turn_on(*people):
     for person in people:
         person.pkn("config", "set", "meaning", "english")
@@ -64,8 +71,8 @@ def reasons(person):
     return {line["item"]["title"]: line["reason"] for line in person.control.json(NEWS)["lines"]}
 
 
-def test_suggestions_and_news_are_renewed_when_the_vectors_are_ready(chain):
-    anna, carla, bea, _ = chain
+def test_suggestions_and_news_are_renewed_when_the_vectors_are_ready(short_chain):
+    anna, carla, bea = short_chain
     publish(bea, VACATION)
     publish(bea, "# Drucker\n\nDer Drucker im zweiten Stock braucht neuen Toner, und das Papier fehlt.")
     question = anna.pkn("ask", PAID, "--to", "public")["id"]
@@ -123,8 +130,8 @@ def test_far_results_come_by_words_and_then_by_meaning(chain, embedded, steps):
     assert sum(first["text_parts"].values()) == pytest.approx(first["explain"]["text"])
 
 
-def test_the_list_waits_while_the_user_points_at_it(chain, chromium, monkeypatch):
-    anna, _, bea, _ = chain
+def test_the_list_waits_while_the_user_points_at_it(short_chain, chromium, monkeypatch):
+    anna, _, bea = short_chain
     publish(bea, VACATION)
     publish(bea, SEEDS)
     turn_on(anna)
@@ -146,8 +153,8 @@ def test_the_list_waits_while_the_user_points_at_it(chain, chromium, monkeypatch
     visit.close()
 
 
-def test_waiting_longer_after_the_new_order_asks_the_peers_again(chain, chromium, monkeypatch):
-    anna, _, bea, _ = chain
+def test_waiting_longer_after_the_new_order_asks_the_peers_again(short_chain, chromium, monkeypatch):
+    anna, _, bea = short_chain
     publish(bea, VACATION)
     publish(bea, SEEDS)
     turn_on(anna)
@@ -170,8 +177,8 @@ def test_waiting_longer_after_the_new_order_asks_the_peers_again(chain, chromium
     visit.close()
 
 
-def test_the_model_is_offered_once_and_never_downloaded_unasked(chain, chromium):
-    anna, carla, bea, _ = chain
+def test_the_model_is_offered_once_and_never_downloaded_unasked(short_chain, chromium):
+    anna, carla, bea = short_chain
     german = anna.pkn("ask", "Wo ist der Toner?", "--lang", "de", "--to", "private")["id"]
     assert not anna.control.call(OFFER_MODEL, ModelOfferRequest(german)).due
     first, second = (carla.pkn("ask", text)["id"] for text in (LEAVE, "Who has a ladder to lend?"))
@@ -193,8 +200,7 @@ def test_the_model_is_offered_once_and_never_downloaded_unasked(chain, chromium)
     visit.close()
 
 
-def test_a_full_disk_puts_the_offer_off(chain, monkeypatch):
-    anna = chain[0]
+def test_a_full_disk_puts_the_offer_off(anna, monkeypatch):
     question = ModelOfferRequest(anna.pkn("ask", LEAVE, "--to", "private")["id"])
     settle()
 
