@@ -8,7 +8,17 @@ import pytest
 from pkn_client import connect
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.items import ITEM, ShowOptions
-from tests.support.chain import chain, connection, found, link, listed, opened, publish, run  # noqa: F401
+from tests.support.chain import (
+    chain,  # noqa: F401
+    connection,
+    found,
+    link,
+    listed,
+    opened,
+    publish,
+    run,
+    short_chain,  # noqa: F401
+)
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 
@@ -45,8 +55,8 @@ def test_short_texts_open_offline_and_a_friend_supplies_those_of_the_third_step(
     assert "overnight" in anna.pkn("show", resin)["text"]
 
 
-def test_texts_keep_their_room_and_go_with_the_setting_unless_opened(chain):
-    anna, _, bea, _ = chain
+def test_texts_keep_their_room_and_go_with_the_setting_unless_opened(short_chain):
+    anna, _, bea = short_chain
     anna.pkn("config", "set", "max_disk", "16 MiB")
     items = [publish(bea, note(f"Resin {number}", f"Number {number}.", 290)) for number in range(7)]
     assert with_text(anna, "resin") == [f"Resin {number}" for number in range(3, 7)]
@@ -59,8 +69,8 @@ def test_texts_keep_their_room_and_go_with_the_setting_unless_opened(chain):
     assert with_text(anna, "resin") == [f"Resin {number}" for number in range(2, 7)]
 
 
-def test_a_lead_who_is_met_loses_her_texts_before_a_stranger_could_fetch_them(chain, tmp_path):
-    anna, _, bea, _ = chain
+def test_a_lead_who_is_met_loses_her_texts_before_a_stranger_could_fetch_them(short_chain, tmp_path):
+    anna, _, bea = short_chain
     publish(bea, note("Resin", "Cure it at sixty degrees."))
     [(block,)] = anna.asked_of_disk(f"SELECT cid {LEAD_TEXTS}")
     with running(stranger := InsideNode("Stranger", tmp_path)):
@@ -73,8 +83,8 @@ def test_a_lead_who_is_met_loses_her_texts_before_a_stranger_could_fetch_them(ch
     assert found(anna, "resin") == ["Resin"] and with_text(anna, "resin") == []
 
 
-def test_a_note_that_did_not_open_arrives_with_news_and_an_edit_brings_its_text(chain):
-    anna, carla, bea, _ = chain
+def test_a_note_that_did_not_open_arrives_with_news_and_an_edit_brings_its_text(short_chain):
+    anna, carla, bea = short_chain
     item = publish(bea, note("Resin", "Cure it at sixty degrees.", 400))
     carla.stop()
     assert "comes by itself" in anna.run("show", item).stderr
@@ -93,8 +103,8 @@ def test_a_note_that_did_not_open_arrives_with_news_and_an_edit_brings_its_text(
     assert "here now" not in anna.run("news").stdout
 
 
-def test_neither_an_assistants_reading_nor_a_share_makes_the_user_await_a_text(chain):
-    anna, carla, bea, _ = chain
+def test_neither_an_assistants_reading_nor_a_share_makes_the_user_await_a_text(short_chain):
+    anna, carla, bea = short_chain
     short = publish(bea)
     long = publish(bea, note("Resin", "The end.", 400))
     assert "vinegar" in str(connect(anna.home).call(ITEM.of(short), ShowOptions(fetch=False)).text)
@@ -107,8 +117,8 @@ def test_neither_an_assistants_reading_nor_a_share_makes_the_user_await_a_text(c
     assert listed(anna) == ["Resin"] and "here now" not in anna.run("news").stdout
 
 
-def test_a_result_shows_the_authors_own_mark(chain):
-    anna, _, bea, _ = chain
+def test_a_result_shows_the_authors_own_mark(short_chain):
+    anna, _, bea = short_chain
     bea.pkn("comment", publish(bea), "--out-of-date", "It leaks.")
     settle()
     assert "out of date" in anna.run("query", "autoclave", "--local").stdout and listed(anna) == []
@@ -138,8 +148,8 @@ def test_the_deletion_of_the_last_public_note_arrives(tmp_path, is_met, deletion
         assert found(anna, "autoclave") == listed(anna) == []
 
 
-def test_a_question_to_a_lead_leaves_her_notes_out_of_the_lists(chain):
-    anna, carla, bea, _ = chain
+def test_a_question_to_a_lead_leaves_her_notes_out_of_the_lists(short_chain):
+    anna, carla, bea = short_chain
     publish(bea)
     anna.pkn("ask", "Which hardener?", "--to", bea.id)
     anna.stop()
