@@ -11,7 +11,17 @@ from playwright.sync_api import expect
 
 from pkn_protocol.records.ids import parse_cid, parse_did_key
 from pkn_protocol.records.model import Comment
-from tests.support.chain import chain, found, invent, link, listed, on_terminal, opened, publish, records_of  # noqa: F401
+from tests.support.chain import (
+    chain,  # noqa: F401
+    found,
+    invent,
+    link,
+    on_terminal,
+    opened,
+    publish,
+    records_of,
+    short_chain,  # noqa: F401
+)
 from tests.support.chromium import Visit, chromium, go  # noqa: F401
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import InsideNode, settle
@@ -61,8 +71,8 @@ def test_only_a_comment_with_consent_names_its_writer_and_only_while_it_lasts(ch
 
 
 @slow
-def test_the_authors_warning_on_a_watched_copy_is_news(chain):
-    anna, _, bea, _ = chain
+def test_the_authors_warning_on_a_watched_copy_is_news(short_chain):
+    anna, _, bea = short_chain
     watched, unwatched = publish(bea), publish(bea, "# Kiln\n\nFire it.\n")
     anna.pkn("watch", "--page", watched)
     opened(anna, "kiln")
@@ -73,8 +83,8 @@ def test_the_authors_warning_on_a_watched_copy_is_news(chain):
 
 
 @slow
-def test_invented_people_get_ten_news_a_day_also_after_a_restart(chain):
-    _, carla, bea, _ = chain
+def test_invented_people_get_ten_news_a_day_also_after_a_restart(short_chain):
+    _, carla, bea = short_chain
     item = parse_cid(publish(bea))
     comment = Comment(item, "Buy pills.", tells=parse_did_key(bea.id))
     for batch in range(2):
@@ -93,8 +103,8 @@ def test_invented_people_get_ten_news_a_day_also_after_a_restart(chain):
 
 @slow
 @pytest.mark.needs("posix")
-def test_a_terminal_asks_and_enter_means_no_and_an_edit_points_to_suggesting(chain):
-    anna, _, bea, _ = chain
+def test_a_terminal_asks_and_enter_means_no_and_an_edit_points_to_suggesting(short_chain):
+    anna, _, bea = short_chain
     item = publish(bea, "# Kiln\n\nFire it.\n", "--kind", "page")
     assert "Tell “Bea”? Carla, or anybody" in on_terminal(anna, "comment", item, "Quietly.", typed="")
     [first] = anna.pkn("show", item)["comments"]
