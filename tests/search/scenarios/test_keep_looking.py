@@ -29,6 +29,7 @@ from tests.support.chain import (
     listed,
     publish,
     run,
+    short_chain,  # noqa: F401
 )
 from tests.support.chromium import Visit, chromium  # noqa: F401
 from tests.support.harness import Node, running, wait_for
@@ -36,6 +37,7 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.keep_looking import (
     ZEOLITE,
     asleep,  # noqa: F401
+    friend_asleep,  # noqa: F401
     keep_looking,
     news,
     queries,  # noqa: F401
@@ -86,8 +88,8 @@ def test_a_late_result_is_news_and_opens_after_its_supplier_has_left(asleep, que
     assert listed(anna) == ["Zeolite"]
 
 
-def test_a_plain_search_is_neither_stored_nor_sent_later(asleep, queries):
-    anna, carla, _ = asleep
+def test_a_plain_search_is_neither_stored_nor_sent_later(friend_asleep, queries):
+    anna, carla = friend_asleep
     anna.query("zeolite")
     wake(carla, anna)
     assert queries.at(carla) == anna.files_with(b"zeolite") == []
@@ -151,8 +153,8 @@ def test_a_result_that_was_shown_is_no_news_and_stays_listed(chain, tmp_path, qu
         assert "Zeolite" in anna.run("watch", "list", "zeolite").stdout
 
 
-def test_notes_that_arrive_by_sync_count_within_the_filters(chain, queries):
-    anna, carla, bea, _ = chain
+def test_notes_that_arrive_by_sync_count_within_the_filters(short_chain, queries):
+    anna, carla, bea = short_chain
     settle()
     keep_looking(anna, "zeolite tag:lab", "--timeout", "30")
     queries.clear()
@@ -187,8 +189,8 @@ def test_an_unopened_result_follows_edits_and_retractions(chain):
 
 
 @pytest.mark.parametrize("act", ["untrust", "block"])
-def test_nobody_is_asked_who_could_not_be_asked_both_then_and_now(asleep, tmp_path, queries, act):
-    anna, carla, _ = asleep
+def test_nobody_is_asked_who_could_not_be_asked_both_then_and_now(friend_asleep, tmp_path, queries, act):
+    anna, carla = friend_asleep
     keep_looking(anna, "zeolite", "--everyone")
     anna.pkn(act, "Carla")
     newcomer, stranger = InsideNode("Eve", tmp_path), InsideNode("Sam", tmp_path)
@@ -244,8 +246,8 @@ def test_nobody_is_asked_while_sharing_is_paused(asleep, queries):
     assert news(anna) == ["Zeolite"]
 
 
-def test_a_second_computer_neither_asks_nor_has_the_words(asleep, tmp_path, queries):
-    anna, carla, _ = asleep
+def test_a_second_computer_neither_asks_nor_has_the_words(friend_asleep, tmp_path, queries):
+    anna, carla = friend_asleep
     keep_looking(anna, "zeolite")
     laptop = InsideNode("Laptop", tmp_path)
     laptop.inside.folder = laptop.home
@@ -257,8 +259,8 @@ def test_a_second_computer_neither_asks_nor_has_the_words(asleep, tmp_path, quer
         assert queries == laptop.files_with(b"zeolite") == []
 
 
-def test_an_answer_that_breaks_off_is_tried_three_times(asleep, queries):
-    anna, carla, _ = asleep
+def test_an_answer_that_breaks_off_is_tried_three_times(friend_asleep, queries):
+    anna, carla = friend_asleep
     keep_looking(anna, "zeolite")
     queries.mute = [carla.inside.env.keys.device]
     wake(carla, anna)
@@ -270,8 +272,8 @@ def test_an_answer_that_breaks_off_is_tried_three_times(asleep, queries):
     assert state(anna)["failed"] == ["Carla"] and state(anna)["computers"] <= LATE_NODES
 
 
-def test_twenty_searches_reach_a_waking_friend_one_after_another(asleep, queries):
-    anna, carla, _ = asleep
+def test_twenty_searches_reach_a_waking_friend_one_after_another(friend_asleep, queries):
+    anna, carla = friend_asleep
     for number in range(MAX_LOOKING):
         keep_looking(anna, f"zeolite{number}")
     assert "the maximum" in anna.run("query", "kiln", "--keep-looking").stderr
@@ -321,8 +323,8 @@ def test_an_ended_search_can_begin_again(asleep):
     assert news(anna) == ["Zeolite"]
 
 
-def test_a_search_ends_visibly_and_is_erased_a_month_after_that_was_seen(asleep, queries):
-    anna, carla, _ = asleep
+def test_a_search_ends_visibly_and_is_erased_a_month_after_that_was_seen(friend_asleep, queries):
+    anna, carla = friend_asleep
     keep_looking(anna, "zeolite")
     pass_days(anna, 7)
     carla.inside.offset = anna.inside.offset
@@ -354,8 +356,8 @@ def test_an_unopened_result_stays_with_its_search_and_goes_with_it(asleep, chain
     assert anna.files_with(b"sixty") == anna.files_with(b"zeolite") == anna.files_with(b"Zeolite") == []
 
 
-def test_a_clock_that_is_set_back_prolongs_no_search(asleep):
-    anna, *_ = asleep
+def test_a_clock_that_is_set_back_prolongs_no_search(friend_asleep):
+    anna, _ = friend_asleep
     anna.inside.offset = 365 * DAY_MS
     keep_looking(anna, "zeolite")
     pass_days(anna, -365)
@@ -388,8 +390,8 @@ def matches(person):
     return sorted(line["item"]["title"] for line in lines if line["reason"] == "match")
 
 
-def test_a_saved_search_reports_good_results_of_friends_friends_once(chain):
-    anna, _, bea, _ = chain
+def test_a_saved_search_reports_good_results_of_friends_friends_once(short_chain):
+    anna, _, bea = short_chain
     publish(bea, "# Old zfs backup\n\nIt was here before.\n")
     anna.pkn("watch", "zfs backup", "--save", "zfs")
     anna.pkn("watch", "tag:lab", "--save", "lab")
@@ -405,15 +407,15 @@ def test_a_saved_search_reports_good_results_of_friends_friends_once(chain):
     assert matches(anna) == []
 
 
-def test_one_partner_brings_ten_matches_a_day(chain):
-    anna, carla, *_ = chain
+def test_one_partner_brings_ten_matches_a_day(short_chain):
+    anna, carla, _ = short_chain
     for word in "zfs", "kiln":
         anna.pkn("watch", word, "--save", word)
     author = Person("invented")
     titles = [f"{word} {number}" for word in ("zfs", "kiln") for number in range(8)]
     invent(carla, [author.device_record(), *(author.note(title, time=anna.inside.now()) for title in titles)])
     assert len(matches(anna)) == 10
-    for person in chain:
+    for person in short_chain:
         person.inside.offset = DAY_MS
     invent(carla, [author.note("kiln tomorrow", time=anna.inside.now())])
     assert matches(anna) == ["kiln tomorrow"]

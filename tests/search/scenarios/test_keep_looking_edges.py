@@ -13,6 +13,7 @@ from tests.support.chain import chain, link, publish, run  # noqa: F401
 from tests.support.inside_node import settle
 from tests.support.keep_looking import (
     asleep,  # noqa: F401
+    friend_asleep,  # noqa: F401
     keep_looking,
     news,
     queries,  # noqa: F401
@@ -33,8 +34,8 @@ def test_the_status_counts_a_result_once_it_is_opened(asleep):
 
 
 @pytest.mark.parametrize("act", ["remove", "pause"])
-def test_a_query_that_is_being_prepared_is_not_sent_after_all(asleep, queries, monkeypatch, act):
-    anna, carla, _ = asleep
+def test_a_query_that_is_being_prepared_is_not_sent_after_all(friend_asleep, queries, monkeypatch, act):
+    anna, carla = friend_asleep
     keep_looking(anna, "zeolite")
     rank_stored = LateResults.rank_stored
 
@@ -100,8 +101,8 @@ def test_the_result_of_a_new_friend_is_withheld_from_nobody(asleep, chain):
     assert not run(anna.inside.env.store.read(lambda db: is_reserved(db, parse_cid(item))))
 
 
-def test_a_search_of_another_computer_asks_nobody_and_ends_at_once(asleep, queries):
-    anna, carla, _ = asleep
+def test_a_search_of_another_computer_asks_nobody_and_ends_at_once(friend_asleep, queries):
+    anna, carla = friend_asleep
     keep_looking(anna, "zeolite")
     # So the row stands after a restore that gives this computer a new device key.
     run(
@@ -115,6 +116,6 @@ def test_a_search_of_another_computer_asks_nobody_and_ends_at_once(asleep, queri
     assert queries == [] and state(anna)["ended"]
 
 
-def test_show_is_still_a_word_to_watch_for(asleep):
-    anna, *_ = asleep
+def test_show_is_still_a_word_to_watch_for(friend_asleep):
+    anna, _ = friend_asleep
     assert anna.pkn("watch", "show", "business", "--save", "stage")["query"] == "show business"
