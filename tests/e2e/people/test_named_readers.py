@@ -8,7 +8,9 @@ from tests.support.harness import Node, running, wait_for
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.machines import join
 from tests.support.named_readers import TO_BOTH, befriend, reads
+from tests.support.named_readers import pair as pair
 from tests.support.named_readers import star as star
+from tests.support.named_readers import trio as trio
 from tests.support.page import read_view
 from tests.support.released import ReleasedNode
 
@@ -129,22 +131,22 @@ def test_a_block_on_a_second_computer_ends_only_her_sets_and_is_not_announced(st
 
 
 @pytest.mark.parametrize("owner", [0, 1], ids=["author", "reader"])
-def test_a_removed_computer_gets_no_later_edit(star, tmp_path, owner):
-    anna, ben, carla, _ = star
+def test_a_removed_computer_gets_no_later_edit(trio, tmp_path, owner):
+    anna, ben, carla = trio
     note = anna.publish(PICNIC, *TO_BOTH)
-    with running(stolen := second_computer(star[owner], tmp_path)):
+    with running(stolen := second_computer(trio[owner], tmp_path)):
         stolen.connect(carla)
         settle(10)
         assert reads(stolen, "friday") and "Carla" in stolen.pkn("show", note)["audience"]
-        star[owner].pkn("device", "remove", stolen.pkn("status")["device"], "--force", "--yes")
+        trio[owner].pkn("device", "remove", stolen.pkn("status")["device"], "--force", "--yes")
         settle()
         anna.pkn("edit", note, "--append", "Saturday")
         settle(10)
         assert reads(ben, "saturday") and reads(carla, "saturday") and lacks_key_of_last_edit(stolen, anna)
 
 
-def test_the_note_and_its_readers_come_back_by_words(star, tmp_path):
-    anna, ben, carla, _ = star
+def test_the_note_and_its_readers_come_back_by_words(trio, tmp_path):
+    anna, ben, carla = trio
     note = anna.publish(PICNIC, *TO_BOTH)
     words = anna.pkn("identity", "recovery-words")["words"]
     settle(30)
@@ -177,8 +179,8 @@ def test_an_export_comes_back_for_the_same_readers_and_a_readers_export_stays_pr
     assert {item["audience"] for item in dora.pkn("list", "--mine")["items"]} == {"private"}
 
 
-def test_an_empty_followed_folder_remembers_its_readers(star, tmp_path):
-    anna = star[0]
+def test_an_empty_followed_folder_remembers_its_readers(trio, tmp_path):
+    anna = trio[0]
     (folder := tmp_path / "plans").mkdir()
     anna.pkn("follow", str(folder), *TO_BOTH, "--yes")
     anna.stop()
@@ -186,8 +188,8 @@ def test_an_empty_followed_folder_remembers_its_readers(star, tmp_path):
 
 
 @pytest.mark.needs("release")
-def test_a_released_reader_is_told_and_joins_the_conversation(star, tmp_path):
-    anna, ben, _, _ = star
+def test_a_released_reader_is_told_and_joins_the_conversation(pair, tmp_path):
+    anna, ben = pair
     with running(olga := ReleasedNode("Olga", tmp_path, "0.10.0")):
         befriend(anna, olga)
         note = anna.publish(PICNIC, "--to", "Ben", "--to", "Olga")

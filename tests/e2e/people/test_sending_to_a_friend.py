@@ -10,15 +10,15 @@ from pkn_protocol.mailbox.catalogue import DAY_MS
 from tests.support.inside_node import Background, settle
 from tests.support.named_readers import TO_BOTH, reads, save_picture, whole_files
 from tests.support.named_readers import pair as pair
-from tests.support.named_readers import star as star
+from tests.support.named_readers import trio as trio
 from tests.support.page import read_view
 from tests.support.screens import terminal_rows
 
 pytestmark = pytest.mark.slow
 
 
-def test_addressed_items_are_personal_news_and_a_folder_is_one_line(star, tmp_path):
-    anna, ben, carla, _ = star
+def test_addressed_items_are_personal_news_and_a_folder_is_one_line(trio, tmp_path):
+    anna, ben, carla = trio
     carla.pkn("untrust", "Anna")
     for number in range(7):
         anna.publish(f"# Soup {number}")
@@ -93,8 +93,8 @@ def test_pictures_leave_the_room_of_documents(pair, tmp_path):
     assert next(entry["have_payload"] for entry in ben.pkn("list")["items"] if entry["item"] == item)
 
 
-def test_copies_say_that_they_are_behind(star, tmp_path):
-    anna, ben, carla, _ = star
+def test_copies_say_that_they_are_behind(trio, tmp_path):
+    anna, ben, carla = trio
     (file := tmp_path / "dinner.md").write_text("# Dinner\n\nWe meet on Friday.\n")
     first = anna.pkn("publish", str(file), "--to", "Ben")["item"]
     assert "older" not in anna.run("publish", str(file), "--to", "Carla", "--yes").stderr
