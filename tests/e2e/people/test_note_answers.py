@@ -1,9 +1,12 @@
 """Bea answers Anna with a private note. Carla is Anna's friend and Bea's colleague, and nothing is public."""
 
+import os
 import re
+from io import BytesIO
 from urllib.parse import urljoin
 
 import pytest
+from PIL import Image
 from playwright.sync_api import expect
 
 import pkn_client
@@ -43,10 +46,14 @@ The thermostat sticks.
 BEHIND = (b"landlady", b"overcharged", b"Meyerbeer", b"Quarrels", b"unbearable")
 
 
-def arrange(folder, anna, carla, bea):
+def acquaint(anna, carla, bea):
     anna.pkn("join", carla.pkn("invite")["invitation"])
     carla.pkn("team", "new", "works")
     bea.pkn("join", carla.pkn("invite", "--team", "works")["invitation"])
+
+
+def arrange(folder, anna, carla, bea):
+    acquaint(anna, carla, bea)
     (notes := folder / "notes").mkdir()
     (notes / "Repair.md").write_text(NOTE)
     (notes / "Quarrels.md").write_text("# Quarrels\n\nThe neighbour is unbearable.\n")
@@ -61,6 +68,15 @@ def three(tmp_path):
     nodes = [InsideNode(name, tmp_path) for name in NAMES]
     with running(*nodes):
         arrange(tmp_path, *nodes)
+        yield nodes
+
+
+@pytest.fixture
+def without_notes(tmp_path):
+    nodes = [InsideNode(name, tmp_path) for name in NAMES]
+    with running(*nodes):
+        acquaint(*nodes)
+        settle()
         yield nodes
 
 
@@ -208,9 +224,9 @@ def test_only_a_previewed_text_of_ones_own_goes(three):
 
 
 @pytest.mark.slow
-def test_a_go_between_copies_only_what_the_writer_sealed_for_her(three):
-    anna, carla, bea = three
-    question, referral = pass_on(three)
+def test_a_go_between_copies_only_what_the_writer_sealed_for_her(without_notes):
+    anna, carla, bea = without_notes
+    question, referral = pass_on(without_notes)
     diary, item = parse_cid(carla.publish("# Diary\n\nZanzibar.", "--to", "private")), parse_cid(referral)
     forged = UnsignedRecord(
         "comment", carla.id, item, body=Comment(item, "Look.", onward=True, encloses=diary), preconditions=()
@@ -222,9 +238,9 @@ def test_a_go_between_copies_only_what_the_writer_sealed_for_her(three):
 
 
 @pytest.mark.slow
-def test_an_introduction_admits_one_person_and_gives_no_trust_or_queries(three):
-    anna, carla, bea = three
-    question, referral = pass_on(three)
+def test_an_introduction_admits_one_person_and_gives_no_trust_or_queries(without_notes):
+    anna, carla, bea = without_notes
+    question, referral = pass_on(without_notes)
     assert "key and address" in bea.run("comment", referral, "--introduce").stderr
     assert set(teams(bea)) == {"works"}
     do(bea, "retract", do(bea, "comment", referral, "--introduce", "--yes"), "--yes")
@@ -246,9 +262,9 @@ def test_an_introduction_admits_one_person_and_gives_no_trust_or_queries(three):
 
 
 @pytest.mark.slow
-def test_an_unused_team_goes_after_seven_days(three):
-    bea = three[2]
-    do(bea, "comment", pass_on(three)[1], "--introduce", "--yes")
+def test_an_unused_team_goes_after_seven_days(without_notes):
+    bea = without_notes[2]
+    do(bea, "comment", pass_on(without_notes)[1], "--introduce", "--yes")
     for days, expected in ((6, {"works", "Bea and Anna"}), (8, {"works"})):
         bea.stop()
         bea.inside.offset = days * 86_400_000
@@ -384,20 +400,20 @@ def offer_link(three, referral, question, *invite):
 
 
 @pytest.mark.slow
-def test_a_personal_invitation_is_no_introduction(three):
-    anna, _, bea = three
-    question, referral = pass_on(three)
-    offer = offer_link(three, referral, question)
+def test_a_personal_invitation_is_no_introduction(without_notes):
+    anna, _, bea = without_notes
+    question, referral = pass_on(without_notes)
+    offer = offer_link(without_notes, referral, question)
     assert "would make you trust Bea" in anna.run("comment", offer["id"], "--introduce", "--yes").stderr
     assert bea.id not in str(anna.pkn("people"))
 
 
 @pytest.mark.slow
-def test_a_larger_team_is_no_introduction(three):
-    anna, carla, bea = three
-    question, referral = pass_on(three)
+def test_a_larger_team_is_no_introduction(without_notes):
+    anna, carla, bea = without_notes
+    question, referral = pass_on(without_notes)
     do(bea, "team", "new", "crowd", carla.id)
-    offer = offer_link(three, referral, question, "--team", "crowd")
+    offer = offer_link(without_notes, referral, question, "--team", "crowd")
     assert "add other people" in anna.run("comment", offer["id"], "--introduce").stderr
     refused = anna.run("comment", offer["id"], "--introduce", "--yes")
     settle()
@@ -407,9 +423,9 @@ def test_a_larger_team_is_no_introduction(three):
 
 
 @pytest.mark.slow
-def test_the_link_of_an_offer_gives_no_queries_when_it_is_typed(three):
-    anna, _, bea = three
-    question, referral = pass_on(three)
+def test_the_link_of_an_offer_gives_no_queries_when_it_is_typed(without_notes):
+    anna, _, bea = without_notes
+    question, referral = pass_on(without_notes)
     do(bea, "comment", referral, "--introduce", "--yes")
     text = anna.pkn("show", said(anna, question, "connect")["enclosure"])["text"]
     do(anna, "join", re.findall(r"pkn join (\w+)", text)[0])
@@ -417,9 +433,9 @@ def test_the_link_of_an_offer_gives_no_queries_when_it_is_typed(three):
 
 
 @pytest.mark.slow
-def test_the_offerers_other_computer_admits_no_second_guest(three, tmp_path):
-    anna, carla, bea = three
-    question, referral = pass_on(three)
+def test_the_offerers_other_computer_admits_no_second_guest(without_notes, tmp_path):
+    anna, carla, bea = without_notes
+    question, referral = pass_on(without_notes)
     laptop = InsideNode("Bea", tmp_path / "laptop")
     laptop.inside.folder = laptop.home
     laptop.home.parent.mkdir(parents=True, exist_ok=True)
@@ -437,11 +453,11 @@ def test_the_offerers_other_computer_admits_no_second_guest(three, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_third_reader_is_not_offered_anothers_introduction(three, tmp_path):
-    anna, carla, bea = three
+def test_a_third_reader_is_not_offered_anothers_introduction(without_notes, tmp_path):
+    anna, carla, bea = without_notes
     with running(chris := InsideNode("Chris", tmp_path)):
         do(chris, "join", carla.pkn("invite", "--team", "works")["invitation"])
-        question, referral = pass_on(three, "works")
+        question, referral = pass_on(without_notes, "works")
         do(bea, "answer", referral, "Try this.", "--onward")
         back = do(anna, "comment", said(anna, question, "Try this")["id"], "Thanks.", "--onward")
         do(anna, "comment", back, "--introduce", "--yes")
@@ -452,9 +468,9 @@ def test_a_third_reader_is_not_offered_anothers_introduction(three, tmp_path):
 
 
 @pytest.mark.slow
-def test_an_offer_outlasts_the_answer_that_it_replies_to(three):
-    anna, _, bea = three
-    question, referral = pass_on(three)
+def test_an_offer_outlasts_the_answer_that_it_replies_to(without_notes):
+    anna, _, bea = without_notes
+    question, referral = pass_on(without_notes)
     answer = do(bea, "answer", referral, "Try this.", "--onward")
     do(anna, "comment", said(anna, question, "Try this")["id"], "--introduce", "--yes")
     do(bea, "retract", answer, "--yes")
@@ -463,9 +479,9 @@ def test_an_offer_outlasts_the_answer_that_it_replies_to(three):
 
 
 @pytest.mark.slow
-def test_the_asker_can_add_to_her_own_reply(three):
-    anna, _, bea = three
-    question, referral = pass_on(three)
+def test_the_asker_can_add_to_her_own_reply(without_notes):
+    anna, _, bea = without_notes
+    question, referral = pass_on(without_notes)
     do(bea, "answer", referral, "Try this.", "--onward")
     back = do(anna, "comment", said(anna, question, "Try this")["id"], "How many ohms?", "--onward")
     assert said(anna, question, "ohms")["reply_name"] == "Bea"
@@ -477,10 +493,10 @@ def test_the_asker_can_add_to_her_own_reply(three):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("act", ["edit", "trash"])
-def test_a_teams_referral_stays_in_the_relay(three, act):
-    anna, carla, bea = three
+def test_a_teams_referral_stays_in_the_relay(without_notes, act):
+    anna, carla, bea = without_notes
     do(carla, "team", "admin", "works", bea.id)
-    question, referral = pass_on(three, "works")
+    question, referral = pass_on(without_notes, "works")
     carla.stop()
     do(bea, "answer", referral, "Descale it.", "--onward")
     if act == "edit":
@@ -522,14 +538,20 @@ def test_the_trash_keeps_a_received_note_and_other_ends_warn(three):
 
 
 @pytest.mark.slow
-def test_a_question_without_notes_is_withdrawn_by_the_trash(three):
-    anna, carla, bea = three
+def test_a_question_without_notes_is_withdrawn_by_the_trash(without_notes):
+    anna, carla, bea = without_notes
     do(anna, "team", "new", "lab", carla.id)
     question = do(anna, "ask", QUESTION, "--onward", "--to", "lab")
     referral = do(carla, "share", question, "--to", "Bea", "--onward")
     do(bea, "comment", referral, "--introduce", "--yes")
     do(anna, "trash", "add", question)
     assert bea.run("show", referral).returncode == 1
+
+
+def uncompressed_picture(side):
+    written = BytesIO()
+    Image.frombytes("RGB", (side, side), os.urandom(3 * side * side)).save(written, "PNG", compress_level=0)
+    return written.getvalue()
 
 
 def import_note(node, folder, text, files):
@@ -574,9 +596,9 @@ def test_an_edited_copy_goes_and_the_note_stays(three, monkeypatch):
 
 
 @pytest.mark.slow
-def test_an_enclosure_has_limits(three, tmp_path):
-    anna, _, bea = three
-    question, referral = pass_on(three)
+def test_an_enclosure_has_limits(without_notes, tmp_path):
+    anna, _, bea = without_notes
+    question, referral = pass_on(without_notes)
     bea.publish("# Saga\n\n" + "And then it leaked.\n" * 30_000, "--to", "private")
     assert "send one section" in bea.run("answer", referral, "--with", "Saga", "--yes").stderr
     files = {f"{number}.jpg": photo("JPEG") for number in range(MAX_PICTURES + 1)}
@@ -588,10 +610,10 @@ def test_an_enclosure_has_limits(three, tmp_path):
 
 
 @pytest.mark.slow
-def test_pictures_go_along_up_to_their_size_limit(three, tmp_path):
-    anna, _, bea = three
-    question, referral = pass_on(three)
-    files = {f"{number}.png": photo("PNG", size=(2400, 2400)) for number in range(3)}
+def test_pictures_go_along_up_to_their_size_limit(without_notes, tmp_path):
+    anna, _, bea = without_notes
+    question, referral = pass_on(without_notes)
+    files = {f"{number}.png": uncompressed_picture(side=1940) for number in range(3)}
     assert 2 * len(files["0.png"]) < MAX_TOTAL_PICTURE_BYTES < 3 * len(files["0.png"])
     import_note(bea, tmp_path / "more", "# Album\n\n" + " ".join(f"![]({name})" for name in files), files)
     assert "together" in bea.run("answer", referral, "--with", "Album", "--yes").stderr
