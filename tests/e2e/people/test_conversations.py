@@ -53,7 +53,7 @@ def do(node, *words):
 
 def pass_on(four):
     question = do(four[0], "ask", QUESTION, "--onward", "--to", "lab")
-    return question, do(four[1], "share", question, "--to", "Bea", "--onward")
+    return question, do(four[1], "share", question, "--to", four[3].name, "--onward")
 
 
 def rows(node, *options):
@@ -79,7 +79,6 @@ def test_an_answer_stays_with_the_team_under_its_writers_name(four, tmp_path):
     assert rows(carla) == [("others", "open", "You passed it on to Bea")]
     assert rows(bea) == [("help", "open", 'Your note "Repair log" may answer it')]
     assert anna.files_with(b"Passed on.") and not dora.files_with(b"Passed on.")
-    assert not anna.files_with(b"Bea")
     assert "Anna asks, through Carla" in bea.run("news").stdout
 
     answer = do(bea, "answer", referral, "Try this.", "--with", "Repair log", "--for-readers", "--yes")
@@ -111,6 +110,16 @@ def test_an_answer_stays_with_the_team_under_its_writers_name(four, tmp_path):
     assert [item["title"] for item in dora.pkn("list")["items"]] == [QUESTION]
     assert {node.pkn("questions")["questions"][0]["state"] for node in four} == {"open"}
     assert anna.pkn("list", "--unanswered")["items"]
+
+
+def test_the_asker_is_not_told_who_got_her_question(tmp_path):
+    # Three letters could be on her disk by chance, in a key or a signature.
+    anna, carla, *_ = nodes = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Dora", "Beatrix")]
+    with running(*nodes):
+        arrange(tmp_path, *nodes)
+        pass_on(nodes)
+        assert rows(anna) == [("yours", "open", "Carla passed it on")]
+        assert carla.files_with(b"Beatrix") and not anna.files_with(b"Beatrix")
 
 
 def test_everybody_can_say_no(four, tmp_path):
