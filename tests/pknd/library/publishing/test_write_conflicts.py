@@ -47,13 +47,17 @@ TYPED = TEXT.replace("First", "Zebra")
 
 @dataclass
 class Scene:
-    """Ann's page from a file, with an old version. Ben reads it."""
+    """Ann's page from a file, with an old version. Her colleague Ben reads it."""
 
     ann: Member
-    ben: Member
+    colleagues: list[Member]
     audience: str
     folder: Path
     item: str = ""
+
+    @property
+    def ben(self) -> Member:
+        return self.colleagues[0]
 
     @property
     def library(self) -> LibraryWing:
@@ -83,9 +87,10 @@ Act = Callable[[Scene], Awaitable[object]]
 
 
 @asynccontextmanager
-async def scene(folder: Path, audience: str = CIRCLE) -> AsyncIterator[Scene]:
-    async with wiki(folder, "Ann", "Ben") as (ann, ben):
-        at = Scene(ann, ben, audience, folder / "notes")
+async def scene(folder: Path, audience: str = CIRCLE, *, is_alone: bool = False) -> AsyncIterator[Scene]:
+    names = ["Ann"] if is_alone else ["Ann", "Ben"]
+    async with wiki(folder, *names) as (ann, *colleagues):
+        at = Scene(ann, colleagues, audience, folder / "notes")
         for text in (TEXT.replace("today", "now"), TEXT):
             at.item = (await at.library.items.publish(replace(at.file("wifi.md", text), kind=Kind.PAGE))).item
         await settle()
@@ -198,6 +203,9 @@ IMPOSSIBLE = {
     ("move", "move"),
     ("widening", "move"),
 }
+# The gate chooses the key, whoever writes. "removal" shows that these writers leave it to the gate.
+REDUNDANT = set(product(("file", "early file", "conversion", "title", "merge"), ["untrust"]))
+WITHOUT_BEN = set(product(ADDING.keys() - {"accepting"}, ("erasure", "edit")))
 PAIRS = [*product(WRITERS, OVERTAKERS), ("erasure", "quote"), ("erasure", "tag"), ("move", "quote")]
 QUICK = {("import", "untrust"), ("move", "edit"), ("quote", "erasure")}
 _SEALED = (
@@ -211,13 +219,14 @@ _SEALED = (
     [
         pytest.param(*pair, marks=() if pair in QUICK else pytest.mark.slow)
         for pair in PAIRS
-        if pair not in IMPOSSIBLE
+        if pair not in IMPOSSIBLE | REDUNDANT
     ],
 )
 async def test_an_overtaken_write_loses_and_reveals_nothing(
     tmp_path: Path, writer: str, overtaker: str
 ) -> None:
-    async with scene(tmp_path, "trusted" if overtaker == "untrust" else CIRCLE) as at:
+    audience = "trusted" if overtaker == "untrust" else CIRCLE
+    async with scene(tmp_path, audience, is_alone=(writer, overtaker) in WITHOUT_BEN) as at:
         earlier = set[tuple[object, ...]]()
 
         async def overtake() -> None:
