@@ -61,6 +61,7 @@ def texts_in(node: ast.AST) -> Iterator[ast.Constant]:
     return (part for part in ast.walk(node) if isinstance(part, ast.Constant) and isinstance(part.value, str))
 
 
+@cache
 def patterns() -> list[str]:
     """List the patterns that the source gives to `typed`."""
     found = set()
@@ -90,14 +91,19 @@ def hints() -> Iterator[tuple[str, str, list[str]]]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("shell", ["sh", *SHELLS])
-def test_every_hint_stays_on_one_line_and_gives_pkn_its_values(shell, tmp_path, monkeypatch):
-    commands, expected = [], []
-    for sentence, command, values in hints():
+def test_every_hint_stays_on_one_line(monkeypatch):
+    for sentence, command, _ in hints():
         for columns in (40, 80):
             monkeypatch.setattr("pkn_cli.output.tables.terminal_width", lambda width=columns: width)
             for lines in (wrap(sanitized(sentence), columns), field_lines([("try", sanitized(sentence))])):
                 assert any(command in line for line in lines), lines
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("shell", ["sh", *SHELLS])
+def test_every_hint_gives_pkn_its_values(shell, tmp_path):
+    commands, expected = [], []
+    for _, command, values in hints():
         if values:
             commands.append(command)
             expected.append(values)
