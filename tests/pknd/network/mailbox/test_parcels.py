@@ -37,10 +37,10 @@ def visit(*nodes: InsideNode) -> None:
 
 
 class Bridge:
-    """Carla, Bea and Dora share a team and its folder."""
+    """Carla and her guests share a team and its folder."""
 
-    def __init__(self, folder: Path) -> None:
-        self.people = [InsideNode(name, folder) for name in ("Carla", "Bea", "Dora")]
+    def __init__(self, folder: Path, *guest_names: str) -> None:
+        self.people = [InsideNode(name, folder) for name in ("Carla", *guest_names)]
         self.drive = folder / "drive"
         self.drive.mkdir()
         carla, *guests = self.people
@@ -67,7 +67,7 @@ class Bridge:
 
 @pytest.fixture
 def bridge(tmp_path: Path) -> Bridge:
-    return Bridge(tmp_path)
+    return Bridge(tmp_path, "Bea", "Dora")
 
 
 def marks(node) -> dict[str, str]:
@@ -139,8 +139,9 @@ def test_a_go_between_sees_how_far_the_question_has_got(bridge, tmp_path) -> Non
         assert count_marks() == 0
 
 
-def test_a_parcel_is_mended_and_a_returning_one_revives_nothing(bridge) -> None:
-    carla, bea, _ = bridge.people
+def test_a_parcel_is_mended_and_a_returning_one_revives_nothing(tmp_path) -> None:
+    bridge = Bridge(tmp_path, "Bea")
+    carla, bea = bridge.people
     with awake(carla):
         note = carla.publish("# Kettle", "--to", "Bea")
     first = bridge.files("parcel")
@@ -169,8 +170,9 @@ def test_a_parcel_is_mended_and_a_returning_one_revives_nothing(bridge) -> None:
     assert len(bridge.files("parcel")) == 1 and first.keys().isdisjoint(bridge.files("parcel"))
 
 
-def test_a_restored_writer_keeps_what_it_posted_after_the_backup(bridge) -> None:
-    carla, bea, _ = bridge.people
+def test_a_restored_writer_keeps_what_it_posted_after_the_backup(tmp_path) -> None:
+    bridge = Bridge(tmp_path, "Bea")
+    carla, bea = bridge.people
     with awake(carla):
         regretted = carla.publish("# Regretted", "--to", "Bea")
         Background.current().run(back_up(carla.inside))
@@ -212,8 +214,9 @@ def send_scans(writer: InsideNode, reader: str, folder: Path, count: int) -> Non
         writer.pkn("publish", str(file), "--to", reader)
 
 
-def test_a_line_writes_about_a_line_and_a_second_computer_gets_everything(bridge, tmp_path) -> None:
-    carla, bea, _ = bridge.people
+def test_a_line_writes_about_a_line_and_a_second_computer_gets_everything(tmp_path) -> None:
+    bridge = Bridge(tmp_path, "Bea")
+    carla, bea = bridge.people
     laptop = InsideNode("Laptop", tmp_path)
     with running(bea):
         laptop.inside.folder = laptop.home
@@ -242,8 +245,9 @@ def test_a_line_writes_about_a_line_and_a_second_computer_gets_everything(bridge
 
 
 @pytest.mark.needs("release")
-def test_a_member_on_0_9_reads_and_confirms_several_parcels(bridge, tmp_path) -> None:
-    carla, *_ = bridge.people
+def test_a_member_on_0_9_reads_and_confirms_several_parcels(tmp_path) -> None:
+    bridge = Bridge(tmp_path, "Bea")
+    carla, _ = bridge.people
     olga = ReleasedNode("Olga", tmp_path, "0.9.0")
     with awake(carla), running(olga):
         olga.pkn("join", carla.pkn("invite", "--team", "bridge")["invitation"])
