@@ -21,10 +21,11 @@ NOTES = 30
 HEADER, FRAME = 32, 24 + 4096
 
 
-@pytest.fixture
-def home(tmp_path: Path, anna: Person) -> Path:
+@pytest.fixture(scope="module")
+def killed_home(tmp_path_factory: pytest.TempPathFactory, anna: Person) -> Path:
     """A home whose daemon was killed: all that was committed is in the log."""
-    running, killed = tmp_path / "running", tmp_path / "killed"
+    folder = tmp_path_factory.mktemp("wal")
+    running, killed = folder / "running", folder / "killed"
     running.mkdir()
     db = open_database(running / "pkn.db")
     anna.join(db)
@@ -35,6 +36,13 @@ def home(tmp_path: Path, anna: Person) -> Path:
     shutil.copytree(running, killed)
     db.close()
     return killed
+
+
+@pytest.fixture
+def home(killed_home: Path, tmp_path: Path) -> Path:
+    copy = tmp_path / "killed"
+    shutil.copytree(killed_home, copy)
+    return copy
 
 
 def spoil(home: Path, at: int) -> None:
