@@ -123,7 +123,7 @@ async def test_a_scan_is_tried_again_after_its_reader_was_killed(
         await publish(anna, scan(tmp_path / "book.pdf", "Appendix"), "private")
         state = await turn_on(anna)
         assert (state.done, state.failed) == (0, ())
-        await settle(seconds=1500)
+        await settle(seconds=200 if kills == 1 else 1500)
         failed = (await daemon.library.recognition.state()).failed
         if kills == 1:
             assert not failed and await hits(anna, "appendix")
