@@ -455,7 +455,9 @@ async def test_a_widened_page_in_the_trash_keeps_its_earlier_item(tmp_path: Path
 
 @pytest.mark.slow
 async def test_a_reader_deletes_his_public_page_that_began_in_the_team(tmp_path: Path) -> None:
-    async with two_circles(tmp_path) as (ann, ben, _):
+    async with friends(tmp_path) as (ann, ben):
+        await ann.social.circles.create("team", CircleRequest(("Ben",)))
+        await settle()
         old = (await write(ben, TEXT, "team")).item
         new = (await change_audience(ben, old, "public")).item
         await settle()
