@@ -27,7 +27,7 @@ from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.quotas.floors import Floor, floor_of, raise_author_floor
 from pknd.storage.store.records.quotas.retention import disk_usage, lift_floors
 from pknd.storage.store.social.peers import record_connection
-from pknd.storage.store.store import Store
+from tests.support.empty_store import new_store
 from tests.support.people import NOW, Person
 
 DAY = 24 * 3_600_000
@@ -77,7 +77,7 @@ class Kept:
 
 @pytest.fixture
 async def kept(tmp_path: Path) -> AsyncIterator[Kept]:
-    store = Store.open(tmp_path / "home")
+    store = new_store(tmp_path / "home")
     keys, _ = open_keys(tmp_path / "home" / "keys", random_bytes=os.urandom)
     env = Environment(tmp_path / "home", store, keys, lambda: NOW, lambda: 0.0, os.urandom)
     found = Kept(env)

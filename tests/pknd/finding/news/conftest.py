@@ -33,7 +33,7 @@ from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.items.versions import set_near_authors
 from pknd.storage.store.social.people import forget_opinion, set_opinion
-from pknd.storage.store.store import Store
+from tests.support.empty_store import new_store
 from tests.support.people import NOW, Person
 
 
@@ -121,7 +121,7 @@ def titles(found: Sequence[tuple[str, str]]) -> list[str]:
 
 @pytest.fixture
 async def reader(tmp_path: Path) -> AsyncIterator[Reader]:
-    store = Store.open(tmp_path / "home")
+    store = new_store(tmp_path / "home")
     keys, _ = open_keys(tmp_path / "home" / "keys", random_bytes=os.urandom)
     env = Environment(tmp_path / "home", store, keys, lambda: found.now, lambda: 0.0, os.urandom)
     await store.write(lambda db: write_founding_records(db, Environment(**_at(env)), "Reader"))

@@ -21,10 +21,12 @@ from pknd.social.people.service import People
 from pknd.social.trust.own_circles import TRUSTED, granted_devices
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys, read_author_seed, recover_keys
+from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.social.circles import epochs_of
 from pknd.storage.store.social.people import opinions, set_opinion, withdraw_opinion
 from pknd.storage.store.store import Store
+from tests.support.empty_store import copy_database
 from tests.support.people import NOW, Person
 
 # At the commit, and not before, this is a broken rule.
@@ -60,6 +62,7 @@ class Home:
         self.folder, self.keys = folder, folder / "keys"
         self.time = NOW
         recover_keys(self.keys, anna.key.seed, random_bytes=os.urandom)
+        copy_database(folder / DATABASE_NAME)
 
     async def start(self) -> None:
         keys, _ = open_keys(self.keys, random_bytes=os.urandom)

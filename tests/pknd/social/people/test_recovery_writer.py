@@ -23,7 +23,7 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.social.people import set_opinion
 from pknd.storage.store.social.recovery import own_recovery_records
-from pknd.storage.store.store import Store
+from tests.support.empty_store import new_store
 from tests.support.people import NOW, Person
 from tests.support.settling import settle
 
@@ -35,7 +35,7 @@ BUSY_DAY = 20
 
 async def test_a_new_key_does_not_wait_behind_a_change_of_trust(tmp_path: Path) -> None:
     keys, _ = open_keys(tmp_path / "keys", random_bytes=os.urandom)
-    store = Store.open(tmp_path)
+    store = new_store(tmp_path)
     env = Environment(tmp_path, store, keys, lambda: NOW, asyncio.get_running_loop().time, os.urandom)
     written: asyncio.Queue[Sequence[Record]] = asyncio.Queue()
     writer = RecoveryWriter(env, written.put_nowait)
@@ -82,7 +82,7 @@ async def test_replaced_states_do_not_pile_up_at_friends(env: Environment, tmp_p
             written.extend(writer._write_state(db))
 
     await env.store.write(many)
-    friend = Store.open(tmp_path / "friend")
+    friend = new_store(tmp_path / "friend")
     try:
         await friend.write(lambda db: [ingest(db, record, now=NOW) for record in written] and None)
         for store in (env.store, friend):

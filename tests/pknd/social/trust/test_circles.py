@@ -17,7 +17,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.social.people import set_opinion
-from pknd.storage.store.store import Store
+from tests.support.empty_store import new_store
 
 NOW = 1_764_000_000_000
 
@@ -26,7 +26,7 @@ async def test_whom_one_trusts_after_somebody_was_untrusted_gets_the_earlier_key
     tmp_path: Path,
 ) -> None:
     keys, _ = open_keys(tmp_path / "keys", random_bytes=os.urandom)
-    store = Store.open(tmp_path)
+    store = new_store(tmp_path)
     env = Environment(tmp_path, store, keys, lambda: NOW, time.monotonic, os.urandom)
     author, device = (Ed25519Key.from_seed(os.urandom(32)) for _ in range(2))
     friend = AuthorId(author.public)

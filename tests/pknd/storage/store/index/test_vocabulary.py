@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator
-from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -12,18 +10,11 @@ import pytest
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.documents import text_stems
 from pkn_protocol.search.query import parse_query
-from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.index import NewDocument, add_documents, is_tidy, remove_document, tidy_one_step
 from pknd.storage.store.index.vocabulary import stems_of_words, words_beginning_with
 from tests.support.people import Person
 
 ANNA = Person("anna")
-
-
-@pytest.fixture
-def db(tmp_path: Path) -> Iterator[sqlite3.Connection]:
-    with closing(open_database(tmp_path / "pkn.db")) as opened:
-        yield opened
 
 
 def stems_beginning_with(db, beginning, langs):
