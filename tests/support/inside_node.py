@@ -17,6 +17,7 @@ from unittest.mock import patch
 
 from pkn_cli.catalogue import resolve_command_name
 from pkn_cli.root import pkn
+from pkn_protocol.records.ids import did_key
 from pknd.storage.home import open_home
 from pknd.storage.store.engine.lock import HomeLock
 from tests.support import settling
@@ -82,6 +83,22 @@ class InsideNode(AnyNode):
         super().__init__(name, folder, listen=listen)
         self.inside = Inside(name, folder)
         self._open = AsyncExitStack()
+
+    # Commands for these two would be half of those that make a friendship.
+    @property
+    def id(self) -> str:
+        return did_key(self.inside.env.keys.author) if self._is_running else super().id
+
+    @property
+    def address(self) -> str:
+        if not self._is_running:
+            return super().address
+        return self.inside.daemon.network.directory.listen_addresses()[0]
+
+    @property
+    def _is_running(self) -> bool:
+        """If not, another node may run in the same home."""
+        return self in Background.current().nodes
 
     def launch(self) -> None:
         background = Background.current()
