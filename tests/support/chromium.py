@@ -120,6 +120,18 @@ def go(page: Page, address: str) -> None:
         page.goto(address)
 
 
+def all_words(page: Page, storage: str) -> str:
+    """Read the document and one storage of a page that may be loading itself again, as after an erasure."""
+    reading = f"() => document.documentElement.outerHTML + JSON.stringify({storage})"
+    while True:
+        page.wait_for_load_state()
+        try:
+            return str(page.evaluate(reading))
+        except Error as error:
+            if "context was destroyed" not in error.message:
+                raise
+
+
 @contextmanager
 def slow_daemon(page: Page) -> Iterator[None]:
     """Hold back what the page's scripts fetch, until the block ends."""

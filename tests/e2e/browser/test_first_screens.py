@@ -29,9 +29,13 @@ def fresh(folder: Path, *names: str) -> list[Node]:
 def press(page: Page, *labels: str) -> None:
     main = page.locator("main")
     for label in labels:
+        found = main.get_by_role("button", name=label).or_(main.get_by_role("link", name=label)).first
+        # `count` does not wait for a view that is still loading.
+        found.wait_for()
+        page.wait_for_load_state()
         if (login := page.get_by_label("whenever I log in")).count():
             login.uncheck()
-        main.get_by_role("button", name=label).or_(main.get_by_role("link", name=label)).first.click()
+        found.click()
 
 
 def sees(page: Page, words: str) -> None:

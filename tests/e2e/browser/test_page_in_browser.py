@@ -72,8 +72,8 @@ def test_a_page_is_read_and_printed(
             page.locator("#quote").get_by_role("button", name="Copy link").click()
             fragment = page.evaluate("() => navigator.clipboard.readText()").partition("#")[2]
             page.evaluate("fragment => location.hash = fragment", fragment)
-            linked = "() => [...CSS.highlights.get('linked')][0].startContainer.parentElement"
-            assert page.evaluate(f"() => ({linked})().nextElementSibling.className") == "wide"
+            linked = "[...(CSS.highlights.get('linked') ?? [])][0]?.startContainer.parentElement"
+            page.wait_for_function(f"() => {linked}?.nextElementSibling?.className === 'wide'")
 
             thread.get_by_role("button", name="Resolve").click()
             expect(page.get_by_text("1 resolved thread")).to_be_visible()

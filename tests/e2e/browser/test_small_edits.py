@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from tests.support.chromium import Visit, go
+from tests.support.chromium import Visit, all_words, go
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode
@@ -94,7 +94,7 @@ def test_unsent_comments_follow_an_erasure(chromium: Browser, anna: InsideNode) 
 
         anna.pkn("retract", "--words", "qqsesame", "--team", "aero", "--yes")
         expect(below).to_have_value("Is [erased] right?\n\nToo short")
-        assert "qqsesame" not in page.content() + page.evaluate("() => JSON.stringify(sessionStorage)")
+        assert "qqsesame" not in all_words(page, "sessionStorage")
 
         page.get_by_role("link", name="Settings").click()
         expect(page.locator("h1")).to_have_text("Settings")

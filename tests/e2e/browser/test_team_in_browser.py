@@ -18,8 +18,12 @@ AERO, PEOPLE = "/circle?name=aero", "/circle/people?name=aero"
 
 
 def press(page: Page, button: str) -> None:
+    found = page.get_by_role("button", name=button, exact=True)
+    # The view that has the button may itself be loading.
+    found.wait_for()
+    page.wait_for_load_state()
     assert page.evaluate("document.documentElement.scrollWidth <= innerWidth")
-    page.get_by_role("button", name=button, exact=True).click()
+    found.click()
 
 
 def visit(page: Page, path: str, words: str) -> None:

@@ -180,10 +180,11 @@ def tidy_up_after_a_leaver(anna: Page, chiara: Page, repair: str) -> None:
 
 
 def press(page: Page, button: str) -> None:
-    assert page.evaluate("document.documentElement.scrollWidth <= innerWidth")
     found = page.get_by_role("button", name=button, exact=True)
     # The view that has the button may itself be loading.
     found.wait_for()
+    page.wait_for_load_state()
+    assert page.evaluate("document.documentElement.scrollWidth <= innerWidth")
     with page.expect_navigation():
         found.click()
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from tests.support.chromium import PASTE, Visit, go
+from tests.support.chromium import PASTE, Visit, all_words, go
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside_node import InsideNode, settle
@@ -50,7 +50,7 @@ def test_an_open_editor_loses_a_secret_that_was_typed_in_it(chromium: Browser, t
             anna.pkn("retract", "--words", "hunter22", "--team", "aero", "--yes")
             expect(his.get_by_text("were erased while you wrote")).to_be_visible()
             expect(visual(his)).to_contain_text("First new [erased]")
-            assert "hunter22" not in his.content() + his.evaluate("JSON.stringify(localStorage)")
+            assert "hunter22" not in all_words(his, "localStorage")
             done(his)
         settle(20)
         wanted = TEXT.replace("First", "First new [erased]").replace("Third", "Third [erased]")

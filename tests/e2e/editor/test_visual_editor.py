@@ -189,6 +189,8 @@ def test_an_edit_changes_only_what_was_touched(chromium: Browser, tmp_path: Path
             expect(text).to_contain_text("Clean up")
             expect(markdown(page)).to_have_value(new := new.replace("Clean", "Clean up"))
             page.reload()
+            # The page loads once more if it has to hand over a draft. Only then it chooses its editor.
+            expect(page.locator("form[data-mode]")).to_have_attribute("data-mode", "markdown")
             page.get_by_label("Text (Markdown)").fill(new := new.replace("24", "36"))
             page.get_by_text("Visual", exact=True).click()
             expect(text.get_by_role("cell", name="36")).to_be_visible()
