@@ -8,13 +8,27 @@ import time
 from pkn_protocol.control.devices import InviteDeviceRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.model import Record
+from pknd.network.channel.connection import Connection
 from pknd.network.devices.joining import DeviceJoin, read_device_invitation
 from pknd.storage.home import open_home
 from pknd.storage.store.social import people
 from pknd.storage.store.social.own_settings import setting_blocks
+from tests.support.empty_store import copy_database
 from tests.support.inside import Inside, until
 from tests.support.links import dial
 from tests.support.titles import titles
+
+
+class _QuickJoin(DeviceJoin):
+    """Gives a new home the empty database that `Inside` uses, instead of running all migrations."""
+
+    async def _request_admission(self, seed: bytes) -> tuple[Connection, list[Record]]:
+        admission = await super()._request_admission(seed)
+        # Not earlier: the join must find the home new, and a refusal must leave it so.
+        if not self.home.database.exists():
+            copy_database(self.home.database)
+        return admission
 
 
 def another_machine(first: Inside, name: str = "laptop") -> Inside:
@@ -28,7 +42,7 @@ async def join(new: Inside, first: Inside, invitation: str | None = None) -> Non
             await first.daemon.network.device_invitations.invite_device(InviteDeviceRequest())
         ).invitation
     read = read_device_invitation(invitation, now=new.now())
-    await DeviceJoin(open_home(new.folder), read, new.now(), time.monotonic, os.urandom).run()
+    await _QuickJoin(open_home(new.folder), read, new.now(), time.monotonic, os.urandom).run()
 
 
 def key(person: Inside) -> str:
