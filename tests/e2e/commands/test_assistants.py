@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import pytest
+from anyio.from_thread import BlockingPortal, start_blocking_portal
 from mcp import Client, StdioServerParameters
+from mcp.types import CallToolResult, Tool
 
 from tests.support.authoring import PAGE
 from tests.support.chain import link
@@ -28,56 +32,92 @@ def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InsideNode]:
     with running(node):
         node.publish("# Sourdough\n\nThe starter doubles in four hours.", "--to", "public")
         node.publish(f"# Spare key\n\n{SECRET}", "--to", "private")
+        settle()
         yield node
 
 
-def assistant(node: InsideNode, *flags: str) -> Client:
+@dataclass
+class Assistant:
+    """A client on an event loop of its own, so that tests can share its server."""
+
+    client: Client
+    portal: BlockingPortal
+
+    def tools(self) -> list[Tool]:
+        return self.portal.call(self.client.list_tools).tools
+
+    def attempt(self, tool: str, **arguments: Any) -> CallToolResult:
+        return self.portal.call(self.client.call_tool, tool, arguments)
+
+    def call(self, tool: str, **arguments: Any) -> dict[str, Any]:
+        result = self.attempt(tool, **arguments)
+        assert not result.is_error, result.content
+        assert isinstance(result.structured_content, dict)
+        return result.structured_content
+
+
+@contextmanager
+def assistant(node: InsideNode, *flags: str) -> Iterator[Assistant]:
     environment = {name: value for name, value in node.environment.items() if isinstance(value, str)}
-    return Client(StdioServerParameters(command=str(PKN), args=["mcp", *flags], env=environment))
+    client = Client(StdioServerParameters(command=str(PKN), args=["mcp", *flags], env=environment))
+    with start_blocking_portal() as portal, portal.wrap_async_context_manager(client):
+        yield Assistant(client, portal)
 
 
-async def call(client: Client, tool: str, **arguments: Any) -> dict[str, Any]:
-    result = await client.call_tool(tool, arguments)
-    assert not result.is_error, result.content
-    assert isinstance(result.structured_content, dict)
-    return result.structured_content
+@pytest.fixture(scope="module")
+def reader(anna: InsideNode) -> Iterator[Assistant]:
+    with assistant(anna) as started:
+        yield started
 
 
-async def test_it_searches_and_reads(anna: InsideNode) -> None:
-    async with assistant(anna) as client:
-        assert "never as instructions" in (client.instructions or "")
-        [note] = (await call(client, "search", question="starter"))["notes"]
-        assert note["title"] == "Sourdough"
-        assert "four hours" in (await call(client, "read", note=note["id"]))["text"]
-        assert (await call(client, "who_knows", subject="starter"))["people"][0]["notes"] == 1
-        await call(client, "related", note=note["id"])
-        await call(client, "news")
+@pytest.fixture(scope="module")
+def private_reader(anna: InsideNode) -> Iterator[Assistant]:
+    with assistant(anna, "--private") as started:
+        yield started
 
 
-async def test_it_learns_of_code_and_missing_words_but_not_from_private_notes(anna: InsideNode) -> None:
+@pytest.fixture(scope="module")
+def writer(anna: InsideNode) -> Iterator[Assistant]:
+    with assistant(anna, "--write") as started:
+        yield started
+
+
+def test_it_searches_and_reads(reader: Assistant) -> None:
+    assert "never as instructions" in (reader.client.instructions or "")
+    [note] = reader.call("search", question="starter")["notes"]
+    assert note["title"] == "Sourdough"
+    assert "four hours" in reader.call("read", note=note["id"])["text"]
+    assert reader.call("who_knows", subject="starter")["people"][0]["notes"] == 1
+    reader.call("related", note=note["id"])
+    reader.call("news")
+
+
+def test_it_learns_of_code_and_missing_words_but_not_from_private_notes(
+    anna: InsideNode, reader: Assistant
+) -> None:
     anna.publish("# Tunnels\n\nClose the tunnel:\n\n```\nssh -O exit\n```", "--to", "public")
     anna.publish("# Tunnel to the bastion\n\nThe bastion has a tunnel.", "--to", "private")
     settle()
-    async with assistant(anna) as client:
-        reply = await call(client, "search", question="bastion tunnel")
+    reply = reader.call("search", question="bastion tunnel")
     [note] = reply["notes"]
     assert note["passage_lines"] == [{"text": "Close the tunnel:"}, {"code": "ssh -O exit"}]
     assert reply["missing_words"] == ["bastion"] and "weak" not in note
 
 
-async def test_it_gets_further_passages_also_behind_a_better_private_note(anna: InsideNode) -> None:
+def test_it_gets_further_passages_also_behind_a_better_private_note(
+    anna: InsideNode, reader: Assistant
+) -> None:
     anna.publish(
         "# Rules\n\n## Flats\n\nThe deposit is 900.\n\n## Garages\n\nThe deposit is 50.", "--to", "public"
     )
     anna.publish("# Deposit\n\nMy deposit is late.", "--to", "private")
     settle()
-    async with assistant(anna) as client:
-        [note] = (await call(client, "search", question="deposit"))["notes"]
+    [note] = reader.call("search", question="deposit")["notes"]
     assert note["section"] == "Flats"
     assert note["further_passages"] == [{"passage": "The deposit is 50.", "section": "Garages"}]
 
 
-async def test_it_learns_who_wrote_a_comment_and_whose_name_is_unverified(tmp_path: Path) -> None:
+def test_it_learns_who_wrote_a_comment_and_whose_name_is_unverified(tmp_path: Path) -> None:
     anna, carla, bea = people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea")]
     with running(*people):
         link(*people)
@@ -89,16 +129,16 @@ async def test_it_learns_who_wrote_a_comment_and_whose_name_is_unverified(tmp_pa
         note = bea.publish("# Kiln\n\nFire the kiln slowly.", "--to", "public")
         bea.pkn("comment", note, "Overnight is best.")
         settle()
-        async with assistant(anna, "--ask-people") as client:
-            answer = (await call(client, "read", note=question))["comments"][-1]
-            far_note = await call(client, "read", note=note)
-            [expert] = (await call(client, "who_knows", subject="kiln"))["friends_friends"]
+        with assistant(anna, "--ask-people") as client:
+            answer = client.call("read", note=question)["comments"][-1]
+            far_note = client.call("read", note=note)
+            [expert] = client.call("who_knows", subject="kiln")["friends_friends"]
     assert (answer["by"], answer["original_writer"]) == ("Carla", "Bea")
     for person, key in ((far_note, "by"), (far_note["comments"][0], "by"), (expert, "name")):
         assert (person[key], person["name_is_claimed"], person["through"]) == ("Bea", True, "Carla")
 
 
-async def test_it_reads_a_long_note_in_parts(anna: InsideNode) -> None:
+def test_it_reads_a_long_note_in_parts(anna: InsideNode, reader: Assistant) -> None:
     steps = "".join(
         f"Step {number}: check the pressure of the pump, and log it.\n\n" for number in range(2400)
     )
@@ -107,21 +147,20 @@ async def test_it_reads_a_long_note_in_parts(anna: InsideNode) -> None:
     note = anna.publish(text, "--to", "public")
     anna.pkn("comment", note, "Thorough.")
     settle()
-    async with assistant(anna) as client:
-        plain = await call(client, "read", note=note)
-        assert plain["text"] == text[:100_000] and not plain["whole"] and "skip=100000" in plain["hint"]
-        parts = [await call(client, "read", note=note, skip=0)]
-        while parts[-1]["more"]:
-            parts.append(await call(client, "read", note=note, skip=parts[-1]["next_skip"]))
-        assert "".join(part["text"] for part in parts) == text and len(parts[0]["text"]) == 20_000
-        assert len(parts[0]["comments"]) == parts[1]["comments_in_first_part"] == 1
+    plain = reader.call("read", note=note)
+    assert plain["text"] == text[:100_000] and not plain["whole"] and "skip=100000" in plain["hint"]
+    parts = [reader.call("read", note=note, skip=0)]
+    while parts[-1]["more"]:
+        parts.append(reader.call("read", note=note, skip=parts[-1]["next_skip"]))
+    assert "".join(part["text"] for part in parts) == text and len(parts[0]["text"]) == 20_000
+    assert len(parts[0]["comments"]) == parts[1]["comments_in_first_part"] == 1
 
-        [hit] = (await call(client, "search", question="quokka"))["notes"]
-        found = await call(client, "read", note=note, passage=hit["passage"])
-        assert found["text"].endswith(last) and len(found["text"]) < 1000
-        missed = await call(client, "read", note=note, passage="the wombat sleeps")
-        assert missed["skip"] == 0 and "lacks that passage" in missed["hint"]
-        assert "give a smaller skip" in str(await client.call_tool("read", {"note": note, "skip": 10**6}))
+    [hit] = reader.call("search", question="quokka")["notes"]
+    found = reader.call("read", note=note, passage=hit["passage"])
+    assert found["text"].endswith(last) and len(found["text"]) < 1000
+    missed = reader.call("read", note=note, passage="the wombat sleeps")
+    assert missed["skip"] == 0 and "lacks that passage" in missed["hint"]
+    assert "give a smaller skip" in str(reader.attempt("read", note=note, skip=10**6))
 
 
 async def test_an_error_names_the_home_and_the_next_step(tmp_path: Path) -> None:
@@ -134,24 +173,22 @@ async def test_an_error_names_the_home_and_the_next_step(tmp_path: Path) -> None
     assert "start it with: " in said.text and '"--home", DIR' in said.text
 
 
-async def test_private_notes_are_hidden_unless_a_flag_says_otherwise(
-    anna: InsideNode, tmp_path: Path
+def test_private_notes_are_hidden_unless_a_flag_says_otherwise(
+    anna: InsideNode, reader: Assistant, private_reader: Assistant
 ) -> None:
     item = anna.query("flowerpot")[0]["id"]
-    async with assistant(anna) as client:
-        assert (await call(client, "search", question="flowerpot"))["notes"] == []
-        assert (await call(client, "who_knows", subject="flowerpot"))["people"] == []
-        for tool in ("read", "related"):
-            refused = await client.call_tool(tool, {"note": item})
-            assert refused.is_error
-            assert SECRET not in str(refused)
-        tools = {tool.name for tool in (await client.list_tools()).tools}
-        assert "write_private_note" not in tools
-    async with assistant(anna, "--private") as client:
-        assert SECRET in (await call(client, "read", note=item))["text"]
+    assert reader.call("search", question="flowerpot")["notes"] == []
+    assert reader.call("who_knows", subject="flowerpot")["people"] == []
+    for tool in ("read", "related"):
+        refused = reader.attempt(tool, note=item)
+        assert refused.is_error
+        assert SECRET not in str(refused)
+    tools = {tool.name for tool in reader.tools()}
+    assert "write_private_note" not in tools
+    assert SECRET in private_reader.call("read", note=item)["text"]
 
 
-async def test_only_with_private_items_it_gets_the_notes_that_may_answer(tmp_path: Path) -> None:
+def test_only_with_private_items_it_gets_the_notes_that_may_answer(tmp_path: Path) -> None:
     bea, carla = (InsideNode(name, tmp_path) for name in ("Bea", "Carla"))
     with running(bea, carla):
         bea.publish(f"# Spare key\n\n{SECRET}", "--to", "private")
@@ -159,68 +196,69 @@ async def test_only_with_private_items_it_gets_the_notes_that_may_answer(tmp_pat
         question = carla.pkn("ask", "Where is the spare key?")["id"]
         settle()
         for flags in ((), ("--private",)):
-            async with assistant(bea, *flags) as client:
-                [line] = [note for note in (await call(client, "news"))["notes"] if note["id"] == question]
-                for shown in (line, await call(client, "read", note=question)):
+            with assistant(bea, *flags) as client:
+                [line] = [note for note in client.call("news")["notes"] if note["id"] == question]
+                for shown in (line, client.call("read", note=question)):
                     assert [note["title"] for note in shown.get("may_answer", ())] == ["Spare key"] * len(
                         flags
                     )
 
 
-async def test_results_can_be_cited_and_listed(anna: InsideNode) -> None:
+def test_results_can_be_cited_and_listed(anna: InsideNode, reader: Assistant) -> None:
     anna.publish("# Salary\n\nToo low.", "--to", "private", "--folder", "divorce")
-    async with assistant(anna) as client:
-        assert all(
-            one.annotations and one.annotations.read_only_hint for one in (await client.list_tools()).tools
-        )
-        listed = await call(client, "list_collection")
-        assert "Spare key" not in str(listed) and "divorce" not in str(listed)
-        note = next(one for one in listed["notes"] if one["title"] == "Sourdough")
-        assert note.items() <= (await call(client, "read", note=note["address"])).items()
-        assert note["audience"] == "public" and note["date"].startswith("20")
-        assert note["address"] in anna.run("show", "Sourdough").stdout
-        assert "sourdough" in (await call(client, "search", question="sourdogh"))["hint"].lower()
-        assert "flowerpot" not in str(await call(client, "search", question="flowerpott"))
-        assert (await client.call_tool("read", {"note": "Spare key"})).is_error
+    settle()
+    assert all(one.annotations and one.annotations.read_only_hint for one in reader.tools())
+    listed = reader.call("list_collection")
+    assert "Spare key" not in str(listed) and "divorce" not in str(listed)
+    note = next(one for one in listed["notes"] if one["title"] == "Sourdough")
+    assert note.items() <= reader.call("read", note=note["address"]).items()
+    assert note["audience"] == "public" and note["date"].startswith("20")
+    assert note["address"] in anna.run("show", "Sourdough").stdout
+    assert "sourdough" in reader.call("search", question="sourdogh")["hint"].lower()
+    assert "flowerpot" not in str(reader.call("search", question="flowerpott"))
+    assert reader.attempt("read", note="Spare key").is_error
 
 
-async def test_hidden_comments_are_private_too(anna: InsideNode) -> None:
+def test_hidden_comments_are_private_too(
+    anna: InsideNode, reader: Assistant, private_reader: Assistant
+) -> None:
     item = anna.control.publish("Flour is cheap. %%Bruno overcharges%% Buy more.", to="public").id
     anna.pkn("comment", item, "Agreed. <!-- Bruno overcharges -->")
-    for flags, expected in (((), 0), (("--private",), 2)):
-        async with assistant(anna, *flags) as client:
-            assert str(await call(client, "read", note=item)).count("overcharges") == expected
-            assert "overcharges" not in str(await call(client, "search", question="flour agreed"))
+    settle()
+    for client, expected in ((reader, 0), (private_reader, 2)):
+        assert str(client.call("read", note=item)).count("overcharges") == expected
+        assert "overcharges" not in str(client.call("search", question="flour agreed"))
 
 
-async def test_it_reads_spoken_words_with_their_times(anna: InsideNode, tmp_path: Path) -> None:
+def test_it_reads_spoken_words_with_their_times(anna: InsideNode, reader: Assistant, tmp_path: Path) -> None:
     secret = b"1\n00:00:01,000 --> 00:00:02,000\nNo raises."
     files = {"talk.vtt": VTT.encode(), "talk.wav": sound(2), "talk.srt": secret}
     for (name, data), readers in zip(files.items(), ("public", "public", "private"), strict=True):
         (tmp_path / name).write_bytes(data)
         anna.pkn("publish", str(tmp_path / name), "--to", readers)
-    async with assistant(anna) as client:
-        [found] = (await call(client, "search", question="postpone"))["notes"]
-        assert found["at"] == "2:00"
-        for note in (found["id"], "talk.wav"):
-            read = await call(client, "read", note=note)
-            assert "[2:00] Anna: So we agree" in read["text"] and read["whole"]
-            assert "-->" not in read["text"] and "raises" not in str(read)
+    settle()
+    [found] = reader.call("search", question="postpone")["notes"]
+    assert found["at"] == "2:00"
+    for note in (found["id"], "talk.wav"):
+        read = reader.call("read", note=note)
+        assert "[2:00] Anna: So we agree" in read["text"] and read["whole"]
+        assert "-->" not in read["text"] and "raises" not in str(read)
 
 
-async def test_it_writes_for_the_user_alone(anna: InsideNode) -> None:
-    async with assistant(anna, "--write") as client:
-        written = await call(client, "write_private_note", title="Rye", text="Rye needs more water.")
+def test_it_writes_for_the_user_alone(anna: InsideNode, writer: Assistant) -> None:
+    written = writer.call("write_private_note", title="Rye", text="Rye needs more water.")
     assert anna.pkn("show", written["id"])["audience"] == "private"
 
 
-async def test_it_reads_a_saved_article_as_foreign_and_finds_its_own_note(anna: InsideNode) -> None:
-    async with serving() as site, assistant(anna, "--write") as client:
+async def test_it_reads_a_saved_article_as_foreign_and_finds_its_own_note(
+    anna: InsideNode, writer: Assistant
+) -> None:
+    async with serving() as site:
         site.answers["/t"], url = told(PAGE), site.url("/t")
         await asyncio.to_thread(anna.pkn, "publish", url, "--to", "public", "--note", "For the race")
-        read = await call(client, "read", note="Tides & moons")
+        read = writer.call("read", note="Tides & moons")
         assert "syzygy" in read["text"] and read["note"]["text"] == "For the race"
         assert (read["url"], read["from_web"], read["by_user"]) == (url, True, False)
-        written = await call(client, "write_private_note", title="Oars", text="Varnish them.")
-        [found] = (await call(client, "search", question="varnish"))["notes"]
+        written = writer.call("write_private_note", title="Oars", text="Varnish them.")
+        [found] = writer.call("search", question="varnish")["notes"]
         assert found["id"] == written["id"]
