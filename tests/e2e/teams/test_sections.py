@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, asynccontextmanager
 from itertools import combinations
 from pathlib import Path
 
@@ -46,10 +46,10 @@ async def all_meet(*people: Inside) -> None:
     await settle()
 
 
-@pytest.fixture
-async def team(tmp_path: Path) -> AsyncIterator[list[Member]]:
-    """Five colleagues who do not trust each other. Anna and Bruno are admins."""
-    people = [Member(name, tmp_path) for name in ("Anna", "Bruno", "Chiara", "Dario", "Elena")]
+@asynccontextmanager
+async def colleagues(folder: Path, *writers: str) -> AsyncIterator[list[Member]]:
+    """Run the admins Anna and Bruno, and some writers. They do not trust each other."""
+    people = [Member(name, folder) for name in ("Anna", "Bruno", *writers)]
     async with AsyncExitStack() as stack:
         for one in people:
             stack.push_async_callback(one.stop)
@@ -64,11 +64,23 @@ async def team(tmp_path: Path) -> AsyncIterator[list[Member]]:
         yield people
 
 
+@pytest.fixture
+async def team(tmp_path: Path) -> AsyncIterator[list[Member]]:
+    async with colleagues(tmp_path, "Chiara", "Dario") as people:
+        yield people
+
+
+@pytest.fixture
+async def team_of_five(tmp_path: Path) -> AsyncIterator[list[Member]]:
+    async with colleagues(tmp_path, "Chiara", "Dario", "Elena") as people:
+        yield people
+
+
 @pytest.mark.slow
 async def test_writers_wait_for_an_admin_who_is_away_and_lose_nothing(
-    team: list[Member], tmp_path: Path
+    team_of_five: list[Member], tmp_path: Path
 ) -> None:
-    anna, bruno, chiara, dario, elena = team
+    anna, bruno, chiara, dario, elena = team_of_five
     await anna.daemon.social.circles.create("board", CircleRequest(("Chiara", "Dario"), team="aero"))
     await settle()
     minutes = await write(chiara, "Minutes", "board")
@@ -122,8 +134,7 @@ async def test_writers_wait_for_an_admin_who_is_away_and_lose_nothing(
 async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continues_it(
     team: list[Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    anna, bruno, chiara, dario, elena = team
-    await elena.stop()
+    anna, bruno, chiara, dario = team
     await bruno.daemon.social.circles.create("board", CircleRequest(("Chiara", "Dario"), team="aero"))
     with pytest.raises(DomainError, match="last admin of the section board"):
         await bruno.daemon.social.circles.leave("aero", YES)
@@ -170,14 +181,14 @@ async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continue
 
 @pytest.mark.slow
 async def test_a_refused_removal_is_forgotten_in_the_section_too(team: list[Member]) -> None:
-    anna, bruno, chiara, dario, elena = team
+    anna, bruno, chiara, dario = team
     await anna.daemon.social.circles.create("board", CircleRequest(("Bruno", "Chiara"), team="aero"))
     await settle()
     brunos_key = bruno.env.keys.author
     await anna.stop()
     await bruno.daemon.social.circles.remove("aero", CircleRequest(("Anna",), yes=True))
     await settle()
-    for one in (bruno, chiara, dario, elena):
+    for one in (bruno, chiara, dario):
         await one.stop()
     await anna.start()
     await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",), yes=True))
@@ -206,7 +217,7 @@ def test_an_admin_who_becomes_a_reader_writes_in_his_section_no_more(tmp_path: P
 
 @pytest.mark.slow
 async def test_a_section_is_made_and_changed_in_the_browser(team: list[Member]) -> None:
-    anna, _, chiara, dario, _ = team
+    anna, _, chiara, dario = team
     async with browser_of(anna.daemon) as browser:
         assert "Make a restricted section" in (await browser.get("/circle/people?name=aero"))[1]
         _, page = await browser.send("/circles/new", name="<board>", team="aero", person=key(chiara))
@@ -298,8 +309,7 @@ def test_a_writer_on_release_0_3_writes_for_a_leaver_until_the_removal_arrives(t
 
 @pytest.mark.slow
 async def test_a_new_computer_has_a_section_whose_first_admin_has_left(team: list[Member]) -> None:
-    anna, bruno, chiara, dario, elena = team
-    await elena.stop()
+    anna, bruno, chiara, dario = team
     await bruno.daemon.social.circles.create("board", CircleRequest(("Chiara", "Dario"), team="aero"))
     await settle()
     await bruno.daemon.social.circles.promote("board", CircleRequest(("Dario",), yes=True))
