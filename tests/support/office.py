@@ -35,17 +35,20 @@ class Office:
 
     def members(self, at: Inside) -> set[Inside | AuthorId]:
         """Return the people of the circle as a machine knows them."""
-        known = {one.env.keys.author: one for one in self.people}
+        known = {one.env.keys.author: one for one in self.people if hasattr(one, "env")}
         circles = at.daemon.social.people.view.circles.values()
         return {known.get(person, person) for one in circles for person in one.people}
 
 
 @asynccontextmanager
-async def open_office(folder: Path, *, admin: bool = True) -> AsyncIterator[Office]:
+async def open_office(folder: Path, *, admin: bool = True, guest: bool = True) -> AsyncIterator[Office]:
+    """Run the three members, and with `guest` also Dario, who has not joined."""
     office = Office(folder)
-    anna, bruno, chiara, _ = office.people
+    anna, bruno, chiara, dario = office.people
     try:
-        await office.start(*office.people)
+        await office.start(anna, bruno, chiara)
+        if guest:
+            await office.start(dario)
         await circles(anna).create("aero", CircleRequest())
         await write(anna, "Handbook", "aero")
         office.link = await invite(anna)

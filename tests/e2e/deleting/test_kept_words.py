@@ -49,8 +49,7 @@ PLAN = "# Plan\n\nOne.\n\nTwo.\n\nThree.\n"
 
 @pytest.fixture
 async def office(tmp_path: Path) -> AsyncIterator[Office]:
-    async with open_office(tmp_path) as opened:
-        await opened.stop(opened.people[3])
+    async with open_office(tmp_path, guest=False) as opened:
         yield opened
 
 

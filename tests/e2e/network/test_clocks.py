@@ -96,13 +96,13 @@ async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_pat
     async def move(person: Inside, folder: str) -> None:
         assert [one async for one in person.daemon.library.collections.move(MoveRequest(folder, rota))]
 
-    async with open_office(tmp_path, admin=False) as office:
-        anna, bruno, chiara, dario = office.people
+    async with open_office(tmp_path, admin=False, guest=False) as office:
+        anna, bruno, chiara, _ = office.people
         request = PublishRequest(text="# Rota\n\nMonday.\n", audience="aero", kind=Kind.PAGE, folder="ops")
         rota = (await anna.daemon.library.items.publish(request)).item
         old = await write(bruno, "Old", "aero")
         await settle()
-        await office.stop(anna, bruno, chiara, dario)
+        await office.stop(anna, bruno, chiara)
         bruno.offset = YEAR
         await office.start(bruno)
         library = bruno.daemon.library

@@ -30,7 +30,7 @@ async def requests(admin: Inside) -> list[str]:
 
 @pytest.mark.parametrize("is_team", [False, True])
 async def test_a_leaver_lacks_the_key_of_a_note_written_that_moment(tmp_path: Path, is_team: bool) -> None:
-    async with open_office(tmp_path, admin=is_team) as office:
+    async with open_office(tmp_path, admin=is_team, guest=False) as office:
         anna, bruno, chiara, _ = office.people
         await office.stop(bruno)
         # The admin's machine confirms a leave before it renews its view of people.

@@ -34,7 +34,7 @@ COMMENTS = "SELECT id FROM record WHERE kind = 'comment'"
 async def test_an_admin_who_was_away_keeps_the_earlier_work_unless_strict(
     tmp_path: Path, is_team: bool, strict: bool
 ) -> None:
-    async with open_office(tmp_path, admin=is_team) as office:
+    async with open_office(tmp_path, admin=is_team, guest=False) as office:
         anna, bruno, chiara, _ = office.people
         await office.stop(anna)
         await write(chiara, "Before", "aero")
@@ -116,7 +116,7 @@ async def test_a_former_admins_acts_keep_their_force_and_later_ones_gain_none(tm
 
 
 async def test_a_removed_admin_cannot_raise_their_own_floor(tmp_path: Path) -> None:
-    async with open_office(tmp_path) as office:
+    async with open_office(tmp_path, guest=False) as office:
         anna, bruno, chiara, _ = office.people
         await office.stop(anna)
         publisher, [circle] = bruno.daemon.library.publisher, bruno.daemon.social.people.view.circles

@@ -14,7 +14,7 @@ from lxml import html
 import pkn_client
 from pkn_protocol.control.routes import all_routes
 from tests.support import machines
-from tests.support.chain import chain, on_terminal  # noqa: F401
+from tests.support.chain import on_terminal, short_chain  # noqa: F401
 from tests.support.documents import docx
 from tests.support.folders import write
 from tests.support.harness import running
@@ -64,7 +64,7 @@ async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
         {"plain.docx": docx("Cellar"), "token.docx": docx(TEXT), "own.docx": docx(TEXT + "!")},
     )
     word_file = str(folder / "token.docx")
-    async with open_office(tmp_path) as office:
+    async with open_office(tmp_path, guest=False) as office:
         anna, bruno, *_ = office.people
         await machines.befriend(anna, bruno)
         page = await publish(anna, "aero", text="# Rota\n\nMonday", kind="page")
@@ -121,7 +121,7 @@ async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
 
 
 async def test_a_yes_covers_what_was_named_also_for_colleagues(tmp_path: Path) -> None:
-    async with open_office(tmp_path) as office:
+    async with open_office(tmp_path, guest=False) as office:
         anna, bruno, *_ = office.people
         page = await publish(anna, "aero", text="# Rota", kind="page")
         with pytest.raises(pkn_client.Error) as refusal:
@@ -189,8 +189,8 @@ def test_an_import_takes_a_yes_for_some_of_its_files(tmp_path: Path) -> None:
         assert audiences == {"Bank": "private", "Guests": "trusted"}
 
 
-def test_an_answer_needs_its_own_yes_and_is_then_relayed(chain) -> None:  # noqa: F811
-    anna, carla, bea, _ = chain
+def test_an_answer_needs_its_own_yes_and_is_then_relayed(short_chain) -> None:  # noqa: F811
+    anna, carla, bea = short_chain
     question = anna.pkn("ask", "How do I log in?", "--to", "trusted", "--onward")["item"]
     settle_nodes()
     referral = carla.pkn("share", question, "--to", "Bea")["id"]
