@@ -27,9 +27,10 @@ import pytest
 from PIL import Image
 
 from pkn_protocol.control.invitations import JoinRequest
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import AnyNode, Node, running, wait_for
 from tests.support.homes import HOMES, anna_and_bruno, damage, kill_in_migration, unpack
 from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode, settle
 from tests.support.machines import meet, until_read
 
 AUTHOR = "did:key:z6MkeoJgSxh4ptZePDXaLJj266R1j9Avj2znQGBv2mW4QsAG"
@@ -109,8 +110,9 @@ def test_two_friends_of_schema_5_keep_all_they_had_and_go_on(tmp_path: Path) -> 
 
 @pytest.mark.slow
 def test_a_circle_of_schema_20_keeps_all_it_had_and_goes_on(tmp_path: Path) -> None:
-    anna, bruno = anna_and_bruno(tmp_path, 20)
+    anna, bruno = (InsideNode(node.name, tmp_path) for node in anna_and_bruno(tmp_path, 20))
     with running(anna, bruno):
+        settle()
         assert (anna.titles("safe"), bruno.titles("safe")) == (["Ledger"], [])
         for node in (anna, bruno):
             assert node.pkn("verify")["bad"] == []
@@ -123,7 +125,7 @@ def test_a_circle_of_schema_20_keeps_all_it_had_and_goes_on(tmp_path: Path) -> N
         wait_for("the new note to reach the circle", lambda: anna.titles("orangery") != [])
 
 
-def assert_whole_wiki(node: Node) -> None:
+def assert_whole_wiki(node: AnyNode) -> None:
     """Check all that a member sees of the team of release 0.3.0."""
 
     def show(item: str):
@@ -189,7 +191,7 @@ def assert_whole_wiki(node: Node) -> None:
         assert node.titles("hedgehog") == node.titles("guess") == []
 
 
-def erase(admin: Node, title: str, word: str) -> None:
+def erase(admin: AnyNode, title: str, word: str) -> None:
     """Erase a leaver's page, which takes admin right."""
     item = admin.pkn("show", title, "--local")["item"]
     admin.pkn("retract", item, "--erase", "--others", "--yes")
@@ -199,9 +201,10 @@ def erase(admin: Node, title: str, word: str) -> None:
 
 @pytest.mark.slow
 def test_a_team_of_schema_33_keeps_its_wiki_and_goes_on(tmp_path: Path) -> None:
-    anna, bruno = anna_and_bruno(tmp_path, 33)
+    anna, bruno = (InsideNode(node.name, tmp_path) for node in anna_and_bruno(tmp_path, 33))
     kill_in_migration(bruno.home)
     with running(anna, bruno):
+        settle()
         assert_whole_wiki(anna)
         assert_whole_wiki(bruno)
         assert "Bruno mentioned you in Expenses" in anna.run("news").stdout
