@@ -72,7 +72,7 @@ def test_a_followed_folder_shares_nothing_that_was_hidden(tmp_path: Path) -> Non
     texts |= {"Stray": f"{PRIVATE}```\n![](new.png)\n", "Fresh": "for %%i in (hazel) do echo %%i\n"}
     texts["Loop"] = texts["Loop"].replace("walnut", "walnut pecan")
     save(notes, {title: f"{text}\nQuince {title}\n" for title, text in texts.items()})
-    ben = Node("Ben", tmp_path)
+    ben = InsideNode("Ben", tmp_path)
     with running(new, ben):
         wait_for("the changes", lambda: len(new.query("quince")) == len(texts))
         items = shared(new)
@@ -85,7 +85,7 @@ def test_a_followed_folder_shares_nothing_that_was_hidden(tmp_path: Path) -> Non
 
 
 def test_a_note_that_was_imported_as_private_keeps_a_doubtful_picture(tmp_path: Path) -> None:
-    ann, notes = Node("Ann", tmp_path), tmp_path / "notes"
+    ann, notes = InsideNode("Ann", tmp_path), tmp_path / "notes"
     save(notes, {"Diary": "Monday\n", "Guide": "Welcome\n"})
     with running(ann):
         ann.pkn("publish", str(notes / "Diary.md"), "--to", "private")
@@ -95,7 +95,8 @@ def test_a_note_that_was_imported_as_private_keeps_a_doubtful_picture(tmp_path: 
 
 
 def test_an_ended_alert_stays_away_when_a_colleague_edits(tmp_path: Path) -> None:
-    old, ann, ben = ReleasedNode("Ann", tmp_path, "0.4.0"), Node("Ann", tmp_path), Node("Ben", tmp_path)
+    old = ReleasedNode("Ann", tmp_path, "0.4.0")
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(old):
         old.pkn("circle", "new", "aero")
         page = old.publish("# Plan\n\nIt`s a #draft, isn`t it?\n", "--to", "aero", "--kind", "page")
@@ -110,7 +111,7 @@ def test_an_ended_alert_stays_away_when_a_colleague_edits(tmp_path: Path) -> Non
 
 
 def test_status_says_where_the_rest_of_many_notes_is_named(tmp_path: Path) -> None:
-    old, new, notes = ReleasedNode("Ann", tmp_path, "0.4.0"), Node("Ann", tmp_path), tmp_path / "notes"
+    old, new, notes = ReleasedNode("Ann", tmp_path, "0.4.0"), InsideNode("Ann", tmp_path), tmp_path / "notes"
     save(notes, {f"Pay{number}": f"{CODE}{number} #private\n" for number in range(7)})
     with running(old):
         old.pkn("import", str(notes), "--yes")

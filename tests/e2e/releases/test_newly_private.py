@@ -9,6 +9,7 @@ import pytest
 
 from tests.support.folders import KALE, write
 from tests.support.harness import Node, running, wait_for
+from tests.support.inside_node import InsideNode
 from tests.support.released import ReleasedNode
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("release")]
@@ -40,7 +41,7 @@ def test_a_followed_folder_names_what_is_covered_now(tmp_path):
 
 
 def test_an_import_corrects_or_names_earlier_bookmarks(tmp_path):
-    old, new = ReleasedNode("Ann", tmp_path, "0.8.0"), Node("Ann", tmp_path)
+    old, new = ReleasedNode("Ann", tmp_path, "0.8.0"), InsideNode("Ann", tmp_path)
     pin = {
         "href": "https://example.org/law",
         "description": "Solicitors",
@@ -66,7 +67,7 @@ def test_an_import_corrects_or_names_earlier_bookmarks(tmp_path):
 
 
 def test_an_import_names_drawings_and_lists_once(tmp_path):
-    old, new = ReleasedNode("Ann", tmp_path, "0.8.0"), Node("Ann", tmp_path)
+    old, new = ReleasedNode("Ann", tmp_path, "0.8.0"), InsideNode("Ann", tmp_path)
     files = {
         ".pknignore": "journal/",
         "journal/monday.md": "![[plan.excalidraw]]",
@@ -92,7 +93,7 @@ def test_an_import_names_drawings_and_lists_once(tmp_path):
 
 
 def test_a_deleted_bookmark_with_a_garbled_address_stays_deleted(tmp_path):
-    old, new = ReleasedNode("Ann", tmp_path, "0.8.0"), Node("Ann", tmp_path)
+    old, new = ReleasedNode("Ann", tmp_path, "0.8.0"), InsideNode("Ann", tmp_path)
     export = tmp_path / "map.html"
     export.write_text(f'<!DOCTYPE NETSCAPE-Bookmark-file-1>\n<DT><A HREF="{ADDRESS}">Route</A>')
     with running(old):
