@@ -20,8 +20,9 @@ from pknd.daemon import Daemon
 from pknd.network import wiring
 from pknd.network.channel.network import Network
 from pknd.storage.store.records.admission.ingest import ingest
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import AnyNode, running, wait_for
 from tests.support.inside import Inside, until
+from tests.support.inside_node import InsideNode
 from tests.support.released import NEWEST_RELEASE, ReleasedNode
 from tests.support.titles import found_titles
 
@@ -41,10 +42,10 @@ def test_a_release_runs_its_own_code_even_in_a_child_without_an_environment(tmp_
 @pytest.mark.needs("release")
 @pytest.mark.parametrize("release", ["0.3.0", NEWEST_RELEASE])
 def test_a_release_and_this_program_edit_the_pages_of_one_team(tmp_path: Path, release: str) -> None:
-    anna, bruno = ReleasedNode("Anna", tmp_path, release), Node("Bruno", tmp_path)
+    anna, bruno = ReleasedNode("Anna", tmp_path, release), InsideNode("Bruno", tmp_path)
     old_command = ReleasedNode("Bruno", tmp_path, release)
 
-    def reads(node: Node, page: str, words: str) -> None:
+    def reads(node: AnyNode, page: str, words: str) -> None:
         wait_for(f"{node.name} to read {words!r}", lambda: words in (node.pkn("show", page)["text"] or ""))
 
     with running(anna, bruno):
