@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 from pkn_protocol.control.summaries import ITEMS, ListFilter
-from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import AnyNode, Node, running, trust_each_other, wait_for
+from tests.support.inside_node import InsideNode
 
 pytestmark = pytest.mark.slow
 
@@ -24,9 +25,9 @@ STRANGER = "legal winner thank year wave sausage worth useful " * 2 + (
 
 
 @pytest.fixture
-def two(tmp_path: Path) -> Iterator[tuple[Node, Node]]:
+def two(tmp_path: Path) -> Iterator[tuple[Node, InsideNode]]:
     """Ada and Ben, who trust each other; Ben has what Ada published, and keeps what makes her herself."""
-    ada, ben = Node("Ada", tmp_path), Node("Ben", tmp_path)
+    ada, ben = Node("Ada", tmp_path), InsideNode("Ben", tmp_path)
     with running(ada, ben):
         ada.connect(ben)
         trust_each_other(ada, ben)
@@ -37,13 +38,13 @@ def two(tmp_path: Path) -> Iterator[tuple[Node, Node]]:
         yield ada, ben
 
 
-def here(node: Node) -> list[str]:
+def here(node: AnyNode) -> list[str]:
     """The titles of those items whose content can be read without anybody."""
     reply: Any = node.control.json(ITEMS, ListFilter(limit=50))
     return sorted(item["title"] for item in reply["items"] if item["have_payload"])
 
 
-def test_a_person_who_lost_the_machine_comes_back_by_words_and_friends(two: tuple[Node, Node]) -> None:
+def test_a_person_who_lost_the_machine_comes_back_by_words_and_friends(two: tuple[Node, InsideNode]) -> None:
     ada, ben = two
     me = ada.id
     words = ada.pkn("identity", "recovery-words")["words"]
@@ -92,7 +93,7 @@ def test_words_open_a_home_whose_keys_alone_are_lost(tmp_path: Path) -> None:
 
 
 def test_a_backup_brings_everything_back_and_friends_what_is_newer(
-    two: tuple[Node, Node], tmp_path: Path
+    two: tuple[Node, InsideNode], tmp_path: Path
 ) -> None:
     ada, ben = two
     backup, log_book = tmp_path / "ada.backup", tmp_path / "log.txt"
@@ -125,7 +126,7 @@ def test_a_backup_brings_everything_back_and_friends_what_is_newer(
 
 
 def test_friends_give_back_a_lost_database_and_files_go_on_with_their_items(
-    two: tuple[Node, Node], tmp_path: Path
+    two: tuple[Node, InsideNode], tmp_path: Path
 ) -> None:
     ada, ben = two
     ada.pkn("identity", "recovery-words", "--confirm")
