@@ -76,7 +76,7 @@ def streaming(node: AnyNode, *words: str) -> Iterator[Stream]:
 
 
 def test_news_are_told_once_also_after_a_restart_and_go_with_what_was_taken_back(tmp_path: Path) -> None:
-    ann, ben, cat = (Node(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
+    ann, ben, cat = Node("Ann", tmp_path), Node("Ben", tmp_path), InsideNode("Cat", tmp_path)
     with running(ann, ben, cat):
         assert peek(ann) == []
         trust_each_other(ann, ben)
@@ -197,7 +197,7 @@ def test_matches_are_printed_as_they_come_from_here_and_from_elsewhere(tmp_path:
 
 
 def test_saved_questions_stay_and_their_matches_are_news(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = Node("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         ann.publish("# Before\n\nAn old keel.\n")
         saved = ann.run("watch", "keel", "--save", "boats")
