@@ -22,6 +22,7 @@ from pknd.storage.store.records.lookup import records_of_kind
 from tests.support.apart import awake, visit
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
 from tests.support.links import dial
 from tests.support.machines import another_machine, befriend, join
 from tests.support.page import browser_of
@@ -198,7 +199,8 @@ async def test_a_told_computer_comes_to_rest_with_a_comment_that_it_cannot_pass_
 
 
 def test_a_told_computer_acknowledges_no_change_for_others(tmp_path: Path) -> None:
-    desk, laptop, bruno = (Node(name, tmp_path) for name in ("Anna", "Laptop", "Bruno"))
+    desk, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    laptop = Node("Laptop", tmp_path)
     with running(desk, bruno):
         bruno.pkn("team", "new", CIRCLE)
         link = bruno.pkn("invite", "--team", CIRCLE)["invitation"]
@@ -230,7 +232,7 @@ def test_a_told_computer_acknowledges_no_change_for_others(tmp_path: Path) -> No
 @pytest.mark.needs("release")
 @pytest.mark.parametrize("release", ["0.3.0", "0.8.0"])
 def test_a_removed_computer_of_a_release_still_reads_the_reason(tmp_path: Path, release: str) -> None:
-    desk = Node("Anna", tmp_path)
+    desk = InsideNode("Anna", tmp_path)
     laptop = ReleasedNode("Laptop", tmp_path, release)
     with running(desk):
         invitation = desk.pkn("device", "invite")["invitation"]
