@@ -23,7 +23,7 @@ _DEFAULTS = ConfigFile(Path(__file__).with_name("absent.toml"), {}).config
 def select_passage(
     db: sqlite3.Connection, stored: StoredRecord, query: Query, statistics: Statistics, text_of: TextLoader
 ) -> Passage | None:
-    return PassageSelector(query, statistics, text_of).select(db, stored)
+    return PassageSelector(query, statistics, text_of).select(db, [(stored, 0)])[stored.record.id]
 
 
 def view_of(distances):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import accumulate
 from math import ceil
 from typing import NamedTuple
 
@@ -14,6 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.caches import word_cache
+from pkn_protocol.search.occurrences import Occurrences, in_batches, join_positions
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import K1, Statistics, saturated
 from pkn_protocol.values import value_class
@@ -32,6 +34,10 @@ _FULL_SCORE_SHARE = 0.5
 _OCCURRENCES_PER_CHUNK = 4096
 """Number of occurrences that are compared at once, which bounds the memory."""
 _TIE_BREAK = 1e-6
+_ROUNDING_MARGIN = 1e-12
+"""Keeps equal parts equal in whatever order the CPU adds."""
+_GAIN_BY_COUNT = saturated(np.arange(PART_STEMS + 2.0), K1)
+_MERIT_BY_COUNT = np.sign(_GAIN_BY_COUNT) + _TIE_BREAK * _GAIN_BY_COUNT
 _WIRE_SCALE = 100
 
 
@@ -158,39 +164,45 @@ def judge_coverage(
     )
 
 
-def find_best_part(
-    positions: NDArray[np.intp],
-    stems: Sequence[int],
-    query: Query,
-    statistics: Statistics,
-    everywhere: Collection[int],
-) -> Part:
-    """Find the part whose terms weigh most, and of equal ones that with the best score.
+class _Chunk(NamedTuple):
+    """Consecutive occurrences in the text with the number `text`, and which terms count in all its parts."""
 
-    `positions` and `stems` are the occurrences of the query's stems in a term vector. The terms `everywhere`,
-    such as those of the title, count once in each part. A term's gain is the mean of that in the part and
-    that in the part's best sentence.
+    text: int
+    positions: NDArray[np.intp]
+    stems: NDArray[np.uint32]
+    base_counts: Sequence[float]
+
+
+def find_best_parts(
+    texts: Sequence[tuple[Occurrences, Collection[int]]], query: Query, statistics: Statistics
+) -> list[Part]:
+    """Find in each text the part whose terms weigh most, and of equal ones that with the best score.
+
+    Each text comes with the terms that count once in each part, such as those of its title. A term's gain is
+    the mean of that in the part and that in the part's best sentence.
     """
-    base_counts = np.array([term in everywhere for term in range(len(query.terms))], np.float64)
-    weights = np.array(statistics.weights())
-    sorted_stems, is_term = _term_table(tuple(term.stems for term in query.terms))
-    best_merit = 0.0
-    best_gains = base_counts
-    for start in range(0, len(stems), _OCCURRENCES_PER_CHUNK):
-        chunk = slice(start, start + _OCCURRENCES_PER_CHUNK + PART_STEMS)
-        occurrences = is_term.take(sorted_stems.searchsorted(stems[chunk]), axis=0)
-        merit, gains = _best_in_chunk(positions[chunk], occurrences, base_counts, weights)
-        if merit > best_merit:
-            best_merit = merit
-            best_gains = gains
-    return Part(tuple(best_gains.tolist()))
+    parts = []
+    chunks = []
+    for text, (found, everywhere) in enumerate(texts):
+        base_counts = [float(term in everywhere) for term in range(len(query.terms))]
+        parts.append(Part(tuple(base_counts)))
+        for start in range(0, len(found.stems), _OCCURRENCES_PER_CHUNK):
+            span = slice(start, start + _OCCURRENCES_PER_CHUNK + PART_STEMS)
+            chunks.append(_Chunk(text, found.positions[span], found.stems[span], base_counts))
+    best_merits = [0.0] * len(texts)
+    for batch in in_batches(chunks, lambda chunk: len(chunk.stems), _OCCURRENCES_PER_CHUNK):
+        for chunk, (merit, gains) in zip(batch, _best_in_chunks(batch, query, statistics), strict=True):
+            if merit > best_merits[chunk.text]:
+                best_merits[chunk.text] = merit
+                parts[chunk.text] = Part(tuple(gains))
+    return parts
 
 
 @word_cache(maxsize=2)
-def _term_table(terms: Sequence[frozenset[int]]) -> tuple[NDArray[np.int64], NDArray[np.float64]]:
+def _term_table(terms: Sequence[frozenset[int]]) -> tuple[NDArray[np.uint32], NDArray[np.intp]]:
     """Return the terms' stems in order, and for each a row that has a 1 for the terms that it belongs to."""
     stems = sorted({stem for term in terms for stem in term})
-    return np.array(stems), np.array([[stem in term for term in terms] for stem in stems], np.float64)
+    return np.array(stems, np.uint32), np.array([[stem in term for term in terms] for stem in stems], np.intp)
 
 
 def _term_keys(words: Iterable[str]) -> Iterator[tuple[str, int]]:
@@ -201,21 +213,38 @@ def _term_keys(words: Iterable[str]) -> Iterator[tuple[str, int]]:
         yield word, counts[word]
 
 
-def _best_in_chunk(
-    positions: NDArray[np.intp],
-    occurrences: NDArray[np.float64],
-    base_counts: NDArray[np.float64],
-    weights: NDArray[np.float64],
-) -> tuple[float, NDArray[np.float64]]:
-    """Compare the parts that begin at each occurrence. `occurrences` has a column for each term."""
+def _best_in_chunks(
+    chunks: Sequence[_Chunk], query: Query, statistics: Statistics
+) -> Iterable[tuple[float, list[float]]]:
+    """Compare the parts that begin at each occurrence. Return the merit and gains of each chunk's best."""
+    weights = np.array(statistics.weights())
+    sorted_stems, is_term = _term_table(tuple(term.stems for term in query.terms))
+    sizes = [len(chunk.stems) for chunk in chunks]
+    positions = join_positions([chunk.positions for chunk in chunks])
+    stems = np.concatenate([chunk.stems for chunk in chunks])
+    # These arrays have a row for each occurrence, and a column for each term.
+    occurrences = is_term.take(sorted_stems.searchsorted(stems), axis=0)
+    base_counts = np.array([chunk.base_counts for chunk in chunks], np.intp).repeat(sizes, axis=0)
     totals = occurrences.cumsum(axis=0)
     totals_before = totals - occurrences - base_counts
+
     ends = positions.searchsorted(positions + PART_STEMS)
-    part_gains = saturated(totals.take(ends - 1, axis=0) - totals_before, K1)
-    merits = (np.sign(part_gains) + _TIE_BREAK * part_gains) @ weights
-    first = int(merits.argmax())
-    part = slice(first, ends[first])
-    sentence_ends = first + positions[part].searchsorted(positions[part] + _SENTENCE_STEMS)
-    sentence_gains = saturated(totals.take(sentence_ends - 1, axis=0) - totals_before[part], K1)
-    best_sentence = (sentence_gains @ weights).argmax()
-    return float(merits[first]), (part_gains[first] + sentence_gains[best_sentence]) / 2
+    part_counts = totals.take(ends - 1, axis=0) - totals_before
+    merits = _MERIT_BY_COUNT.take(part_counts) @ weights
+    firsts = _first_maxima(merits, sizes)
+
+    part_sizes = ends[firsts] - firsts
+    starts = np.concatenate([*map(np.arange, firsts.tolist(), ends[firsts].tolist())])
+    sentence_ends = positions.searchsorted(positions[starts] + _SENTENCE_STEMS)
+    sentence_ends = np.minimum(sentence_ends, ends[firsts].repeat(part_sizes))
+    sentence_gains = _GAIN_BY_COUNT.take(totals[sentence_ends - 1] - totals_before[starts])
+    best_sentences = _first_maxima(sentence_gains @ weights, part_sizes.tolist())
+    gains = (_GAIN_BY_COUNT.take(part_counts[firsts]) + sentence_gains[best_sentences]) / 2
+    return zip(merits[firsts].tolist(), gains.tolist(), strict=True)
+
+
+def _first_maxima(values: NDArray[np.float64], sizes: Sequence[int]) -> NDArray[np.intp]:
+    """Return the index of the first greatest value in each of consecutive runs with these sizes."""
+    starts = [*accumulate(sizes[:-1], initial=0)]
+    [maxima] = (values >= (np.maximum.reduceat(values, starts) - _ROUNDING_MARGIN).repeat(sizes)).nonzero()
+    return maxima[maxima.searchsorted(starts)]

@@ -9,6 +9,7 @@ from dataclasses import field, replace
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import analysed_as, counted_sketch
 from pkn_protocol.search.names import MAX_QUERY_WORDS, Name, best_name, name_score, names_of
+from pkn_protocol.search.occurrences import Occurrences, find_occurrences
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics, bm25, bm25_of
 from pkn_protocol.text.analysis import analyse
@@ -190,21 +191,18 @@ def text_score(
 
 def title_and_tag_bonus(names: Mapping[int, int], query: Query, statistics: Statistics) -> float:
     """Return the bonus for matches in an item's name."""
-    if query.stems.isdisjoint(names):
+    if query.subject_count > MAX_QUERY_WORDS or query.stems.isdisjoint(names):
         return 0.0
     weights = statistics.weights()
     positions = query.subject_positions
     terms = [query.terms[position] for position in positions]
-    word_count = len({term.stems for term in terms})
-    if word_count > MAX_QUERY_WORDS:
-        return 0.0
     name_roles = [best_name(term.stems, names) for term in terms]
     # A word in a script without spaces has several terms. All must match, as one bigram says little.
     missing_words = {term.word for term, role in zip(terms, name_roles, strict=True) if role is None}
     name_roles = [
         None if term.word in missing_words else role for term, role in zip(terms, name_roles, strict=True)
     ]
-    return name_score(name_roles, [weights[position] for position in positions], word_count)
+    return name_score(name_roles, [weights[position] for position in positions], query.subject_count)
 
 
 def text_vector(item: Item, content: str, seen: Callable[[str], str] | None = None) -> TermVector:
@@ -224,19 +222,20 @@ def full_text_score(
     The text's length is rounded as in a sketch, so that the result is comparable with `text_score`. `names`
     has the entries of `names_of(item)` for the query's stems, if the index knows these entries.
     """
-    return full_text_scores([(vector, names_of(item) if names is None else names)], query, statistics)[0]
+    [found] = find_occurrences([vector], query)
+    return full_text_scores([(found, names_of(item) if names is None else names)], query, statistics)[0]
 
 
 def full_text_scores(
-    texts: Sequence[tuple[TermVector, Mapping[int, int]]], query: Query, statistics: Statistics
+    texts: Sequence[tuple[Occurrences, Mapping[int, int]]], query: Query, statistics: Statistics
 ) -> list[float]:
-    """Return the `full_text_score` of each (vector, names) pair.
+    """Return the `full_text_score` of each text, given with its names.
 
     A query term in a text's title also counts as a match in that text's headings. It gets at least the
     highest count that the term has in the headings of the other texts.
     """
-    texts = [(vector, _without_weak_names(vector, names, query)) for vector, names in texts]
-    rows = [_count_terms(vector, names, query) for vector, names in texts]
+    texts = [(found, _without_weak_names(found.counts, names, query)) for found, names in texts]
+    rows = [_count_terms(found.counts, names, query) for found, names in texts]
     term_count = len(query.terms)
     title_terms_by_text = [
         {query.term_index_by_stem[stem] for stem in query.stems.intersection(names) if names[stem] > Name.TAG}
@@ -254,8 +253,8 @@ def full_text_scores(
         for column in set[int]().union(*title_terms_by_text)
     }
     scores = []
-    for (vector, names), row, title_terms in zip(texts, rows, title_terms_by_text, strict=True):
-        length = length_of_code(length_code(max(vector.length, 1)))
+    for (found, names), row, title_terms in zip(texts, rows, title_terms_by_text, strict=True):
+        length = length_of_code(length_code(max(found.length, 1)))
         heading_counts = row[term_count:]
         for column in title_terms:
             heading_counts[column] = max(heading_counts[column], best_heading_counts[column])
@@ -270,25 +269,26 @@ def full_text_scores(
     return scores
 
 
-def _without_weak_names(vector: TermVector, names: Mapping[int, int], query: Query) -> Mapping[int, int]:
+def _without_weak_names(
+    counts: Mapping[int, int], names: Mapping[int, int], query: Query
+) -> Mapping[int, int]:
     """Keep the title "JavaScript" from lifting a text that also mentions a script, and so is not demoted."""
     if query.weak_stems.isdisjoint(names):
         return names
-    found = vector.counts(query.stems).keys() - query.weak_stems
+    found = counts.keys() - query.weak_stems
     ignored = {stem for term in query.terms if found & term.stems for stem in term.weak & query.weak_stems}
     return {stem: role for stem, role in names.items() if stem not in ignored}
 
 
-def _count_terms(vector: TermVector, names: Mapping[int, int], query: Query) -> list[int]:
+def _count_terms(counts: Mapping[int, int], names: Mapping[int, int], query: Query) -> list[int]:
     """Count the query's terms in a text.
 
     The first half of the list has each term's count in the text. The second half has its count in the
     headings.
     """
     term_counts = [0] * (2 * len(query.terms))
-    counts = vector.counts(query.keys)
     for key in query.stems.intersection(names).union(counts):
-        count = 1 if key in query.weak_stems else counts[key] or 1
+        count = 1 if key in query.weak_stems else counts.get(key, 1)
         for column in query.columns_by_key[key]:
             term_counts[column] = max(term_counts[column], count)
     return term_counts

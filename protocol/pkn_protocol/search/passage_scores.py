@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from itertools import repeat
-from math import log, sqrt
+from collections.abc import Collection, Iterator, Sequence
+from itertools import accumulate, pairwise
 
 import numpy as np
 from numpy.typing import NDArray
 
+from pkn_protocol.search.occurrences import Occurrences, in_batches, join_positions
+from pkn_protocol.search.query import Query
 from pkn_protocol.text.passage_index import PassageStarts
+from pkn_protocol.values import value_class
 
 NEIGHBOUR_SHARE = 0.4
 """The share of its weight with which a word counts for the passage or sentence beside it."""
@@ -27,102 +29,149 @@ _WHOLE_HEADING_BONUS = 0.5
 """The bonus of a heading that consists of query words."""
 _MAX_TERMS = 32
 """Of a pasted text only the rarest terms count, since each needs a row with an entry for every passage."""
+_PASSAGES_PER_BATCH = 8192
 _DIGITS = 12
 """Scores are rounded, so that of equal passages the first wins in whatever order the CPU adds."""
 
+_Text = tuple[Occurrences, PassageStarts]
 _Numbers = NDArray[np.intp]
 _Floats = NDArray[np.float64]
 
 
+@value_class
 class PassageScores:
-    """How well each passage of one text answers a query.
+    """How well each passage of one text answers a query. A term has a row, and a passage has a column."""
 
-    `positions` are those of the query's stems in the term vector, the title's included. `terms` has the
-    number of the query's term at each position, and `weights` the rarity of each term among all texts.
-    """
-
-    def __init__(
-        self,
-        positions: NDArray[np.intp],
-        terms: Sequence[int],
-        starts: PassageStarts,
-        weights: Sequence[float],
-    ) -> None:
-        title_size = int(positions.searchsorted(starts.stems.item(0)))
-        title_terms = set(terms[:title_size])
-        self.terms = sorted(set(terms[title_size:]), key=weights.__getitem__)[-_MAX_TERMS:]
-        """The terms that the passages have. Each has a row in the arrays, and each passage a column."""
-        rows, positions = _to_rows(terms[title_size:], positions[title_size:], self.terms)
-        passages = starts.stems[1:].searchsorted(positions, "right")
-        is_heading = starts.headings[:-1] > 0
-        self._has_term = np.zeros((len(self.terms), len(is_heading)))
-        self._has_term[rows, passages] = 1.0
-        self._query_weights = weights
-        self._weights = np.array(self._weigh_terms(title_terms))
-        self._heading_shares = _heading_shares(self._has_term, is_heading)
-        self._shares = _with_neighbours(self._has_term, is_heading)
-        np.maximum(self._shares, self._heading_shares, out=self._shares)
-
-        is_not_in_title = np.array([term not in title_terms for term in self.terms], np.float64)
-        term_counts = is_not_in_title.dot(self._has_term)
-        self._factors = np.zeros(len(is_heading))
-        self._factors[passages] = _place_factors(passages, term_counts, is_heading, starts)
-        sums = self._weights.dot(self._shares) + self._pair_bonuses(rows, positions, passages)
-        self.scores: NDArray[np.float64] = (sums * self._factors).round(_DIGITS)
-        """The score of each passage, which is 0 if it has no term itself."""
+    scores: _Floats
+    """The score of each passage, which is 0 if it has no term itself."""
+    term_count: int
+    """The number of terms that the passages have."""
+    _terms: Sequence[int]
+    _query_weights: Sequence[float]
+    _weights: _Floats
+    _has_term: _Floats
+    _heading_shares: _Floats
+    _shares: _Floats
+    _factors: _Floats
 
     def add_lead(self, terms: Collection[int], passages: slice) -> None:
         """Count the terms of a list's introduction, or of a table's header, for the lines shown with it."""
-        rows = [row for row, term in enumerate(self.terms) if term in terms]
+        rows = [row for row, term in enumerate(self._terms) if term in terms]
         gains = self._weights[rows].dot(1 - self._shares[rows, passages])
         self.scores[passages] += (gains * self._factors[passages]).round(_DIGITS)
         self._shares[rows, passages] = 1.0
 
     def terms_in(self, first: int, last: int) -> set[int]:
         """Return the terms of the passages from number `first` to number `last`."""
-        return {self.terms[row] for row in self._has_term[:, first : last + 1].nonzero()[0].tolist()}
+        return {self._terms[row] for row in self._has_term[:, first : last + 1].nonzero()[0].tolist()}
 
     def weights_in(self, passage: int) -> list[float]:
         """Return what each of the query's terms adds to a sentence of a passage, beyond its heading."""
         weights = list(self._query_weights)
         heading_shares = self._heading_shares[:, passage].tolist()
-        for term, weight, share in zip(self.terms, self._weights.tolist(), heading_shares, strict=True):
-            weights[term] = weight * (1 - share)
+        for term, weight, share in zip(self._terms, self._weights.tolist(), heading_shares, strict=True):
+            if weight:
+                weights[term] = weight * (1 - share)
         return weights
 
-    def _weigh_terms(self, title_terms: Collection[int]) -> list[float]:
-        """Weigh each term by its rarity among all texts and within this one. The title's count little."""
-        passage_count = self._has_term.shape[1]
-        weights = {
-            term: self._query_weights[term] * sqrt(log((passage_count + 1) / (count + 0.5)))
-            for term, count in zip(self.terms, self._has_term.sum(1).tolist(), strict=True)
-        }
-        title_total = sum(weights.get(term, 0.0) for term in title_terms)
-        heaviest_other = max((weights[term] for term in weights if term not in title_terms), default=0.0)
-        share = 1.0
-        if title_total and heaviest_other:
-            share = min(_TITLE_SHARE, _MAX_TITLE_TOTAL * heaviest_other / title_total)
-        return [weight * share if term in title_terms else weight for term, weight in weights.items()]
 
-    def _pair_bonuses(self, rows: _Numbers, positions: _Numbers, passages: _Numbers) -> _Floats | float:
-        # Adding the passage's number keeps a pair within one passage.
-        places = positions + passages
-        [pairs] = ((places[1:] - places[:-1] == 1) & (rows[1:] != rows[:-1])).nonzero()
-        if not len(pairs):
-            return 0.0
-        weights = self._weights[rows]
-        # A term counts once in a passage, however often its pair is repeated.
-        bonuses = np.zeros(self._has_term.shape)
-        bonuses[rows[pairs], passages[pairs]] = np.minimum(weights[pairs], weights[1:][pairs])
-        sums: _Floats = bonuses.sum(0)
-        return PAIR_SHARE * sums
+def score_passages(texts: Sequence[_Text], query: Query, weights: Sequence[float]) -> list[PassageScores]:
+    """Score the passages of each text. `weights` has the rarity of each term among all texts."""
+    # Each text has its own choice among the terms of a pasted text.
+    max_size = _PASSAGES_PER_BATCH if len(query.terms) <= _MAX_TERMS else 0
+    batches = in_batches(texts, lambda text: len(text[1].stems), max_size)
+    return [scores for batch in batches for scores in _score_batch(batch, query, weights)]
 
 
-def _to_rows(terms: Sequence[int], positions: _Numbers, kept: Sequence[int]) -> tuple[_Numbers, _Numbers]:
-    """Return the row and the position of each occurrence of a `kept` term."""
-    row_by_term = {term: row for row, term in enumerate(kept)}
-    rows = np.fromiter(map(row_by_term.get, terms, repeat(-1)), np.intp, len(terms))
-    return (rows, positions) if len(kept) < _MAX_TERMS else (rows[rows >= 0], positions[rows >= 0])
+def _score_batch(
+    texts: Sequence[_Text], query: Query, query_weights: Sequence[float]
+) -> Iterator[PassageScores]:
+    """Score texts as one. The end of each text is an empty heading, which keeps it apart from the next."""
+    sizes = [len(starts.stems) for _, starts in texts]
+    bounds = np.array([*accumulate(sizes, initial=0)])
+    first_stems = join_positions([starts.stems for _, starts in texts])
+    is_heading = np.concatenate([starts.headings for _, starts in texts]) > 0
+    is_heading[bounds[1:] - 1] = True
+    terms = _choose_terms(texts, query, query_weights)
+
+    # These arrays have an entry for each occurrence.
+    positions = join_positions([found.positions for found, _ in texts])
+    rows = _rows_of(np.concatenate([found.stems for found, _ in texts]), query, terms)
+    owners = np.arange(len(texts)).repeat([len(found.stems) for found, _ in texts])
+    passages = first_stems.searchsorted(positions, "right") - 1
+    in_title = (rows >= 0) & (passages < bounds[owners])
+    is_title_term = np.zeros((len(terms), len(texts)), np.bool_)
+    is_title_term[rows[in_title], owners[in_title]] = True
+    in_body = (rows >= 0) & ~in_title & (passages < bounds[1:][owners] - 1)
+    positions, rows, passages = positions[in_body], rows[in_body], passages[in_body]
+
+    has_term = np.zeros((len(terms), len(is_heading)))
+    has_term[rows, passages] = 1.0
+    counts = np.add.reduceat(has_term, bounds[:-1], axis=1)
+    weights = _weigh_terms([query_weights[term] for term in terms], counts, sizes, is_title_term)
+    heading_shares = _heading_shares(has_term, is_heading)
+    shares = np.maximum(_with_neighbours(has_term, is_heading), heading_shares)
+    cell_weights = weights.repeat(sizes, axis=1)
+    sums = (cell_weights * shares + _pair_bonuses(cell_weights, rows, positions, passages)).sum(0)
+    other_term_counts = (has_term > is_title_term.repeat(sizes, axis=1)).sum(0)
+    factors = np.zeros(len(is_heading))
+    factors[passages] = _place_factors(passages, other_term_counts, is_heading, first_stems)
+    scores = (sums * factors).round(_DIGITS)
+
+    term_counts = (counts > 0).sum(0).tolist()
+    for number, (start, end) in enumerate(pairwise(bounds.tolist())):
+        own = slice(start, end - 1)
+        yield PassageScores(
+            scores[own],
+            term_counts[number],
+            terms,
+            query_weights,
+            weights[:, number],
+            has_term[:, own],
+            heading_shares[:, own],
+            shares[:, own],
+            factors[own],
+        )
+
+
+def _choose_terms(texts: Sequence[_Text], query: Query, weights: Sequence[float]) -> list[int]:
+    stems = query.stems & set[int]().union(*(found.counts for found, _ in texts))
+    return sorted({query.term_index_by_stem[stem] for stem in stems}, key=weights.__getitem__)[-_MAX_TERMS:]
+
+
+def _rows_of(stems: NDArray[np.uint32], query: Query, terms: Sequence[int]) -> _Numbers:
+    """Return the place of each stem's term in `terms`, or -1."""
+    row_by_term = {term: row for row, term in enumerate(terms)}
+    query_stems = sorted(query.stems)
+    rows = np.array([row_by_term.get(query.term_index_by_stem[stem], -1) for stem in query_stems], np.intp)
+    return rows[np.array(query_stems, np.uint32).searchsorted(stems)]
+
+
+def _weigh_terms(
+    rarities: Sequence[float], counts: _Floats, sizes: Sequence[int], is_title_term: NDArray[np.bool_]
+) -> _Floats:
+    """Weigh each term for each text, by its rarity among all and within this. The title's count little."""
+    weights = np.array(rarities)[:, None] * np.sqrt(np.log(np.array(sizes) / (counts + 0.5))) * (counts > 0)
+    title_totals = (weights * is_title_term).sum(0).tolist()
+    heaviest_others = (weights * ~is_title_term).max(0, initial=0.0).tolist()
+    title_shares = [
+        min(_TITLE_SHARE, _MAX_TITLE_TOTAL * heaviest / total) if total and heaviest else 1.0
+        for total, heaviest in zip(title_totals, heaviest_others, strict=True)
+    ]
+    return np.where(is_title_term, weights * title_shares, weights)
+
+
+def _pair_bonuses(
+    cell_weights: _Floats, rows: _Numbers, positions: NDArray[np.int64], passages: _Numbers
+) -> _Floats:
+    # Adding the passage's number keeps a pair within one passage.
+    places = positions + passages
+    [pairs] = ((places[1:] - places[:-1] == 1) & (rows[1:] != rows[:-1])).nonzero()
+    weights = cell_weights[rows, passages]
+    # A term counts once in a passage, however often its pair is repeated.
+    bonuses = np.zeros(cell_weights.shape)
+    bonuses[rows[pairs], passages[pairs]] = PAIR_SHARE * np.minimum(weights[pairs], weights[1:][pairs])
+    return bonuses
 
 
 def _heading_shares(has_term: _Floats, is_heading: NDArray[np.bool_]) -> _Floats:
@@ -139,9 +188,9 @@ def _with_neighbours(has_term: _Floats, is_heading: NDArray[np.bool_]) -> _Float
 
 
 def _place_factors(
-    passages: _Numbers, term_counts: _Floats, is_heading: NDArray[np.bool_], starts: PassageStarts
+    passages: _Numbers, term_counts: _Numbers, is_heading: NDArray[np.bool_], first_stems: NDArray[np.int64]
 ) -> _Floats:
     """Return the factors of `passages`, each of which has a term."""
-    matching_shares = term_counts[passages] / (starts.stems[1:][passages] - starts.stems[passages])
-    opening_bonuses = _OPENING_BONUS * (is_heading[passages - 1] | (passages == 0))
+    matching_shares = term_counts[passages] / (first_stems[1:][passages] - first_stems[passages])
+    opening_bonuses = _OPENING_BONUS * is_heading[passages - 1]
     return 1.0 + np.where(is_heading[passages], _WHOLE_HEADING_BONUS * matching_shares**2, opening_bonuses)

@@ -18,7 +18,7 @@ from pkn_protocol.text.forms import LOCALLY_UNSPACED
 from pkn_protocol.text.headings import heading_keys
 from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer
 from pkn_protocol.text.languages import STEMMERS, STOP_WORDS, guess_language, primary
-from pkn_protocol.text.question_words import idle_positions
+from pkn_protocol.text.question_words import idle_positions, question_words
 from pkn_protocol.values import dataclass, value_class
 
 MAX_QUERY_TERMS = 1024
@@ -119,6 +119,11 @@ class Query:
         return tuple(plain_words(self.text))
 
     @cached_property
+    def question_words(self) -> set[str]:
+        """The words that belong to a phrase such as "how long"."""
+        return question_words(self.words)
+
+    @cached_property
     def content_terms(self) -> tuple[Term, ...]:
         """The terms that are not stop words."""
         return tuple(term for term in self.terms if not term.is_stop_word)
@@ -128,6 +133,11 @@ class Query:
         """The positions of the `content_terms`, or of all terms if there are none."""
         subjects = set(self.content_terms or self.terms)
         return tuple(position for position, term in enumerate(self.terms) if term in subjects)
+
+    @cached_property
+    def subject_count(self) -> int:
+        """The number of different terms at the `subject_positions`."""
+        return len({self.terms[position].stems for position in self.subject_positions})
 
     @cached_property
     def stems(self) -> frozenset[int]:

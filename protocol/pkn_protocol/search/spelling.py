@@ -69,7 +69,11 @@ def written_with(texts: Iterable[str], lang: str, stem: int, meant: Collection[s
     """
     fallback: str | None = None
     analyser = Analyser(analysed_as(lang))
+    beginnings = {without_accents(word)[:_MIN_SHARED_PREFIX_CHARS] for word in meant}
     for token in (token for text in texts for token in dict.fromkeys(text.split())):
+        # Stemming is slow, and most words cannot be meant.
+        if token.isascii() and not any(map(token.lower().__contains__, beginnings)):
+            continue
         if stem not in (analyser.known.get(token) or analyser.stems_of(token)):
             continue
         for word in words(token, lang):

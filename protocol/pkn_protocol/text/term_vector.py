@@ -15,14 +15,12 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pkn_protocol.caches import word_cache
 from pkn_protocol.text.analysis import STEM_BITS
 from pkn_protocol.text.sketch import Sketch, sketch_of_counts
 from pkn_protocol.text.whole import TextStems
 
 _STEM_BYTES = STEM_BITS // 8
 _STEM_MASK = np.uint32((1 << STEM_BITS) - 1)
-_MAX_CACHED_BYTES = 32 * 1024
 _UINT32 = np.dtype("<u4")
 _UINT16 = np.dtype("<u2")
 
@@ -38,6 +36,10 @@ class TermVector(NamedTuple):
     """The packed stem hashes. The text's `heading_keys` follow the stems of the last token."""
     sizes: bytes
     """The number of stems of each token, packed. See `token_sizes`."""
+
+    @property
+    def stem_count(self) -> int:
+        return len(self.stems) // _STEM_BYTES
 
     def counts(self, wanted: frozenset[int]) -> Counter[int]:
         """Count how often each of the `wanted` stems occurs in the text."""
@@ -66,35 +68,37 @@ class TermVector(NamedTuple):
 
         Return the position of each occurrence, and the stem at each of these positions.
         """
-        find = _find_cached if len(self.stems) <= _MAX_CACHED_BYTES else _find
-        positions, stems = find(self.stems, target_stems)
+        positions, stems = _find(self.stems, target_stems)
         if not start and end is None:
-            return positions, stems.copy()
+            return positions, stems
         first, last = positions.searchsorted((start, len(self.stems) if end is None else end)).tolist()
         return positions[first:last], stems[first:last]
 
     def _unpack_stems(self) -> NDArray[np.uint32]:
         values: NDArray[np.uint32] = np.ndarray(
-            len(self.stems) // _STEM_BYTES, _UINT32, self.stems + b"\0", strides=_STEM_BYTES
+            self.stem_count, _UINT32, self.stems + b"\0", strides=_STEM_BYTES
         )
         return values & _STEM_MASK
 
 
-def _find(stems: bytes, target_stems: frozenset[int]) -> tuple[NDArray[np.intp], list[int]]:
+def find_candidates(
+    stems: bytes, target_stems: frozenset[int]
+) -> tuple[NDArray[np.intp], NDArray[np.uint32]]:
+    """Return the positions and values of the packed `stems` whose low 16 bits are those of a target."""
     packed = stems + b"\0"
     count = len(stems) // _STEM_BYTES
     low_bits: NDArray[np.uint16] = np.ndarray(count, _UINT16, packed, strides=_STEM_BYTES)
     positions = _lookup_table(target_stems).take(low_bits).nonzero()[0]
-    found = (np.ndarray(count, _UINT32, packed, strides=_STEM_BYTES)[positions] & _STEM_MASK).tolist()
+    return positions, np.ndarray(count, _UINT32, packed, strides=_STEM_BYTES)[positions] & _STEM_MASK
+
+
+def _find(stems: bytes, target_stems: frozenset[int]) -> tuple[NDArray[np.intp], list[int]]:
+    positions, candidates = find_candidates(stems, target_stems)
+    found = candidates.tolist()
     if not target_stems.issuperset(found):
         positions = positions[[stem in target_stems for stem in found]]
         found = [stem for stem in found if stem in target_stems]
-    positions.flags.writeable = False
     return positions, found
-
-
-_find_cached = word_cache(maxsize=64)(_find)
-"""One query seeks the same stems in a text for its score, its passages and its missing words."""
 
 
 def packed_stems(stems: Sequence[int]) -> bytes:

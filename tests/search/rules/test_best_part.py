@@ -2,22 +2,42 @@
 
 from random import Random
 
-import numpy as np
 import pytest
 
-from pkn_protocol.search.best_part import PART_STEMS, Part, find_best_part, judge_coverage
+from pkn_protocol.search.best_part import PART_STEMS, Part, find_best_parts, judge_coverage
+from pkn_protocol.search.occurrences import find_occurrences
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.term_vector import TermVector, packed_stems
 
 QUERY = parse_query("train ticket refund", {"en"})
 STEMS = [min(term.stems) for term in QUERY.terms]
 STATISTICS = Statistics(100, 50.0, (3, 5, 9))
 
 
+def vector(term_by_position):
+    stem_by_position = {position: STEMS[term] for position, term in term_by_position.items()}
+    # The other words have the low bits of a query word.
+    stems = [
+        stem_by_position.get(at, STEMS[0] ^ 1 << 16) for at in range(max(term_by_position, default=0) + 1)
+    ]
+    return TermVector(len(stems), 0, packed_stems(stems), b"")
+
+
+def best_parts(texts, everywhere=()):
+    found = find_occurrences(map(vector, texts), QUERY)
+    return find_best_parts([(text, everywhere) for text in found], QUERY, STATISTICS)
+
+
 def best_part(term_by_position, everywhere=()):
-    positions = sorted(term_by_position)
-    stems = [STEMS[term_by_position[position]] for position in positions]
-    return find_best_part(np.array(positions, np.intp), stems, QUERY, STATISTICS, everywhere)
+    return best_parts([term_by_position], everywhere)[0]
+
+
+def test_a_text_has_the_same_part_among_others_as_alone():
+    chance = Random(1)
+    sizes = [chance.choice([0, 1, 5, 40, 300]) for _ in range(80)]
+    texts = [{chance.randrange(400): chance.randrange(3) for _ in range(size)} for size in sizes]
+    assert best_parts(texts) == [*map(best_part, texts)]
 
 
 def test_no_part_has_weightier_terms_than_the_best():

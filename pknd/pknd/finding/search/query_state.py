@@ -6,6 +6,7 @@ import sqlite3
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from heapq import nsmallest
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -147,14 +148,24 @@ class QueryState:
         """Tell whether a hit has all the words together, or may answer as a note may answer a question."""
         stored = self.records[cid]
         query = self.multilingual_query or self.query
+        if query.phrases and cid not in self.confirmed:
+            return False
         coverage = self.scoring.coverage.of(db, stored)
-        text_score = self.ranks[cid].text
-        if coverage.is_long and coverage.has_most and not coverage.has_all:
-            # The rule takes the score of the whole text, which neither a best part nor a peer's claim is.
-            text_score = min(text_score, summary_score(stored.record, query, self.statistics) or 0.0)
-        has_phrases = not query.phrases or cid in self.confirmed
-        names = names_of(body_of(stored.record))
-        return has_phrases and is_good_result(query, self.statistics, coverage, names, text_score)
+        is_good_with = partial(
+            is_good_result, query, self.statistics, coverage, names_of(body_of(stored.record))
+        )
+        if not is_good_with(self.ranks[cid].text):
+            return False
+        if not (coverage.is_long and coverage.has_most) or is_good_with(0.0):
+            return True
+        # The rule takes the score of the whole text, which neither a best part nor a peer's claim is.
+        return is_good_with(summary_score(stored.record, query, self.statistics) or 0.0)
+
+    def passages_of(self, db: sqlite3.Connection, further_by_id: Mapping[Cid, bool]) -> list[Passage | None]:
+        """Return `passage_of` for several hits, which is quicker than one by one."""
+        own_ids = [cid for cid in further_by_id if not self._is_quoted_by_peer(db, cid)]
+        self._quoter.quote_all(db, [(self.records[cid], further_by_id[cid]) for cid in own_ids])
+        return [self.passage_of(db, cid, further=further) for cid, further in further_by_id.items()]
 
     def passage_of(self, db: sqlite3.Connection, cid: Cid, *, further: bool) -> Passage | None:
         """Return a hit's passage. It may have further ones even if they are not asked for."""

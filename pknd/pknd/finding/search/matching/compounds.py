@@ -75,7 +75,7 @@ class SplitCompound:
     docs: tuple[int, ...]
     """The documents that write the word as two."""
     pattern: re.Pattern[str] | None = None
-    """Regex that finds a phrasal verb in a text, since its one stem is not enough. None for other words."""
+    """Regex that finds a phrasal verb in a lower-case text, since its one stem is not enough."""
     is_variant: bool = False
     """Whether these documents rank below those that have the word as typed."""
 
@@ -146,14 +146,15 @@ def _find_phrasal_verb(
     parts = _VERB_WITH_PARTICLE.fullmatch(word)
     if parts is None or not (stems := whole_stems(parts[1], "en")[:1]):
         return None
-    pattern = re.compile(rf"\b{parts[1]}(?:\w?ed|\w?ing)?\s{parts[2]}\b", re.IGNORECASE)
+    # With the verb before the check of the word's start, the scan can skip all other text.
+    pattern = re.compile(rf"{parts[1]}(?<!\w{parts[1]})(?:\w?ed|\w?ing)?\s{parts[2]}\b")
     docs = []
     chars_read = 0
     for doc in reversed(index.documents_with_any(stems)[-_MAX_READ_TEXTS:].tolist()):
         stored = get_by_rowid(db, doc)
         if stored is not None and isinstance(item := stored.record.body, Item):
             text = text_of(db, stored) or ""
-            if pattern.search(item.title) or pattern.search(text):
+            if pattern.search(item.title.lower()) or pattern.search(text.lower()):
                 docs.append(doc)
             if (chars_read := chars_read + len(text)) >= _MAX_READ_CHARS:
                 break
@@ -201,7 +202,7 @@ def _score_split_compounds(
                 in_title = stem_pair in packed_stems(whole_stems(item.title, item.lang or ""))
             else:
                 occurrences = int(doc in compound.docs)
-                in_title = compound.pattern.search(item.title) is not None
+                in_title = compound.pattern.search(item.title.lower()) is not None
             # The parts stay, since they may be words of the query too.
             vector = vector._replace(
                 stems=vector.stems + packed_stems([_stem_as_typed(compound.word)] * occurrences)

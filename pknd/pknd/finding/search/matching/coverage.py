@@ -6,10 +6,11 @@ The evidence is the text if it is here, or else a holder's report, or else what 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 from enum import IntEnum, auto
 from functools import partial
+from types import MappingProxyType
 from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
@@ -21,7 +22,7 @@ from pkn_protocol.search.best_part import (
     MAX_TERMS,
     Coverage,
     Part,
-    find_best_part,
+    find_best_parts,
     judge_coverage,
     outsized_length,
     terms_among,
@@ -36,6 +37,7 @@ from pkn_protocol.search.documents import (
 )
 from pkn_protocol.search.folders import folder_stems
 from pkn_protocol.search.names import Name, names_of
+from pkn_protocol.search.occurrences import Occurrences, find_occurrences
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.sketch import stated_length
@@ -44,7 +46,12 @@ from pkn_protocol.text.whole import whole_stems
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.compound_parts import IN_COMPOUND_SCORE_FACTOR
 from pknd.finding.search.matching.compounds import SplitCompound
-from pknd.finding.search.matching.full_texts import MAX_ANALYSED_TEXT_BYTES, MAX_SCANNED_STEMS, indexed_vector
+from pknd.finding.search.matching.full_texts import (
+    MAX_ANALYSED_TEXT_BYTES,
+    MAX_SCANNED_STEMS,
+    ScannedText,
+    indexed_vector,
+)
 from pknd.finding.search.matching.texts import PartialText, TextLoader
 from pknd.storage.store.index.folder_words import folder_of
 from pknd.storage.store.records.lookup import StoredRecord
@@ -82,6 +89,16 @@ class HolderReport(NamedTuple):
     passage: str
 
 
+class _Text(NamedTuple):
+    id: Cid
+    found: Occurrences
+    names: Mapping[int, int]
+    everywhere: set[int]
+    """The terms that count in each part."""
+    length: int
+    has_parts: bool
+
+
 class CoverageCheck:
     """Judge of the hits of one query. It reads each text once, and a bounded amount in all."""
 
@@ -94,7 +111,9 @@ class CoverageCheck:
         doubted: Container[AuthorId] = (),
         widened_query: Query | None = None,
         split_compounds: Sequence[SplitCompound] = (),
+        scanned: Mapping[Cid, ScannedText] = MappingProxyType({}),
     ) -> None:
+        self._scanned = scanned
         self._query = query
         self._statistics = statistics
         self._text_of = text_of
@@ -142,16 +161,32 @@ class CoverageCheck:
         return self.examine(db, stored).coverage
 
     def examine(self, db: sqlite3.Connection, stored: StoredRecord) -> Finding:
-        cid = stored.record.id
-        if cid not in self._findings:
+        if stored.record.id not in self._findings:
+            self.examine_all(db, [stored])
+        return self._findings[stored.record.id]
+
+    def examine_all(self, db: sqlite3.Connection, items: Iterable[StoredRecord]) -> None:
+        """Examine several items ahead of their use, which is much quicker than one by one."""
+        texts = []
+        for stored in items:
+            cid = stored.record.id
+            if cid in self._findings:
+                continue
+            query = self._query_for(stored)
+            has_compounds = query is not self._query or self._widened_query is not None
+            if cid in self._scanned and not has_compounds and self._stems_left > 0:
+                texts.append(self._prepare(db, stored, *self._scanned[cid]))
+                continue
             item = body_of(stored.record)
             names = _names_and_folders(item, folder_of(db, stored.rowid) if stored.rowid else item.path or "")
             vector = self._load_vector(db, stored)
             if vector is None:
                 self._findings[cid] = self._examine_summary(stored, names)
+            elif has_compounds:
+                self._findings[cid] = self._examine_with_compounds(db, stored, vector, names, query)
             else:
-                self._findings[cid] = self._examine_text(db, stored, vector, names)
-        return self._findings[cid]
+                texts.append(self._prepare(db, stored, find_occurrences([vector], query)[0], names))
+        self._findings.update(self._judge(texts, self._query))
 
     def _load_vector(self, db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
         if not stored.rowid or self._stems_left <= 0:
@@ -167,48 +202,64 @@ class CoverageCheck:
         slot: Slot[TermVector] = _COMPUTED_VECTORS.slot(stored.record.id, stamp=hash(text))
         return slot.value or slot.store(term_vector(item_stems(body_of(stored.record), text)), len(text))
 
-    def _examine_text(
-        self, db: sqlite3.Connection, stored: StoredRecord, vector: TermVector, names: Mapping[int, int]
-    ) -> Finding:
-        # The column names belong to each row, as the title does to each part.
-        everywhere = terms_among(self._query, (*names, *self._column_names(db, stored)))
+    def _query_for(self, stored: StoredRecord) -> Query:
         # Where a text writes a word as two, the first marks its place.
         first_halves = {
             word.word: frozenset(word.stems[:1])
             for word in self._split_compounds
             if stored.rowid in word.docs
         }
-        query = self._query.also_matching(first_halves) if first_halves else self._query
-        finding = self._scan(vector, query, names, everywhere)
+        return self._query.also_matching(first_halves) if first_halves else self._query
+
+    def _examine_with_compounds(
+        self,
+        db: sqlite3.Connection,
+        stored: StoredRecord,
+        vector: TermVector,
+        names: Mapping[int, int],
+        query: Query,
+    ) -> Finding:
+        def judge_by(query: Query) -> Finding:
+            text = self._prepare(db, stored, find_occurrences([vector], query)[0], names)
+            return self._judge([text], query)[text.id]
+
+        finding = judge_by(query)
         if self._widened_query is None or finding.coverage.has_all:
             return finding
-        widened = self._scan(vector, self._widened_query, names, everywhere)
+        widened = judge_by(self._widened_query)
+        if widened.coverage.share <= finding.coverage.share:
+            return finding
         part_score = max(finding.part_score, IN_COMPOUND_SCORE_FACTOR * widened.part_score)
-        return (
-            widened._replace(part_score=part_score, is_in_compound=True)
-            if widened.coverage.share > finding.coverage.share
-            else finding
-        )
+        return widened._replace(part_score=part_score, is_in_compound=True)
 
-    def _scan(
-        self, vector: TermVector, query: Query, names: Mapping[int, int], everywhere: set[int]
-    ) -> Finding:
-        positions, stems = vector.find(query.stems)
-        self._stems_left -= vector.length
-        length = length_of(vector.length, ())
-        part = None
-        if length > self._outsized_length and len(query.terms) <= MAX_TERMS:
-            self._stems_left -= len(stems) * len(query.terms)
-            part = find_best_part(positions, stems, query, self._statistics, everywhere)
-        coverage = judge_coverage(
-            query,
-            self._statistics,
-            length=length,
-            anywhere=terms_among(query, stems),
-            in_part=part.terms if part else everywhere,
-            is_best_part=True,
-        )
-        return self._with_part(coverage, part, names)
+    def _prepare(
+        self, db: sqlite3.Connection, stored: StoredRecord, found: Occurrences, names: Mapping[int, int]
+    ) -> _Text:
+        """Gather what `_judge` needs of a text, and charge its work to the budget."""
+        length = length_of(found.length, ())
+        term_count = len(self._query.terms)
+        has_parts = length > self._outsized_length and term_count <= MAX_TERMS
+        self._stems_left -= found.length + has_parts * len(found.stems) * term_count
+        # The column names belong to each row, as the title does to each part.
+        everywhere = terms_among(self._query, (*names, *self._column_names(db, stored)))
+        return _Text(stored.record.id, found, names, everywhere, length, has_parts)
+
+    def _judge(self, texts: Sequence[_Text], query: Query) -> dict[Cid, Finding]:
+        outsized = [(text.found, text.everywhere) for text in texts if text.has_parts]
+        parts = iter(find_best_parts(outsized, query, self._statistics))
+        findings = {}
+        for text in texts:
+            part = next(parts) if text.has_parts else None
+            coverage = judge_coverage(
+                query,
+                self._statistics,
+                length=text.length,
+                anywhere=terms_among(query, text.found.counts),
+                in_part=part.terms if part else text.everywhere,
+                is_best_part=True,
+            )
+            findings[text.id] = self._with_part(coverage, part, text.names)
+        return findings
 
     def _examine_summary(self, stored: StoredRecord, names: Mapping[int, int]) -> Finding:
         record = stored.record

@@ -8,14 +8,16 @@ the top results.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.recognised import recognition_kind_of
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import full_text_scores, text_vector
+from pkn_protocol.search.occurrences import Occurrences, find_occurrences
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.term_vector import TermVector
@@ -40,6 +42,13 @@ MAX_SCANNED_STEMS = 8_000_000
 """Maximum total length of the vectors that a signal scans: a hundred books, in some tens of milliseconds."""
 
 
+class ScannedText(NamedTuple):
+    """What a text has of a query, and the roles of at least the query's stems in its names and folders."""
+
+    found: Occurrences
+    names: Mapping[int, int]
+
+
 def rescore_by_full_texts(
     db: sqlite3.Connection,
     hits: Sequence[LocalHit],
@@ -49,11 +58,12 @@ def rescore_by_full_texts(
     text_of: TextLoader,
     doubted: Collection[AuthorId] = (),
     index: IndexReader | None = None,
+    scanned: dict[Cid, ScannedText] | None = None,
 ) -> list[LocalHit]:
     """Rescore the top `hits` by their full texts instead of their summaries.
 
     `hits` must be sorted, the best first. `doubted` are the authors who published a false sketch (list of a
-    text's words). Their items are not rescored.
+    text's words). Their items are not rescored. `scanned` gets the findings, for the later steps.
     """
     bytes_left = MAX_ANALYSED_TEXT_BYTES
     stems_left = MAX_SCANNED_STEMS
@@ -75,7 +85,12 @@ def rescore_by_full_texts(
     names = (index or IndexReader(db)).name_roles(
         query.stems, [hits[position].stored.rowid for position in vectors]
     )
-    texts = [(vector, names[hits[position].stored.rowid]) for position, vector in vectors.items()]
+    texts = []
+    for position, found in zip(vectors, find_occurrences(vectors.values(), query), strict=True):
+        stored = hits[position].stored
+        texts.append(ScannedText(found, names[stored.rowid]))
+        if scanned is not None:
+            scanned[stored.record.id] = texts[-1]
     for position, score in zip(vectors, full_text_scores(texts, query, statistics), strict=True):
         rescored_hits[position] = hits[position].with_score(score)
     return rescored_hits

@@ -116,6 +116,7 @@ def _score_candidates(
     """Keep the candidates whose best part reaches `min_score`, and the summaries with all the words."""
     scoring = search.scoring
     collision_check = CollisionCheck(scoring.parsed_query.widened_query or scoring.query)
+    scoring.coverage.examine_all(search.db, (candidate.stored for candidate in candidates))
     hits = []
     for candidate in candidates:
         finding = scoring.coverage.examine(search.db, candidate.stored)

@@ -14,6 +14,7 @@ from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.comments import CommentsByItem
 from pknd.finding.search.matching.coverage import CoverageCheck
 from pknd.finding.search.matching.embedding import Embedding
+from pknd.finding.search.matching.full_texts import ScannedText
 from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.query_parsing import ParsedQuery
 from pknd.finding.search.matching.ratings import Ratings
@@ -36,6 +37,8 @@ class Scoring:
     embedding: Embedding | None = None
     doubted: frozenset[AuthorId] = frozenset()
     """The authors who have published a false sketch."""
+    scanned: dict[Cid, ScannedText] = field(default_factory=dict, kw_only=True)
+    """What the rescored texts have of the query, so that no later step reads their vectors again."""
     part_gains: dict[Cid, float] = field(default_factory=dict)
     """A result: the hits that are scored by their best parts, each with the amount that this has added."""
 
@@ -53,6 +56,7 @@ class Scoring:
             doubted=self.doubted,
             widened_query=parsed_query.widened_query,
             split_compounds=parsed_query.split_compounds,
+            scanned=self.scanned,
         )
 
     @cached_property
@@ -61,7 +65,7 @@ class Scoring:
 
     @cached_property
     def spelling(self) -> SpellingCheck:
-        return SpellingCheck(self.query, self.statistics, self.text_of)
+        return SpellingCheck(self.query, self.statistics, self.text_of, self.scanned)
 
 
 @dataclass(kw_only=True)

@@ -130,6 +130,7 @@ class FullText(Signal):
             text_of=scoring.text_of,
             doubted=scoring.doubted,
             index=search.index,
+            scanned=scoring.scanned,
         )
 
 
@@ -184,7 +185,11 @@ class Scattered(TextSignal):
         return score_without_scattered(db, scoring, hit)
 
     def rank(self, search: IndexSearch, hits: list[LocalHit]) -> list[LocalHit]:
-        return super().rank(search, hits) if search.rescore else hits
+        if not search.rescore:
+            return hits
+        check = search.scoring.coverage
+        check.examine_all(search.db, filter(check.may_be_outsized, (hit.stored for hit in hits)))
+        return super().rank(search, hits)
 
 
 class BestPart(TextSignal):

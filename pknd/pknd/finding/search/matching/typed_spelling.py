@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache, lru_cache
 from itertools import chain, compress
 from unicodedata import normalize
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.patterns import lazy_pattern
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.query import Query, Term
@@ -25,6 +26,7 @@ from pkn_protocol.text.languages import primary
 from pkn_protocol.text.normal import without_accents
 from pkn_protocol.text.whole import tokens_with
 from pknd.finding.search.matching.exact_matches import is_indexed_text
+from pknd.finding.search.matching.full_texts import ScannedText
 from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.texts import PartialText, TextLoader, indexed_item
 from pknd.storage.store.index.term_vectors import vector_and_passages
@@ -52,7 +54,10 @@ class SpellingCheck:
     It serves the local search and then the peers' answers, each with the connection of its own thread.
     """
 
-    def __init__(self, query: Query, statistics: Statistics, text_of: TextLoader) -> None:
+    def __init__(
+        self, query: Query, statistics: Statistics, text_of: TextLoader, scanned: Mapping[Cid, ScannedText]
+    ) -> None:
+        self._scanned = scanned
         self._query = query
         self._text_of = text_of
         self._shares = _weight_shares(query, statistics)
@@ -119,6 +124,12 @@ class SpellingCheck:
         terms = [
             term for term in self._shares if not (is_plain and term.word.isascii() and term in self._intended)
         ]
+        if scanned := self._scanned.get(stored.record.id):
+            stems = {*scanned.found.counts, *scanned.names}
+            terms = [term for term in terms if not term.stems.isdisjoint(stems)]
+            # Most texts have the word just as it was typed.
+            penalties = {term: 0.0 for term in terms if f" {term.word} " in text}
+            terms = [term for term in terms if term not in penalties]
         for term, parts in _parts_by_term(db, stored, text, terms):
             for part in chain(parts, [names]):
                 penalty = _least_penalty(term, normalize("NFC", part.casefold()), analysed_as(item))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from pkn_protocol.channel.messages import MAX_FURTHER_PASSAGES
@@ -63,16 +63,28 @@ class HitQuoter:
 
     def quote(self, db: sqlite3.Connection, stored: StoredRecord, *, further: bool = False) -> Passage | None:
         """Return an item's passage. It has further ones if any call has asked for them."""
-        cid = stored.record.id
-        if cid not in self._passages or (further and cid not in self._ids_with_further):
-            selector = self._selector_for(stored)
-            passage = selector.select(db, stored, MAX_FURTHER_PASSAGES if further else 0)
-            if self._embedding:
-                passage = self._embedding.choose_passage(db, stored, selector.query, passage, self._text_of)
-            self._passages[cid] = passage
-        if further:
-            self._ids_with_further.add(cid)
-        return self._passages[cid]
+        self.quote_all(db, [(stored, further)])
+        return self._passages[stored.record.id]
+
+    def quote_all(self, db: sqlite3.Connection, items: Iterable[tuple[StoredRecord, bool]]) -> None:
+        """Prepare `quote` for several items, which is quicker. Each says if it needs further passages."""
+        wanted: dict[PassageSelector, list[tuple[StoredRecord, int]]] = {}
+        for stored, further in items:
+            if stored.record.id not in (self._ids_with_further if further else self._passages):
+                max_further = MAX_FURTHER_PASSAGES if further else 0
+                wanted.setdefault(self._selector_for(stored), []).append((stored, max_further))
+        for selector, batch in wanted.items():
+            passages = selector.select(db, batch)
+            for stored, max_further in batch:
+                cid = stored.record.id
+                passage = passages[cid]
+                if self._embedding:
+                    passage = self._embedding.choose_passage(
+                        db, stored, selector.query, passage, self._text_of
+                    )
+                self._passages[cid] = passage
+                if max_further:
+                    self._ids_with_further.add(cid)
 
     def sentences_of(self, db: sqlite3.Connection, stored: StoredRecord) -> frozenset[str] | None:
         """Return an item's best matching sentences, or None if too many texts have been compared."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from heapq import nlargest
@@ -16,8 +16,10 @@ from numpy.typing import NDArray
 
 from pkn_protocol.channel.messages import MAX_FURTHER_PASSAGES
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.passage_scores import PassageScores
+from pkn_protocol.search.occurrences import Occurrences, find_occurrences, in_batches
+from pkn_protocol.search.passage_scores import PassageScores, score_passages
 from pkn_protocol.search.passages import Passage, WordFinder
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.repetition import matching_sentences
@@ -37,7 +39,7 @@ from pknd.finding.search.matching.exact_matches import (
 )
 from pknd.finding.search.matching.texts import PartialText, TextLoader, indexed_item, load_full_text
 from pknd.finding.search.passages.listings import Listings
-from pknd.finding.search.passages.pieces import Syntax
+from pknd.finding.search.passages.pieces import Piece, Syntax
 from pknd.finding.search.passages.plain_passages import (
     TextPart,
     first_passage,
@@ -52,6 +54,7 @@ from pknd.storage.store.index.term_vectors import passages_of, vector_and_passag
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.web_pages import saved_page
 
+_CHARS_PER_BATCH = 2 * 1024 * 1024
 _MAX_WINDOWS = 6
 """Number of places in one text that are quoted to find passages that differ."""
 _MAX_EXACT_OCCURRENCES = 32
@@ -87,12 +90,41 @@ class PassageSelector:
         if has_order and not query.phrases:
             self._patterns.insert(0, as_typed_pattern(query))
 
-    def select(self, db: sqlite3.Connection, stored: StoredRecord, max_further: int = 0) -> Passage | None:
-        """Return the best passage of an item's text, or of its excerpt if the text is missing."""
-        text = self._text_of(db, stored)
-        if indexed := _load_indexed_text(db, stored, text):
-            finder = self._finder_for(indexed.item.lang or "")
-            return self._select_by_index(_ScoredText(indexed, finder, self._weights), max_further)
+    def select(
+        self, db: sqlite3.Connection, items: Iterable[tuple[StoredRecord, int]]
+    ) -> dict[Cid, Passage | None]:
+        """Find the best passage of each item, which is given with the number of further ones to seek."""
+        passages = {}
+        texts = ((self._text_of(db, stored), stored, count) for stored, count in items)
+        for batch in in_batches(texts, lambda entry: len(entry[0] or ""), _CHARS_PER_BATCH):
+            scored = self._score(
+                {
+                    stored.record.id: indexed
+                    for text, stored, _ in batch
+                    if (indexed := _load_indexed_text(db, stored, text))
+                }
+            )
+            for text, stored, max_further in batch:
+                cid = stored.record.id
+                if cid in scored:
+                    passages[cid] = self._select_by_index(scored.pop(cid), max_further)
+                else:
+                    passages[cid] = self._select_without_index(db, stored, text)
+        return passages
+
+    def _score(self, texts: Mapping[Cid, _IndexedText]) -> dict[Cid, _ScoredText]:
+        occurrences = find_occurrences((text.vector for text in texts.values()), self.query)
+        starts = (text.starts for text in texts.values())
+        all_scores = score_passages([*zip(occurrences, starts, strict=True)], self.query, self._weights)
+        return {
+            cid: _ScoredText(text, found, scores, self._finder_for(text.item.lang or ""), self._weights)
+            for (cid, text), found, scores in zip(texts.items(), occurrences, all_scores, strict=True)
+        }
+
+    def _select_without_index(
+        self, db: sqlite3.Connection, stored: StoredRecord, text: str | None
+    ) -> Passage | None:
+        """Quote a text that the index has not divided, or the excerpt if the text is missing."""
         item = body_of(stored.record)
         if text is None:
             passage = plain_passage(TextPart(local_excerpt(db, stored), item), self.query, self._weights)
@@ -242,6 +274,17 @@ class _IndexedText:
         near = headings[max(0, above) : bisect_right(headings, window.last) + 1]
         return part._replace(headings=[(chars(number), chars(number + 1)) for number in near])
 
+    def position_of(self, offset: int) -> int:
+        """Return the position in the term vector of the token at an offset, or else of the next one."""
+        starts = self.starts
+        number = max(0, int(starts.chars.searchsorted(offset, "right")) - 1)
+        first_token = starts.tokens.item(number)
+        before = self.text[starts.chars.item(number) : offset]
+        is_within_token = bool(before[-1:].strip())
+        token_count = len(before.split()) - is_within_token
+        sizes: list[int] = self.vector.token_sizes()[first_token : first_token + token_count].tolist()
+        return starts.stems.item(number) + sum(sizes)
+
     def other_tokens(self, window: _Window, positions: NDArray[np.intp]) -> set[str]:
         """Return the tokens in and around a window that are at no `positions` of the query's stems."""
         starts = self.starts
@@ -252,7 +295,9 @@ class _IndexedText:
         if len(tokens) != len(sizes):
             return set()
         begin = starts.stems.item(first)
-        inner_positions = positions[slice(*positions.searchsorted((begin, starts.stems.item(after))))]
+        inner_positions = positions[
+            slice(*positions.searchsorted((begin, starts.stems.item(after))).tolist())
+        ]
         numbers = sizes.cumsum(dtype=np.intp).searchsorted(inner_positions - begin, "right")
         others = set(tokens)
         others.difference_update(map(tokens.__getitem__, numbers.tolist()))
@@ -262,17 +307,22 @@ class _IndexedText:
 class _ScoredText:
     """An indexed text with the scores of its passages for one query."""
 
-    def __init__(self, indexed: _IndexedText, finder: WordFinder, weights: Sequence[float]) -> None:
+    def __init__(
+        self,
+        indexed: _IndexedText,
+        found: Occurrences,
+        scorer: PassageScores,
+        finder: WordFinder,
+        weights: Sequence[float],
+    ) -> None:
         self._indexed = indexed
         self._finder = finder
-        self._query = query = finder.query
+        self._query = finder.query
         self._weights = weights
-        positions, stems = indexed.vector.find(query.stems, 0, indexed.starts.stems.item(-1))
-        self._positions = positions
-        terms = [*map(query.term_index_by_stem.__getitem__, stems)]
-        self._scorer = PassageScores(positions, terms, indexed.starts, weights)
-        self._scores = self._scorer.scores
-        if len(self._scorer.terms) > 1 and len(self._scores) > 1:
+        self._found = found
+        self._scorer = scorer
+        self._scores = scorer.scores
+        if scorer.term_count > 1 and len(self._scores) > 1:
             self._add_leads()
 
     def score_of(self, window: _Window) -> float:
@@ -301,8 +351,8 @@ class _ScoredText:
         """Make a window's passage, without the sentences that `earlier` passages show."""
         indexed = self._indexed
         part = indexed.part(window)
-        if self._scores[window.first : window.last + 1].any():
-            self._finder.skip(indexed.other_tokens(window, self._positions))
+        if any(self._scores[window.first : window.last + 1].tolist()):
+            self._finder.skip(indexed.other_tokens(window, self._found.positions))
             part = part._replace(finder=self._finder)
         else:
             # Only a language without stop words and stemming can mark this phrase.
@@ -331,9 +381,16 @@ class _ScoredText:
             if lead_score and line_score and lead_score + line_score > best_score:
                 candidates.append((lead_score + line_score, listing, first, after))
         for _, listing, first, after in nlargest(_MAX_LEADS, candidates):
-            lead = " ".join(text[piece.start : piece.end] for piece in listings.lead_of(listing))
-            if terms := {term for *_, term in self._finder.find(lead)}:
+            if terms := self._terms_in(listings.lead_of(listing)):
                 self._scorer.add_lead(terms, slice(first, after))
+
+    def _terms_in(self, pieces: Sequence[Piece]) -> set[int]:
+        """Look up the terms of consecutive pieces in the index, which is quicker than stemming them."""
+        if not pieces:
+            return set()
+        edges = [*map(self._indexed.position_of, (pieces[0].start, pieces[-1].end + 1))]
+        first, after = self._found.positions.searchsorted(edges).tolist()
+        return {self._query.term_index_by_stem[stem] for stem in self._found.stems[first:after].tolist()}
 
     def _prefer_typed_form(self, best: _Window) -> _Window:
         """Return a window that has the terms of `best` with the rarest one as typed, or else `best`."""

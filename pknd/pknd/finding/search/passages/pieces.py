@@ -125,6 +125,10 @@ def _find_region_start(text: str, position: int, section_start: int) -> int:
 
 def _open_fence(text: str, start: int, end: int) -> re.Match[str] | None:
     """Return the fence of the code in which the offset `end` lies, if any."""
+    # A section may be a whole book, and a single character is found much quicker than a pattern.
+    section = text[start:end]
+    if not any(mark[-1] in section and mark in section for mark in ("```", "~~~", "#+")):
+        return None
     fence = None
     position = start
     while mark := _FENCE_MARK.search(text, position, end):

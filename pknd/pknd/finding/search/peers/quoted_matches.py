@@ -41,10 +41,8 @@ def find_quoted_matches(
 
 def _quote(matcher: Matcher, quoter: HitQuoter, hits: Sequence[LocalHit]) -> dict[Cid, Passage | None]:
     strengths = are_strong([hit.rank.score for hit in hits])
-    return {
-        hit.stored.record.id: quoter.quote(matcher.db, hit.stored, further=is_strong)
-        for hit, is_strong in zip(hits, strengths, strict=True)
-    }
+    quoter.quote_all(matcher.db, zip((hit.stored for hit in hits), strengths, strict=True))
+    return {hit.stored.record.id: quoter.quote(matcher.db, hit.stored) for hit in hits}
 
 
 def _describe(

@@ -43,9 +43,7 @@ def arrange(
 def _spread(db: sqlite3.Connection, state: QueryState, hits: list[Ranked], limit: int) -> Spread[Ranked]:
     ids = [hit.record.id for hit in hits[:limit]]
     strengths = are_strong([state.ranks[cid].score for cid in ids])
-    passages = [
-        state.passage_of(db, cid, further=is_strong) for cid, is_strong in zip(ids, strengths, strict=True)
-    ]
+    passages = state.passages_of(db, dict(zip(ids, strengths, strict=True)))
     if not has_repeats(passages):
         return Spread(hits)
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.control.query import MAX_FOUND_COMMENTS, FoundComment
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
@@ -19,9 +20,9 @@ from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.normal import normal_form
-from pkn_protocol.text.question_words import question_words
 from pkn_protocol.text.sketch import MAX_STEMS, BadSketch, decode_sketch
 from pkn_protocol.text.whole import whole_stems
+from pknd.finding.search.matching.full_texts import ScannedText
 from pknd.finding.search.matching.texts import PartialText, TextPrefix
 from pknd.finding.search.query_state import QueryState
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
@@ -51,7 +52,8 @@ def find_missing_words(
     query = state.query
     if stored.rowid in state.compound_docs:
         query = state.parsed_query.widened_query or query
-    stems = _stems_in_text(db, state, stored, query)
+    scanned = state.scoring.scanned.get(stored.record.id) if query is state.query else None
+    stems = _stems_in_text(db, state, stored, query, scanned)
     is_summary = stems is None
     if stems is None:
         query = state.multilingual_query or query
@@ -59,7 +61,7 @@ def find_missing_words(
     if stems is None:
         return ()
     words = _words_without(query, stems)
-    if words:
+    if words and (comments or is_summary or not scanned):
         # A peer's hit has no state here, so only its record names the folder.
         path = folder if stored.rowid else item.path or ""
         other_stems = set(folder_stems(path, analysed_as(item)))
@@ -71,20 +73,21 @@ def find_missing_words(
         other_stems.update(*(comment_terms(comment.text, item).stems for comment in comments))
         words = _words_without(query, {*stems, *other_stems})
     doubtful = {word.word for word in state.parsed_query.split_compounds if stored.rowid in word.docs}
-    if words:
-        doubtful |= question_words(state.query.words)
     if is_summary:
         doubtful.update(_words_that_a_summary_may_hide(state, stored, item, words))
-    known_words = [word for word in words if word not in doubtful and any(map(str.isalpha, word))]
-    return _as_typed(known_words, state.query.text)
+    doubtful |= state.query.question_words
+    typed_by_word = _typed_spellings(state.query.text)
+    return tuple(
+        typed_by_word.get(word, word)
+        for word in words
+        if word not in doubtful and any(map(str.isalpha, word))
+    )
 
 
-def _as_typed(words: Sequence[str], query_text: str) -> tuple[str, ...]:
-    """Give normalised words their typed spelling."""
-    if not words or (query_text.isascii() and query_text.islower()):
-        return tuple(words)
-    typed_by_word = {normal_form(typed): typed for typed in _WORD.findall(query_text)}
-    return tuple(typed_by_word.get(word, word) for word in words)
+@word_cache(maxsize=2)
+def _typed_spellings(query_text: str) -> Mapping[str, str]:
+    """Map a query's normalised words to their typed spellings."""
+    return {normal_form(typed): typed for typed in _WORD.findall(query_text)}
 
 
 def _words_without(query: Query, stems: Collection[int]) -> list[str]:
@@ -94,7 +97,7 @@ def _words_without(query: Query, stems: Collection[int]) -> list[str]:
 
 
 def _stems_in_text(
-    db: sqlite3.Connection, state: QueryState, stored: StoredRecord, query: Query
+    db: sqlite3.Connection, state: QueryState, stored: StoredRecord, query: Query, scanned: ScannedText | None
 ) -> Collection[int] | None:
     """Return the query's stems that an item's text has, or None unless the index has read all of it."""
     text = state.text_of(db, stored) if stored.rowid else None
@@ -108,6 +111,8 @@ def _stems_in_text(
     )
     if not text or (isinstance(text, PartialText) and not is_indexed_whole):
         return None
+    if scanned:
+        return {*scanned.found.counts, *scanned.names}
     vector = vector_of(db, stored)
     return None if vector is None else set(vector.find(query.stems)[1])
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 import sqlite3
 import struct
+from bisect import bisect_left
 from collections.abc import Collection, Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple
@@ -96,11 +97,10 @@ def find_spans(db: sqlite3.Connection, stems: Sequence[int]) -> dict[int, list[P
         "  WHERE run = posting_run.run AND first <= stem.value ORDER BY first DESC LIMIT 1)",
         (json.dumps(stems),),
     ):
-        pattern = _UINT32.pack(stem)
-        offset = chunk_stems.find(pattern)
-        while offset > 0 and offset % _UINT32.size:
-            offset = chunk_stems.find(pattern, offset + 1)
-        if offset >= 0:
+        sorted_stems = uint32s_from_blob(chunk_stems).data
+        number = bisect_left(sorted_stems, stem)
+        if number < len(sorted_stems) and sorted_stems[number] == stem:
+            offset = number * _UINT32.size
             [start] = _UINT32.unpack_from(stem_end_offsets, offset - _UINT32.size) if offset else [0]
             [end], [public_count] = (
                 _UINT32.unpack_from(stem_end_offsets, offset),
