@@ -16,7 +16,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.text.term_vector import TermVector, find_candidates
 
 _T = TypeVar("_T")
-_STEMS_PER_BATCH = 256 * 1024
+STEMS_PER_BATCH = 256 * 1024
 _TEXT_DISTANCE = 1 << 32
 
 
@@ -34,7 +34,7 @@ class Occurrences(NamedTuple):
 
 
 def find_occurrences(vectors: Iterable[TermVector], query: Query) -> list[Occurrences]:
-    batches = in_batches(vectors, lambda vector: vector.stem_count, _STEMS_PER_BATCH)
+    batches = in_batches(vectors, lambda vector: vector.stem_count, STEMS_PER_BATCH)
     return [found for batch in batches for found in _scan_batch(batch, query)]
 
 

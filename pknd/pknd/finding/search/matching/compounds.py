@@ -10,14 +10,15 @@ from itertools import chain, pairwise, product
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.documents import full_text_score
+from pkn_protocol.search.documents import full_text_scores
 from pkn_protocol.search.names import MAX_QUERY_WORDS, names_of
+from pkn_protocol.search.occurrences import STEMS_PER_BATCH, find_occurrences, in_batches
 from pkn_protocol.search.query import Query, Term, stop_languages
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import UNSPACED, stem_hash
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.inflection import word_stems
-from pkn_protocol.text.term_vector import packed_stems
+from pkn_protocol.text.term_vector import TermVector, packed_stems
 from pkn_protocol.text.whole import whole_stems
 from pkn_protocol.values import value_class
 from pknd.finding.search.matching.local import LocalHit, Ranker, filter_documents
@@ -187,6 +188,17 @@ def _score_split_compounds(
 
     Documents with a word that the query excludes are skipped.
     """
+    texts = _join_split_compounds(db, compounds, query)
+    for batch in in_batches(texts, lambda text: text[2].stem_count, STEMS_PER_BATCH):
+        occurrences = find_occurrences((vector for *_, vector in batch), query)
+        for (doc, item, _), found in zip(batch, occurrences, strict=True):
+            yield doc, full_text_scores([(found, names_of(item))], query, statistics)[0]
+
+
+def _join_split_compounds(
+    db: sqlite3.Connection, compounds: Sequence[SplitCompound], query: Query
+) -> Iterator[tuple[int, Item, TermVector]]:
+    """Yield each document with the item and the vector that it would have with the typed words."""
     excluded = frozenset(stem for term in query.excluded for stem in term.stems)
     for doc in {doc for compound in compounds for doc in compound.docs}:
         stored = get_by_rowid(db, doc)
@@ -209,7 +221,7 @@ def _score_split_compounds(
             )
             if in_title:
                 item = replace(item, title=f"{item.title} {compound.word}")
-        yield doc, full_text_score(item, vector, query, statistics)
+        yield doc, item, vector
 
 
 @word_cache(maxsize=64)

@@ -17,8 +17,7 @@ from pkn_protocol.text.vocabulary import listed_form
 from pknd.finding.search.matching import dictionary
 from pknd.storage.store.index.comments import any_comment_has
 from pknd.storage.store.index.folder_words import stems_in_folders
-from pknd.storage.store.index.index import IndexReader, in_other_languages
-from pknd.storage.store.index.postings import Uint32Array
+from pknd.storage.store.index.index import IndexReader, in_language
 from pknd.storage.store.index.vocabulary import has_word, stems_of_words
 
 _MAX_NAME_WORDS = 4
@@ -92,6 +91,8 @@ def _judge_stems(
     db: sqlite3.Connection, index: IndexReader, term: Term, own_langs: set[str], other_langs: set[str]
 ) -> Term:
     own_stems = word_stems(term.word, own_langs) & term.stems
+    if not index.indexed_stems(term.stems - own_stems):
+        return term
     stems_by_lang = {
         lang: stems
         for lang in other_langs
@@ -102,10 +103,12 @@ def _judge_stems(
     native_stems = set[int]()
     used_stems = set[int]()
     for lang, stems in stems_by_lang.items():
-        docs = _in_language(db, index.documents_with_any(stems), lang)
-        if len(docs):
+        if stems <= native_stems:
+            continue
+        docs = in_language(db, index.documents_with_any(stems).tolist(), lang)
+        if docs:
             used_stems |= stems
-        if has_word(db, docs[-_MAX_EXAMINED_DOCS:], listed_form(term.word)):
+        if has_word(db, np.array(docs[-_MAX_EXAMINED_DOCS:], np.uint32), listed_form(term.word)):
             native_stems |= stems
     foreign_stems = frozenset[int]().union(*stems_by_lang.values()) - native_stems
     if foreign_stems and (native_stems or index.indexed_stems(own_stems)):
@@ -114,7 +117,3 @@ def _judge_stems(
     if foreign_stems - used_stems and dictionary.has_exact_form(term.word, "en"):
         return term.without(foreign_stems - used_stems)
     return term
-
-
-def _in_language(db: sqlite3.Connection, docs: Uint32Array, lang: str) -> Uint32Array:
-    return np.setdiff1d(docs, np.array(in_other_languages(db, docs.tolist(), [lang]), np.uint32))

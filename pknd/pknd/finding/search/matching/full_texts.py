@@ -8,7 +8,7 @@ the top results.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
@@ -43,10 +43,14 @@ MAX_SCANNED_STEMS = 8_000_000
 
 
 class ScannedText(NamedTuple):
-    """What a text has of a query, and the roles of at least the query's stems in its names and folders."""
+    """What a text has of a query, and the roles of the query's stems in its names and folders."""
 
     found: Occurrences
     names: Mapping[int, int]
+
+    @property
+    def keys(self) -> set[int]:
+        return {*self.found.counts, *self.names}
 
 
 def rescore_by_full_texts(
@@ -82,18 +86,24 @@ def rescore_by_full_texts(
             stems_left -= vector.length
             vectors[position] = vector
     rescored_hits = list(hits)
-    names = (index or IndexReader(db)).name_roles(
-        query.stems, [hits[position].stored.rowid for position in vectors]
-    )
-    texts = []
-    for position, found in zip(vectors, find_occurrences(vectors.values(), query), strict=True):
-        stored = hits[position].stored
-        texts.append(ScannedText(found, names[stored.rowid]))
-        if scanned is not None:
-            scanned[stored.record.id] = texts[-1]
+    docs = [hits[position].stored.rowid for position in vectors]
+    texts = scan_texts(index or IndexReader(db), docs, vectors.values(), query)
+    if scanned is not None:
+        scanned.update(zip((hits[position].stored.record.id for position in vectors), texts, strict=True))
     for position, score in zip(vectors, full_text_scores(texts, query, statistics), strict=True):
         rescored_hits[position] = hits[position].with_score(score)
     return rescored_hits
+
+
+def scan_texts(
+    index: IndexReader, docs: Sequence[int], vectors: Iterable[TermVector], query: Query
+) -> list[ScannedText]:
+    """Scan the vector of each of the `docs`."""
+    names = index.name_roles(query.stems, docs)
+    return [
+        ScannedText(found, names[doc])
+        for doc, found in zip(docs, find_occurrences(vectors, query), strict=True)
+    ]
 
 
 def indexed_vector(db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:

@@ -390,7 +390,10 @@ def _filter_matches(
     collision_check = (
         CollisionCheck(query) if isinstance(matches, RankedMatches) and not query.phrases else None
     )
-    while batch := list(islice(ordered, _ROW_BATCH_SIZE)):
+    # Most searches need only a few rows more than they return.
+    batch_size = _ROW_BATCH_SIZE // 2
+    while batch := list(islice(ordered, batch_size)):
+        batch_size = _ROW_BATCH_SIZE
         lowest_score = batch[-1][1]
         if hashes:
             docs_missing_phrases = documents_missing_phrases(db, [doc for doc, _ in batch], hashes)

@@ -19,11 +19,13 @@ from pkn_protocol.search.best_part import MAX_TERMS, Coverage, outsized_length
 from pkn_protocol.search.rank import WORDS_SIGNAL
 from pknd.finding.search.matching.comments import CommentsByItem, has_full_comment
 from pknd.finding.search.matching.coverage import Seen
+from pknd.finding.search.matching.full_texts import indexed_vector, scan_texts
 from pknd.finding.search.matching.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.local import LocalHit
 from pknd.finding.search.matching.ranking_context import IndexSearch, Scoring
 from pknd.storage.store.index.scores import LongMatch, RankedMatches
 from pknd.storage.store.index.term_vectors import documents_with_vectors
+from pknd.storage.store.records.lookup import StoredRecord
 
 _MIN_CANDIDATES = 10
 """Number of buried texts that each query examines, and as many summaries."""
@@ -80,6 +82,7 @@ def find_buried_hits(search: IndexSearch, hits: Sequence[LocalHit]) -> list[Loca
     summaries = [match for match in matches if match.has_all and match.doc not in docs_with_text]
     count = max(_MIN_CANDIDATES, search.limit // 2)
     candidates = _load_candidates(search, texts, count)
+    _examine_together(search, [hit.stored for hit in candidates[:_MIN_CANDIDATES]])
     known_docs.update(hit.stored.rowid for hit in candidates)
     further_texts = [match for match in texts if match.has_all and match.doc not in known_docs]
     if further_texts and not _has_enough_full_hits(search, (*best_hits, *candidates)):
@@ -103,6 +106,16 @@ def _load_candidates(search: IndexSearch, matches: Sequence[LongMatch], count: i
         return []
     scored = [(match.doc, match.promise) for match in matches]
     return search.ranker_for(count)(search.scoring.query, scored=scored)
+
+
+def _examine_together(search: IndexSearch, items: Sequence[StoredRecord]) -> None:
+    """Scan a few texts at once, for this signal and the later ones."""
+    scoring = search.scoring
+    texts = [(stored, vector) for stored in items if (vector := indexed_vector(search.db, stored))]
+    docs = [stored.rowid for stored, _ in texts]
+    scanned = scan_texts(search.index, docs, (vector for _, vector in texts), scoring.query)
+    scoring.scanned.update(zip((stored.record.id for stored, _ in texts), scanned, strict=True))
+    scoring.coverage.examine_all(search.db, items)
 
 
 def _has_enough_full_hits(search: IndexSearch, hits: Iterable[LocalHit]) -> bool:

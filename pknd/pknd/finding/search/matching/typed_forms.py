@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Hashable, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -110,12 +110,40 @@ def _judge_hits(search: IndexSearch, hits: Sequence[LocalHit]) -> list[_Verdict]
     scoring = search.scoring
     if not _may_have_other_forms(scoring, hits):
         return [_Verdict()] * len(hits)
-    stems_by_doc: dict[int, set[int]] = {hit.stored.rowid: set() for hit in hits}
-    docs = np.array(sorted(stems_by_doc), np.uint32)
-    for stem in filter(search.index.posting_list, scoring.query.stems):
+    stems_by_doc = _find_stems(search, hits)
+    split_docs = {doc for compound in scoring.parsed_query.split_compounds for doc in compound.docs}
+    # Most hits are alike in all that decides their verdict.
+    verdict_by_case: dict[Hashable, _Verdict] = {}
+    verdicts = []
+    for hit in hits:
+        doc = hit.stored.rowid
+        case = (
+            doc
+            if doc in split_docs
+            else (analysed_as(body_of(hit.stored.record)), frozenset(stems_by_doc[doc]))
+        )
+        if case not in verdict_by_case:
+            verdict_by_case[case] = _judge(scoring, hit, stems_by_doc[doc])
+        verdicts.append(verdict_by_case[case])
+    return verdicts
+
+
+def _find_stems(search: IndexSearch, hits: Sequence[LocalHit]) -> dict[int, set[int]]:
+    """Map each hit's document to the query's stems that it has."""
+    query_stems = search.scoring.query.stems
+    stems_by_doc = {}
+    unscanned = set[int]()
+    for hit in hits:
+        scanned = search.scoring.scanned.get(hit.stored.record.id)
+        stems = query_stems.intersection(scanned.keys) if scanned else frozenset()
+        stems_by_doc[hit.stored.rowid] = {stem & ~FOLDER_KEY_FLAG for stem in stems}
+        if scanned is None:
+            unscanned.add(hit.stored.rowid)
+    docs = np.array(sorted(unscanned), np.uint32)
+    for stem in filter(search.index.posting_list, query_stems if unscanned else ()):
         for doc in docs[search.index.posting_list(stem).probe(docs)[0]].tolist():
             stems_by_doc[doc].add(stem & ~FOLDER_KEY_FLAG)
-    return [_judge(scoring, hit, stems_by_doc[hit.stored.rowid]) for hit in hits]
+    return stems_by_doc
 
 
 def _may_have_other_forms(scoring: Scoring, hits: Sequence[LocalHit]) -> bool:

@@ -125,7 +125,7 @@ class SpellingCheck:
             term for term in self._shares if not (is_plain and term.word.isascii() and term in self._intended)
         ]
         if scanned := self._scanned.get(stored.record.id):
-            stems = {*scanned.found.counts, *scanned.names}
+            stems = scanned.keys
             terms = [term for term in terms if not term.stems.isdisjoint(stems)]
             # Most texts have the word just as it was typed.
             penalties = {term: 0.0 for term in terms if f" {term.word} " in text}

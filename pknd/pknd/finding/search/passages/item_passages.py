@@ -8,11 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from heapq import nlargest
-from itertools import islice, pairwise
+from itertools import accumulate, islice, pairwise
 from typing import NamedTuple
-
-import numpy as np
-from numpy.typing import NDArray
 
 from pkn_protocol.channel.messages import MAX_FURTHER_PASSAGES
 from pkn_protocol.pages.history import body_of
@@ -285,7 +282,7 @@ class _IndexedText:
         sizes: list[int] = self.vector.token_sizes()[first_token : first_token + token_count].tolist()
         return starts.stems.item(number) + sum(sizes)
 
-    def other_tokens(self, window: _Window, positions: NDArray[np.intp]) -> set[str]:
+    def other_tokens(self, window: _Window, positions: Sequence[int]) -> set[str]:
         """Return the tokens in and around a window that are at no `positions` of the query's stems."""
         starts = self.starts
         first = max(0, window.first - 1)
@@ -294,13 +291,10 @@ class _IndexedText:
         sizes = self.vector.token_sizes()[starts.tokens.item(first) : starts.tokens.item(after)]
         if len(tokens) != len(sizes):
             return set()
-        begin = starts.stems.item(first)
-        inner_positions = positions[
-            slice(*positions.searchsorted((begin, starts.stems.item(after))).tolist())
-        ]
-        numbers = sizes.cumsum(dtype=np.intp).searchsorted(inner_positions - begin, "right")
+        bounds = [*accumulate(sizes.tolist(), initial=starts.stems.item(first))]
         others = set(tokens)
-        others.difference_update(map(tokens.__getitem__, numbers.tolist()))
+        for position in positions[bisect_left(positions, bounds[0]) : bisect_left(positions, bounds[-1])]:
+            others.discard(tokens[bisect_right(bounds, position) - 1])
         return others
 
 
@@ -319,7 +313,8 @@ class _ScoredText:
         self._finder = finder
         self._query = finder.query
         self._weights = weights
-        self._found = found
+        self._positions: list[int] = found.positions.tolist()
+        self._stems = found.stems
         self._scorer = scorer
         self._scores = scorer.scores
         if scorer.term_count > 1 and len(self._scores) > 1:
@@ -352,7 +347,7 @@ class _ScoredText:
         indexed = self._indexed
         part = indexed.part(window)
         if any(self._scores[window.first : window.last + 1].tolist()):
-            self._finder.skip(indexed.other_tokens(window, self._found.positions))
+            self._finder.skip(indexed.other_tokens(window, self._positions))
             part = part._replace(finder=self._finder)
         else:
             # Only a language without stop words and stemming can mark this phrase.
@@ -388,9 +383,9 @@ class _ScoredText:
         """Look up the terms of consecutive pieces in the index, which is quicker than stemming them."""
         if not pieces:
             return set()
-        edges = [*map(self._indexed.position_of, (pieces[0].start, pieces[-1].end + 1))]
-        first, after = self._found.positions.searchsorted(edges).tolist()
-        return {self._query.term_index_by_stem[stem] for stem in self._found.stems[first:after].tolist()}
+        first = bisect_left(self._positions, self._indexed.position_of(pieces[0].start))
+        after = bisect_left(self._positions, self._indexed.position_of(pieces[-1].end + 1))
+        return {self._query.term_index_by_stem[stem] for stem in self._stems[first:after].tolist()}
 
     def _prefer_typed_form(self, best: _Window) -> _Window:
         """Return a window that has the terms of `best` with the rarest one as typed, or else `best`."""

@@ -112,7 +112,7 @@ def _stems_in_text(
     if not text or (isinstance(text, PartialText) and not is_indexed_whole):
         return None
     if scanned:
-        return {*scanned.found.counts, *scanned.names}
+        return scanned.keys
     vector = vector_of(db, stored)
     return None if vector is None else set(vector.find(query.stems)[1])
 

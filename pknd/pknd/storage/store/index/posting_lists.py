@@ -51,8 +51,11 @@ class PostingList:
     """The short spans that were read. A query uses a list several times, and opening it costs most."""
 
     def __post_init__(self) -> None:
-        self._length = sum(len(entries) for entries, _ in self.recent_parts)
-        self._length += sum(span.end - span.start for span in self.spans)
+        self._length = 0
+        for entries, _ in self.recent_parts:
+            self._length += len(entries)
+        for span in self.spans:
+            self._length += span.end - span.start
 
     def __len__(self) -> int:
         return self._length
@@ -134,8 +137,8 @@ class PostingList:
         return postings
 
     def _read_entries(self, span: PostingSpan) -> Uint32Array:
-        if span in self._short_spans:
-            return self._short_spans[span][0]
+        if span.end - span.start <= BLOCK_POSTINGS:
+            return self._read_span(span)[0]
         self.postings_read += span.end - span.start
         with self.db.blobopen("posting", "entries", span.chunk, readonly=True) as blob:
             blob.seek(4 * span.start)
