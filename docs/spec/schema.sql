@@ -165,6 +165,7 @@ CREATE TABLE document (
     public INTEGER NOT NULL,
     lang TEXT NOT NULL
 );
+CREATE INDEX document_by_language ON document (lang) WHERE lang <> 'en';
 CREATE TRIGGER document_came AFTER INSERT ON document
     WHEN NOT EXISTS (SELECT 1 FROM whole_document WHERE doc = new.doc)
     AND EXISTS (SELECT 1 FROM payload WHERE record = new.doc AND complete)

@@ -65,6 +65,12 @@ class PassageIndex(NamedTuple):
     starts: bytes
     words: bytes
 
+    @property
+    def text_length(self) -> int:
+        """The last of `PassageStarts.chars`."""
+        end = 1 + (len(self.starts) - 1) // len(PassageStarts._fields)
+        return int.from_bytes(self.starts[end - self.starts[0] : end], "little")
+
     def unpack(self) -> PassageStarts:
         numbers = np.frombuffer(self.starts, f"<u{self.starts[0]}", offset=1).astype(np.intp)
         return PassageStarts(*numbers.reshape(len(PassageStarts._fields), -1))

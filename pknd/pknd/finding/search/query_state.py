@@ -151,6 +151,8 @@ class QueryState:
         if query.phrases and cid not in self.confirmed:
             return False
         coverage = self.scoring.coverage.of(db, stored)
+        if coverage.has_all:
+            return True
         is_good_with = partial(
             is_good_result, query, self.statistics, coverage, names_of(body_of(stored.record))
         )

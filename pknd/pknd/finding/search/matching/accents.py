@@ -27,6 +27,7 @@ def with_accent_variants(query: Query, langs: Collection[str], index: IndexReade
         unaccented_word = without_accents(term.word)
         candidates = accented_spellings(unaccented_word, langs)
         if index is not None:
+            index.prefetch(spelling.stem for spelling in candidates)
             candidates = [
                 spelling
                 for spelling in candidates

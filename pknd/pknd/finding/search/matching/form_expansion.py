@@ -6,8 +6,6 @@ import sqlite3
 from collections.abc import Collection
 from dataclasses import replace
 
-import numpy as np
-
 from pkn_protocol.search.other_forms import HASH, MAX_EXPANDED_TERMS, with_other_forms
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.text.forms import is_unspaced
@@ -17,7 +15,7 @@ from pkn_protocol.text.vocabulary import listed_form
 from pknd.finding.search.matching import dictionary
 from pknd.storage.store.index.comments import any_comment_has
 from pknd.storage.store.index.folder_words import stems_in_folders
-from pknd.storage.store.index.index import IndexReader, in_language
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.vocabulary import has_word, stems_of_words
 
 _MAX_NAME_WORDS = 4
@@ -105,10 +103,10 @@ def _judge_stems(
     for lang, stems in stems_by_lang.items():
         if stems <= native_stems:
             continue
-        docs = in_language(db, index.documents_with_any(stems).tolist(), lang)
-        if docs:
+        docs = index.in_foreign_language(index.documents_with_any(stems), lang)
+        if len(docs):
             used_stems |= stems
-        if has_word(db, np.array(docs[-_MAX_EXAMINED_DOCS:], np.uint32), listed_form(term.word)):
+        if has_word(db, docs[-_MAX_EXAMINED_DOCS:], listed_form(term.word)):
             native_stems |= stems
     foreign_stems = frozenset[int]().union(*stems_by_lang.values()) - native_stems
     if foreign_stems and (native_stems or index.indexed_stems(own_stems)):

@@ -60,8 +60,8 @@ class CollisionCheck:
             return True
         item = indexed_item(db, stored)
         roots = self._word_roots(analysed_as(item))
-        title = item.title.lower()
-        if any(root in title for root in roots) or has_substring(db, stored.rowid, roots):
+        summary = f"{item.title} {item.excerpt}".lower()
+        if any(map(summary.__contains__, roots)) or has_substring(db, stored.rowid, roots):
             return True
         if self.text_has_word(folder_text(folder_of(db, stored.rowid)), analysed_as(item)):
             return True

@@ -29,7 +29,8 @@ from pknd.finding.search.matching.exact_matches import is_indexed_text
 from pknd.finding.search.matching.full_texts import ScannedText
 from pknd.finding.search.matching.local import LocalHit, Ranker
 from pknd.finding.search.matching.texts import PartialText, TextLoader, indexed_item
-from pknd.storage.store.index.term_vectors import vector_and_passages
+from pknd.formats.capture.syntax.excerpts import MARKDOWN
+from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
 from pknd.storage.store.records.lookup import StoredRecord
 
 MAX_EXAMINED_MATCHES = 200
@@ -112,12 +113,15 @@ class SpellingCheck:
         """Map each term that an item's text has to the penalty of its best spelling there."""
         if not (self._shares and stored.rowid) or self._chars_left <= 0:
             return {}
+        item = indexed_item(db, stored)
+        names = " ".join((item.title, *item.tags, item.name or ""))
+        is_settled = self._query.text.isascii() and len(self._intended) == len(self._shares)
+        if is_settled and names.isascii() and _is_ascii_note(db, stored):
+            return {}
         text = self._text_of(db, stored)
         self._chars_left -= len(text or "")
         if text is None or isinstance(text, PartialText):
             return {}
-        item = indexed_item(db, stored)
-        names = " ".join((item.title, *item.tags, item.name or ""))
         penalties: dict[Term, float] = {}
         # A text without accents can only show that a plain word is intended, which may be known already.
         is_plain = text.isascii() and names.isascii()
@@ -138,6 +142,15 @@ class SpellingCheck:
                 if penalty == 0:
                     break
         return penalties
+
+
+def _is_ascii_note(db: sqlite3.Connection, stored: StoredRecord) -> bool:
+    """Tell without reading a Markdown text whether it has as many characters as bytes."""
+    item = body_of(stored.record)
+    if item.payload is None or item.payload.type != MARKDOWN:
+        return False
+    passages = passages_of(db, stored, with_words=False)
+    return passages is not None and passages.text_length == item.payload.size
 
 
 def _parts_by_term(

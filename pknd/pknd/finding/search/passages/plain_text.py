@@ -91,12 +91,12 @@ def syntax_of(item: Item, text: str) -> Syntax:
     media_type = _media_type(item)
     if text == item.excerpt or isinstance(text, Transcript):
         return Syntax.PROSE
+    if media_type == MARKDOWN:
+        return Syntax.MARKDOWN
     if document := document_format(media_type, item.name):
         return Syntax.OFFICE if document.suffixes[0] in STRUCTURED_SUFFIXES else Syntax.PROSE
     if media_type == "text/csv" or suffix_of(item.name or "") == ".tsv":
         return Syntax.CSV
-    if media_type == MARKDOWN:
-        return Syntax.MARKDOWN
     is_data = media_type != "text/html" and text_format(item.name or "").reader == "data"
     return Syntax.CODE if is_data and media_type.startswith(("text/", "application/")) else Syntax.PROSE
 
