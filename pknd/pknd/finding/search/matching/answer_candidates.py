@@ -229,9 +229,11 @@ class AnswerSearch:
             lambda match: match[1] >= MIN_RELEVANCE * total_weight, islice(matches, _MAX_MATCHES)
         )
         relevances = {doc: score / total_weight for doc, score in relevant_matches}
-        by_words = _scores_by_words(
-            self._index, parsed, self._judge_long_texts(parsed, matches, check, relevances)
-        )
+        judged = self._judge_long_texts(parsed, matches, check, relevances)
+        by_words = _scores_by_words(self._index, parsed, judged)
+        # A long text that may answer keeps its whole score, or weaker notes would come near the best.
+        for doc in by_words.keys() & relevances.keys():
+            by_words[doc] += max(0.0, relevances[doc] - judged[doc])
         if self._embedding is None:
             return _NoteScores(by_words, {}, {})
         cosines = self._embedding.cosines(
