@@ -141,7 +141,16 @@ def _score_candidates(
             hits.append(candidate)
     word_scores = search.matches.scores_of([hit.stored.rowid for hit in hits]) if hits else {}
     hits = [hit.with_score(word_scores.get(hit.stored.rowid, 0.0)).credited_to(WORDS_SIGNAL) for hit in hits]
-    return [hit.with_score(score_by_best_part(search.db, scoring, hit)) for hit in hits]
+    return [_scored_by_part_alone(search.db, scoring, hit) for hit in hits]
+
+
+def _scored_by_part_alone(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> LocalHit:
+    """Replace a buried text's score even if it is higher, since it still counts the scattered words."""
+    part_score = scoring.coverage.examine(db, hit.stored).part_score
+    if not part_score:
+        return hit
+    scoring.part_gains[hit.stored.record.id] = max(0.0, part_score - hit.rank.text)
+    return hit.with_score(part_score)
 
 
 def place_long_summaries(
