@@ -21,7 +21,7 @@ def use_library():
 
 
 def use_its_user():
-    from invitation_codes import make
+    from invitation_codes import make  # type: ignore[import-not-found]
 
     return make
 
@@ -43,4 +43,4 @@ def test_a_wrong_name_in_a_sound_library_stays_a_bug():
     import segno
 
     with pytest.raises(AttributeError), loading_libraries():
-        segno.no_such_function()
+        segno.no_such_function()  # type: ignore[attr-defined]
