@@ -33,10 +33,10 @@ def view_of(distances):
 
 
 def search(db, words, view, *, limit=10, text_of=no_text):
-    """Parse, expand and rank a query by all signals. The result has at least the best `limit` hits."""
+    """Parse, expand and score a query as a user's. The result has at least the best `limit` hits."""
     matcher = MatcherFactory().for_user(db, view, _DEFAULTS, text_of)
     request = QueryRequest(words)
     typed = read_request(request)
     filters = build_filter(db, view, request, typed, NOW, {})
     parsed_query = parse_words(matcher, request, typed, filters)
-    return matcher.match(parsed_query, filters, limit + SPARE_MATCHES, in_comments=True)
+    return matcher.match(parsed_query, filters, limit + SPARE_MATCHES, in_comments=True, favours_solved=True)

@@ -110,7 +110,7 @@ def tail_rows(hit: Hit, max_passage_rows: int | None = None) -> list[str]:
             rows += _dim_rows(f"signals of text: {shares}")
         if hit.moves:
             moves = ", ".join(f"{sanitized(name)} {places:+}" for name, places in hit.moves.items())
-            rows += _dim_rows(f"places gained: {moves}")
+            rows += _dim_rows(f"places up or down: {moves}")
     return _indented(rows)
 
 

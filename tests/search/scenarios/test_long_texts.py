@@ -129,9 +129,9 @@ def test_a_summary_passes_a_text_only_by_words_that_it_shows_together(three, mea
         assert anna.titles(words)[:3] == ["Train ticket rules", "Journeys", "Refund offers"]
 
 
-def test_one_word_lists_a_long_summary_right_below_the_notes(three):
+def test_a_long_summary_is_listed_for_one_word_and_behind_a_full_list(three):
     anna, carla, bea = three
-    import_files(anna, jottings(*MENTIONS, each=2))
+    import_files(anna, jottings(*MENTIONS, *(f"Clean filter {number}." for number in range(7)), each=2))
     publish(bea, HANDBOOK)
     settle(10)
     bea.stop()
@@ -139,6 +139,7 @@ def test_one_word_lists_a_long_summary_right_below_the_notes(three):
     settle()
     _, note, summary = anna.query("pump")
     assert summary["title"] == "Handbook" and summary["score"] > note["score"] / 2
+    assert anna.titles(PUMP)[9:] == ["Handbook"]
 
 
 def test_the_last_place_goes_to_a_passer_by_who_has_the_words_together(anna, tmp_path):

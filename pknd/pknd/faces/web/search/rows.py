@@ -158,7 +158,7 @@ class ResultRow:
             return []
         text_parts = [(f"by {name}", value) for name, value in (self.hit.text_parts or {}).items()]
         signals = [(f"text: {name}", value) for name, value in (self.hit.signals or {}).items()]
-        moves = [(f"places gained: {name}", places) for name, places in (self.hit.moves or {}).items()]
+        moves = [(f"places up or down: {name}", places) for name, places in (self.hit.moves or {}).items()]
         parts: list[tuple[str, float]] = [*text_parts, *self.hit.explain.items(), *signals, *moves]
         return [(name.replace("_", " "), value) for name, value in parts]
 

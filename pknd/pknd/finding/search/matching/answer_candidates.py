@@ -63,6 +63,8 @@ The question's nearest neighbours in the vector index are compared as well.
 """
 _MAX_LONG_TEXTS = 100
 """Maximum number of long texts that are checked for whether they have the words together."""
+_MAX_RIVALS = 10
+"""Number of the best notes that are compared by the words that they have together."""
 _MAX_SOLVED_QUESTIONS = 3
 _MAX_EXAMINED_SOLUTIONS = 20
 """Number of the best solved questions whose writers are looked up. A hint names only two people."""
@@ -182,12 +184,14 @@ class AnswerSearch:
         parsed = self._parsed
         if parsed is None or not questions_by_doc:
             return []
-        scattered_docs = self._find_scattered(
+        part_terms = self._terms_of_best_parts(
             questions_by_doc.keys() & np.concatenate(parsed.all_docs_by_term).tolist()
         )
         numbers: dict[Cid, int] = {}
         numbers_by_term = []
-        for term, item_docs in zip(parsed.query.terms, parsed.all_docs_by_term, strict=True):
+        for position, term in enumerate(parsed.query.terms):
+            item_docs = parsed.all_docs_by_term[position]
+            scattered_docs = {doc for doc, terms in part_terms.items() if position not in terms}
             docs = np.concatenate((item_docs, comments_with_any(self._index, term.stems))).tolist()
             questions = {
                 question for doc in set(docs) - scattered_docs for question in questions_by_doc.get(doc, ())
@@ -206,11 +210,14 @@ class AnswerSearch:
         solutions = (find_solution(self._db, view, question) for question in ranked[:_MAX_EXAMINED_SOLUTIONS])
         return list(filter(None, solutions))
 
-    def _find_scattered(self, docs: Collection[int]) -> set[int]:
-        """Return the long texts among `docs` that are not known to have most of the words together."""
-        long_docs = set(documents_longer_than(self._db, [*docs], LONG_TEXT_STEMS))
-        notes = (get_by_rowid(self._db, doc) for doc in nlargest(_MAX_LONG_TEXTS, long_docs))
-        return long_docs - {note.rowid for note in notes if note and self.has_words_together(note)}
+    def _terms_of_best_parts(self, docs: Collection[int]) -> dict[int, set[int]]:
+        """Return the terms that each long text among `docs` has together. Only the newest are examined."""
+        terms = {doc: set[int]() for doc in documents_longer_than(self._db, [*docs], LONG_TEXT_STEMS)}
+        for doc in nlargest(_MAX_LONG_TEXTS, terms):
+            note = get_by_rowid(self._db, doc)
+            if note and self._coverage and (part := self._coverage.examine(self._db, note).part):
+                terms[doc] = part.terms
+        return terms
 
     @cached_property
     def _coverage(self) -> CoverageCheck | None:
@@ -231,9 +238,11 @@ class AnswerSearch:
         relevances = {doc: score / total_weight for doc, score in relevant_matches}
         judged = self._judge_long_texts(parsed, matches, check, relevances)
         by_words = _scores_by_words(self._index, parsed, judged)
-        # A long text that may answer keeps its whole score, or weaker notes would come near the best.
-        for doc in by_words.keys() & relevances.keys():
-            by_words[doc] += max(0.0, relevances[doc] - judged[doc])
+        shrunk_docs = {doc for doc in by_words if judged[doc] < relevances.get(doc, 0.0)}
+        if shrunk_docs:
+            # If no note has more words together, a shrunk score would only bring weaker notes near the best.
+            restored_docs = shrunk_docs & self._find_fullest(check, by_words)
+            by_words |= _scores_by_words(self._index, parsed, {doc: relevances[doc] for doc in restored_docs})
         if self._embedding is None:
             return _NoteScores(by_words, {}, {})
         cosines = self._embedding.cosines(
@@ -246,6 +255,13 @@ class AnswerSearch:
                 relevance = self._answer_relevance(check, doc, relevance)
             by_meaning[doc] = score_by_meaning(cosines[doc], relevance)
         return _NoteScores(by_words, by_meaning, cosines)
+
+    def _find_fullest(self, check: CoverageCheck, scores: Mapping[int, float]) -> set[int]:
+        """Return those of the best notes that have the greatest share of the words together."""
+        notes = (get_by_rowid(self._db, doc) for doc in nlargest(_MAX_RIVALS, scores, key=scores.__getitem__))
+        shares = {note.rowid: check.of(self._db, note).share for note in notes if note}
+        best_share = max(shares.values(), default=0.0)
+        return {doc for doc, share in shares.items() if share == best_share}
 
     def _judge_long_texts(
         self,

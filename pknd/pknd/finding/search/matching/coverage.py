@@ -67,6 +67,7 @@ class Seen(IntEnum):
     SUMMARY = auto()
     PASSAGE = auto()
     TEXT = auto()
+    """The text, its best part, or any passage of a short text."""
 
 
 class Finding(NamedTuple):
@@ -286,6 +287,7 @@ class CoverageCheck:
         if terms.length <= self._outsized_length:
             return Finding(coverage, seen=seen)
         # Among very short items, even a list of a few hundred words must not rank as if it were one part.
+        # So only the words in sight count as together, whatever the length or the number of terms.
         visible = replace(
             judge(length=terms.length, anywhere=()), share_anywhere=coverage.share_anywhere, is_known=False
         )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from pkn_protocol.search.experts import find_full_matches, partial_match_factor
@@ -48,7 +48,7 @@ def weigh_as_evidence(
 def weigh_for_question(
     db: sqlite3.Connection,
     scoring: Scoring,
-    hits: Iterable[LocalHit],
+    hits: Sequence[LocalHit],
     fits_title: Callable[[StoredRecord], bool],
 ) -> Iterator[LocalHit]:
     """Score the long texts that resemble a question by their best parts, and drop those with scattered words.
@@ -56,21 +56,22 @@ def weigh_for_question(
     A wordy question fits into no part, so `fits_title` tells whether a text has the title's words together.
     """
     check = scoring.coverage
+    check.examine_all(db, (hit.stored for hit in hits if check.may_be_outsized(hit.stored)))
     for hit in hits:
         if not check.may_be_outsized(hit.stored):
             yield hit
-        elif check.of(db, hit.stored).has_most or fits_title(hit.stored):
+            continue
+        coverage = check.of(db, hit.stored)
+        if (coverage.is_long and coverage.has_most) or fits_title(hit.stored):
             yield hit.with_score(score_by_best_part(db, scoring, hit))
-        elif check.of(db, hit.stored).is_scattered is False:
+        elif not coverage.is_scattered:
             yield hit
 
 
 def _scored_whole(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> LocalHit:
-    """Take back what a long text has gained by a part or a summary that shows few of the words."""
+    """Take back what a long text owes to a part with few of the words, or to its place as a summary."""
     whole_share = 1.0
     part_gain = scoring.part_gains.get(hit.stored.record.id)
     if part_gain:
         whole_share -= part_gain / max(hit.rank.text, scoring.coverage.examine(db, hit.stored).part_score)
-    return replace(
-        hit, rank=replace(hit.rank, text=hit.rank.text * whole_share, summary=min(1.0, hit.rank.summary))
-    )
+    return replace(hit, rank=replace(hit.rank, text=hit.rank.text * whole_share, summary=1.0))

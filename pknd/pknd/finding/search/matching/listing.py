@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.search.best_part import Coverage
 from pkn_protocol.search.documents import without_sketch
 from pkn_protocol.search.rank import PASSER_BY_FACTOR, Rank
 from pkn_protocol.search.repetition import Spread
@@ -19,8 +20,8 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
 
-_MIN_HITS_BEFORE_STRANGER = 5
-"""Minimum length of a result list whose last place may go to a passer-by (an unknown author)."""
+_MIN_PLACES_TO_SPARE_ONE = 5
+"""Minimum length of a result list whose last place may go to a hit with a lower score."""
 
 
 @dataclass(kw_only=True)
@@ -99,10 +100,29 @@ def fold_variants(listing: Listing, groups: list[VariantGroup]) -> list[VariantG
     return [*folded, *(group for group in groups if group.shown.record.id not in placed_ids)]
 
 
+def admit_undecided(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+    """Give the last shown place to a long summary with all the words, unless a shown hit is as promising."""
+    limit = listing.request.limit
+    if limit < _MIN_PLACES_TO_SPARE_ONE:
+        return groups
+
+    def coverage_of(group: VariantGroup) -> Coverage:
+        return listing.scoring.coverage.of(listing.db, listing.records[group.shown.record.id])
+
+    for place, group in enumerate(groups[limit:], limit):
+        rank = listing.ranks[group.shown.record.id]
+        is_placed_summary = rank.summary != 1.0 and rank.claim == 1.0
+        if is_placed_summary and coverage_of(group).is_undecided:
+            if any(shown.has_all or shown.is_undecided for shown in map(coverage_of, groups[:limit])):
+                break
+            return _moved_up(groups, place, limit - 1)
+    return groups
+
+
 def admit_passer_by(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
     """Give the last shown place to a passer-by's hit that has all the words together."""
     limit = listing.request.limit
-    if not _MIN_HITS_BEFORE_STRANGER <= limit < len(groups):
+    if not _MIN_PLACES_TO_SPARE_ONE <= limit < len(groups):
         return groups
     last_rank = listing.ranks[groups[limit - 1].shown.record.id]
     if last_rank.is_passer_by:
@@ -111,8 +131,12 @@ def admit_passer_by(listing: Listing, groups: list[VariantGroup]) -> list[Varian
         rank = listing.ranks[group.shown.record.id]
         is_better = rank.is_passer_by and rank.score / PASSER_BY_FACTOR > last_rank.score
         if is_better and _has_all_together(listing, group.shown.record):
-            return [*groups[: limit - 1], group, *groups[limit - 1 : place], *groups[place + 1 :]]
+            return _moved_up(groups, place, limit - 1)
     return groups
+
+
+def _moved_up(groups: list[VariantGroup], place: int, new_place: int) -> list[VariantGroup]:
+    return [*groups[:new_place], groups[place], *groups[new_place:place], *groups[place + 1 :]]
 
 
 def _has_all_together(listing: Listing, record: Record) -> bool:

@@ -36,12 +36,14 @@ _LISTED_RELEVANCE = 0.9
 """The relevance of a summary with all the words: just below that of a note which has each once."""
 _MAX_LISTED_PER_AUTHOR = 3
 """Limit on the summaries of one author that are raised, since lists of frequent words look the same."""
+_MIN_CEILING_RELEVANCE = 0.1
+"""A hit that scores less was lowered for another reason, or by a peer, and must drag no summary along."""
 _SQUEEZE_START = 0.9
 """The share of a ceiling from which scores are squeezed below it, so that they keep their order."""
 
 
 def score_by_best_part(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> float:
-    """Return the better of a hit's score so far and that of its best part."""
+    """Return the better of a hit's score so far and that of its best part, and note the gain in `scoring`."""
     if not scoring.coverage.may_be_outsized(hit.stored):
         return hit.rank.text
     part_score = scoring.coverage.examine(db, hit.stored).part_score
@@ -189,7 +191,8 @@ def place_long_summaries(
             factor = max(1.0, 1 + _LISTED_RELEVANCE * (total_weight / hit.rank.text - 1))
         factor = max(1.0, _squeezed(factor, min(ceilings.values(), default=inf) / hit.rank.score))
         finding = check.examine(db, hit.stored)
-        if finding.coverage.is_long and not has_full_comment(comments, record):
+        may_be_scattered = finding.coverage.share < finding.coverage.share_anywhere
+        if may_be_scattered and not has_full_comment(comments, record):
             ceiling = min((score for seen, score in ceilings.items() if seen > finding.seen), default=inf)
             factor = _squeezed(factor, ceiling / hit.rank.score)
         hits[position] = _with_factor(hit, factor)
@@ -206,9 +209,10 @@ def _lowest_scores_with_most_words(
 ) -> dict[Seen, float]:
     """Find the lowest score with most words together for each kind of evidence, up to the first text."""
     scores: dict[Seen, float] = {}
+    min_score = _MIN_CEILING_RELEVANCE * sum(scoring.statistics.weights())
     for hit in sorted(hits, key=lambda hit: hit.rank.score):
         # A passer-by must not drag a friend's summary down with it.
-        if not hit.rank.score or hit.rank.claim < 1.0:
+        if hit.rank.score <= min_score or hit.rank.claim < 1.0:
             continue
         finding = scoring.coverage.examine(db, hit.stored)
         if (finding.visible or finding.coverage).has_most:

@@ -27,6 +27,7 @@ from pknd.finding.search.matching.full_texts import rescore_by_full_texts
 from pknd.finding.search.matching.listing import (
     Listing,
     admit_passer_by,
+    admit_undecided,
     drop_outdated,
     fold_variants,
     list_by_score,
@@ -460,13 +461,22 @@ class Repeats(Signal):
         return move_repeats_back(listing, groups)
 
 
-class Copies(Signal):
+class Variants(Signal):
     """Several hits have nearly the same text."""
 
     name = "variants"
 
     def arrange(self, listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
         return fold_variants(listing, groups)
+
+
+class Undecided(Signal):
+    """Many texts with most of the words must not hide the only summary that has them all."""
+
+    name = "undecided"
+
+    def arrange(self, listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+        return admit_undecided(listing, groups)
 
 
 class PasserBy(Signal):
@@ -513,7 +523,8 @@ SIGNALS: Sequence[Signal] = (
     Originals(),
     Versions(),
     Repeats(),
-    Copies(),
+    Variants(),
+    Undecided(),
     PasserBy(),
     Weak(),
 )
