@@ -22,7 +22,6 @@ from typing import TYPE_CHECKING, NamedTuple, TextIO
 from pkn_cli.failures import Failure
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.terminal import is_terminal
-from pkn_cli.passage_checksums import Checksums, checksums_of
 from pkn_cli.saving import replace_file
 from pkn_protocol.amounts import count
 from pkn_system import system
@@ -45,12 +44,15 @@ _SHOW_COMMANDS = {_ITEM_LIST_KIND: "show {}", _PERSON_LIST_KIND: "people {}"}
 
 
 class Position(NamedTuple):
-    """The place of a passage in an item: offsets in its text, a time in a recording, or else checksums."""
+    """The place of a passage in an item: offsets in its text, or a time in a recording."""
 
     start: int
     end: int
     seconds: int | None
-    checksums: Checksums | None = None
+
+
+UNPLACED = Position(0, 0, None)
+"""Stands for a passage that came without its position. The daemon can find it once the text is here."""
 
 
 def is_line_number(number: str) -> bool:
@@ -85,10 +87,7 @@ def positions_in(home: Path, version: str) -> list[Position]:
     except (OSError, ValueError):
         # The last list was no search.
         return []
-    return [
-        Position(start, end, seconds, checksums and Checksums(*checksums))
-        for start, end, seconds, checksums in positions.get(version, ())
-    ]
+    return [Position(*position) for position in positions.get(version, ())]
 
 
 def _position_of(passage: Hit | FurtherPassage) -> Position | None:
@@ -96,8 +95,7 @@ def _position_of(passage: Hit | FurtherPassage) -> Position | None:
         return Position(0, 0, passage.seconds)
     if passage.span:
         return Position(passage.span.start, passage.span.end, None)
-    checksums = checksums_of(passage)
-    return Position(0, 0, None, checksums) if checksums else None
+    return UNPLACED if passage.marks else None
 
 
 def remember_people(home: Path, ids: Sequence[str]) -> bool:

@@ -13,7 +13,7 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.line_numbers import TYPED_LINE_NUMBER, Position, positions_in
+from pkn_cli.line_numbers import TYPED_LINE_NUMBER, UNPLACED, Position, positions_in
 from pkn_cli.output.amounts import ago, size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.detail import detail_lines, shown_version_ref
@@ -123,7 +123,10 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
     if detail.spoken and detail.media_type == "text/plain":
         # A pipe gets a transcript as it was written.
         detail = replace(detail, text=None) if terminal_width() else replace(detail, spoken=())
-    printable_detail = replace(detail, text=None) if is_html_source else detail
+    positions = _positions_of_passages(app, detail)
+    printable_detail = detail
+    if is_html_source:
+        printable_detail = _with_visible_text(app, detail) if positions else replace(detail, text=None)
     lines = detail_lines(
         printable_detail,
         show_all=every,
@@ -131,7 +134,7 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
         all_links=bool(page),
         notes=_read_answer_notes(app, detail),
     )
-    _print_at_passage(app, printable_detail, lines)
+    _print_at_passage(app, printable_detail, lines, positions)
     if detail.audience not in _BUILT_IN_AUDIENCES and not _is_text_missing(detail):
         record_shown_text(app, detail.item, detail.shown or (detail.id,))
     if detail.formatting_problem:
@@ -176,10 +179,35 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
         app.note(f"the content is not a text; to open it: {typed('open {}', shown_version_ref(detail))}")
 
 
-def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str]) -> None:
-    """Print an item's lines, at its passage if a search found it."""
+def _positions_of_passages(app: App, detail: ItemDetail) -> list[Position]:
+    """Return the positions of an item's passages, if its number in a search's results has named it."""
     is_listed = TYPED_LINE_NUMBER in click.get_current_context().meta
     positions = positions_in(app.home, detail.id) if is_listed else []
+    if positions[:1] != [UNPLACED]:
+        return positions
+    from pkn_protocol.control.query import PLACE
+
+    try:
+        span = app.client.call(PLACE.of(detail.id))
+    except Failure as failure:
+        # An older daemon does not know the route.
+        if failure.code != ErrorCode.NO_SUCH_ROUTE:
+            raise
+        return []
+    return [Position(span.start, span.end, None)] if span.end else []
+
+
+def _with_visible_text(app: App, detail: ItemDetail) -> ItemDetail:
+    """Replace the source of a web page by the text that the search has read."""
+    from pkn_protocol.control.query import MAX_SPAN_CHARS, SPAN, SpanOptions
+
+    part = app.client.call(SPAN.of(detail.id), SpanOptions(0, MAX_SPAN_CHARS))
+    state = TextState.CUT if part.after else TextState.WHOLE
+    return replace(detail, text=part.text, text_state=state, hidden_comments=())
+
+
+def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str], positions: list[Position]) -> None:
+    """Print an item's lines, at its passage if a search found it."""
     if not positions:
         print_paged(lines)
         return
@@ -195,9 +223,6 @@ def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str]) -> Non
         return
     runs = [run for position in positions if (run := find_rows(searched, position, rows))]
     if not runs:
-        if detail.document_cut or detail.text_state is TextState.CUT:
-            command = typed("open {}", shown_version_ref(detail))
-            rows.insert(0, f"The passage lies beyond the part that a terminal shows; to read it: {command}")
         print_paged(rows)
         return
     blocks = [
@@ -208,8 +233,6 @@ def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str]) -> Non
 
 
 def _is_beyond_text(detail: ItemDetail, position: Position) -> bool:
-    if detail.media_type == _HTML_MEDIA_TYPE:
-        return position.end > 0
     is_cut = detail.document_cut or detail.text_state is TextState.CUT
     return is_cut and position.end > len(detail.text or "")
 
@@ -224,6 +247,8 @@ def _print_with_late_passage(app: App, detail: ItemDetail, rows: list[str], posi
         print_paged(rows)
         return
     late_rows, target = rows_around(part)
+    if part.more:
+        late_rows += ["", f"(cut here; to read on: {typed('open {}', shown_version_ref(detail))})"]
     print_paged_at([*rows, *late_rows], range(len(rows) + target.start, len(rows) + target.stop))
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from itertools import accumulate, pairwise
 
@@ -11,11 +12,13 @@ from pkn_cli.line_numbers import Position
 from pkn_cli.output.terminal import can_use_colour, dim, prose_width, terminal_width
 from pkn_cli.output.texts import text_lines
 from pkn_cli.output.wrapping import wrap
-from pkn_cli.passage_checksums import blank_markup, find_span, split_words
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.query import SpanText
 from pkn_protocol.text.titles import without_title_heading
 
+_WORD = re.compile(r"[^\W_\u0e00-\u109f\u1780-\u17ff\u3000-\u9fff]+|[^\W_]")
+"""Matches a word. In a script without spaces a row may end anywhere, so each character counts as one."""
+_HIDDEN_MARKUP = re.compile(r"\]\([^()\s]*+\)|</?[a-z][^<>]*+>")
 _MAX_PASSAGE_CHARS = 1000
 _MAX_PASSAGE_ROWS = 12
 _CONTEXT_CHARS = 300
@@ -29,15 +32,15 @@ def find_rows(item: ItemDetail, position: Position, rows: Sequence[str]) -> rang
     Rendering drops markup, adds references and wraps cells. So the rows with most of the source's words win.
     """
     source, start, end = _locate(item, position)
-    words = split_words(blank_markup(source[start:end][:_MAX_PASSAGE_CHARS]))
-    row_words = [split_words(click.unstyle(row)) for row in rows]
+    words = _words(_HIDDEN_MARKUP.sub(" ", source[start:end][:_MAX_PASSAGE_CHARS]))
+    row_words = [_words(click.unstyle(row)) for row in rows]
     scored_runs = [*_score_runs(words, row_words)]
     if not scored_runs:
         return None
     best_score = max(score for score, _ in scored_runs)
     offsets = [*accumulate(map(len, row_words), initial=0)]
     all_words = [word for row in row_words for word in row]
-    context = split_words(blank_markup(source[max(0, start - _CONTEXT_CHARS) : start]))
+    context = _words(_HIDDEN_MARKUP.sub(" ", source[max(0, start - _CONTEXT_CHARS) : start]))
     context_pairs = set(pairwise(context))
 
     def fit(run: range) -> tuple[int, float]:
@@ -77,10 +80,11 @@ def _locate(item: ItemDetail, position: Position) -> tuple[str, int, int]:
     text = item.text or ""
     if item.has_page:
         text = f"{text}\n\n{without_title_heading(item.page_text or item.excerpt, item.title)}".strip()
-    text = text.replace("\f", "")
-    if position.checksums:
-        return text, *find_span(text, position.checksums)
-    return text, position.start, position.end
+    return text.replace("\f", ""), position.start, position.end
+
+
+def _words(text: str) -> list[str]:
+    return _WORD.findall(text.casefold())
 
 
 def _score_runs(words: Sequence[str], row_words: Sequence[Sequence[str]]) -> Iterator[tuple[int, range]]:

@@ -8,7 +8,7 @@ from enum import StrEnum
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.routes import Route, Stream, between
+from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.summaries import ItemSummary, ParentNote
 from pkn_protocol.values import dataclass
@@ -351,11 +351,13 @@ def _join_names(names: tuple[str, ...]) -> str:
 
 
 MAX_TEXT_OFFSET = 2**53
+MAX_SPAN_CHARS = 1024 * 1024
+"""The length at which the text of a span is cut."""
 
 
 @dataclass(frozen=True, slots=True)
 class SpanOptions:
-    """A position in an item's searched text, such as the `span` of a hit."""
+    """A position in an item's searched text, such as the `span` of a hit. Page breaks do not count."""
 
     start: int = between(0, MAX_TEXT_OFFSET, 0)
     end: int = between(0, MAX_TEXT_OFFSET, 0)
@@ -363,7 +365,7 @@ class SpanOptions:
 
 @dataclass(frozen=True, slots=True)
 class SpanText:
-    """The searched text at a position, with a few lines before it and a few pages after it.
+    """The searched text at a position, after a table's header or a few lines, and with the next few pages.
 
     `more` says that the searched text goes on. All is empty if this computer lacks the text at that position.
     """
@@ -374,6 +376,12 @@ class SpanText:
     more: bool = False
 
 
+PLACE = Route(
+    "GET /v1/items/{item}/place",
+    NOTHING,
+    SpanOptions,
+    "Find the passage that a recent hit had without a span",
+)
 SPAN = Route("GET /v1/items/{item}/span", SpanOptions, SpanText, "Read the text around a search's passage")
 _EVENTS = {StreamEvent.SNAPSHOT: QueryResult, StreamEvent.FINAL: QueryResult}
 QUERY = Stream("POST /v1/query", QueryRequest, QueryResult, "Search the disk, then ask peers", _EVENTS)

@@ -192,5 +192,6 @@ def _place_factors(
 ) -> _Floats:
     """Return the factors of `passages`, each of which has a term."""
     matching_shares = term_counts[passages] / (first_stems[1:][passages] - first_stems[passages])
+    # Before the very first passage comes index -1, which is the end of a text too.
     opening_bonuses = _OPENING_BONUS * is_heading[passages - 1]
     return 1.0 + np.where(is_heading[passages], _WHOLE_HEADING_BONUS * matching_shares**2, opening_bonuses)

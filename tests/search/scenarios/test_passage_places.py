@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from pknd.finding.search.passages.sections import headings_of_saved_page
+from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from tests.support.chain import link
 from tests.support.documents import cell, epub, notebook, odf, rtf, said, word_file
 from tests.support.harness import running
@@ -65,8 +67,8 @@ def test_documents_name_their_sections_to_their_author_and_a_friend(anna, tmp_pa
         settle()
         assert_sections(anna)
         assert_sections(ben)
-        terminal_rows(ben, "query", "garage notice ext:html")
-        assert f"» {GARAGE}" in terminal_rows(ben, "show", "1")
+        terminal_rows(ben, "query", "notice period ext:html")
+        assert {"Stairs", f"» {FLAT}", f"» {GARAGE}"} <= set(terminal_rows(ben, "show", "1"))
 
 
 @pytest.mark.slow
@@ -97,7 +99,7 @@ def test_a_passage_that_a_released_peer_quotes_opens_in_its_place(anna, tmp_path
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("suffix", [".epub", ".csv"])
+@pytest.mark.parametrize("suffix", [".epub", ".tsv"])
 def test_a_passage_beyond_the_shown_text_opens(anna, tmp_path: Path, suffix: str) -> None:
     book = epub(f"<p>{'Unremarkable surroundings. ' * 15}</p>" * 2700 + HTML)
     sheet = "\n".join(["Rule", *["Sweep up"] * 1100, GARAGE]).encode()
@@ -109,8 +111,15 @@ def test_a_passage_beyond_the_shown_text_opens(anna, tmp_path: Path, suffix: str
     [address] = read_view(anna, "/search?q=garage+weeks").xpath("//a[@class='to-passage']/@href")
     view = read_view(anna, address.partition("#")[0])
     assert view.xpath("//mark/text()") == [GARAGE]
+    assert suffix == ".epub" or view.xpath("//mark/../text()")[0].startswith("Rule\n")
     [earlier] = view.xpath("//a[.='Earlier part']/@href")
     assert read_view(anna, earlier).xpath("//h2[.='Further on in the text']")
+
+
+def test_a_list_of_contents_has_no_headings_of_a_saved_page() -> None:
+    markdown = sections("- [{}](#a)\n") + f"\n{MARKDOWN}"
+    text = plain_prose(markdown)
+    assert [start for start, _ in headings_of_saved_page(markdown, text)] == [*map(text.rindex, SECTIONS)]
 
 
 def test_the_newest_results_have_the_further_passages(anna) -> None:
@@ -128,4 +137,4 @@ def test_a_text_that_only_its_title_finds_keeps_its_headings_apart(anna) -> None
     anna.publish(f"# Tenancy\n\n## Flats\n\n{FLAT}\n\n## Garages\n\n{GARAGE}")
     settle()
     [hit] = anna.query("title:tenancy")
-    assert (hit["section"], hit["passage"], hit["fragment"]) == ("Flats", FLAT, "")
+    assert (hit["section"], hit["excerpt"], hit["passage"]) == ("Flats", FLAT, None)

@@ -19,8 +19,6 @@ from pkn_protocol.control.query import (
     QueryRequest,
     QueryResult,
     Scope,
-    SpanOptions,
-    SpanText,
 )
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
@@ -37,7 +35,7 @@ from pknd.finding.search.local_search import LocalSearch
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.matching.query_filters import read_request
 from pknd.finding.search.meaning.service import MeaningSearch
-from pknd.finding.search.passages.spans import read_span
+from pknd.finding.search.passages.spans import Spans
 from pknd.finding.search.peers.peer_answers import PeerHitMerger
 from pknd.finding.search.peers.peer_query import AnswerPart, PeerHit, build_ask_message, seen_hash
 from pknd.finding.search.peers.recent_hits import RecentHits, add_hit_sources
@@ -125,6 +123,7 @@ class Queries:
         self._unresponsive = unresponsive
         self._recent_hits = recent_hits
         self._paused_queries = PausedQueries(env.monotonic)
+        self.spans = Spans(env.store)
         self._running_count = 0
         self._idle = asyncio.Event()
         self._idle.set()
@@ -154,6 +153,7 @@ class Queries:
         try:
             async with aclosing(updates):
                 async for update in updates:
+                    self.spans.remember(update.result.hits)
                     yield update
         finally:
             self._running_count -= 1
@@ -180,11 +180,6 @@ class Queries:
         """Rank the hits of a peer's answer among those of `state`. Return their scores by id."""
         add_hit_sources(state.hit_sources, part, connection, self._people.view)
         return await self._peer_hit_merger.merge_hits(state, part.hits, connection.peer.author)
-
-    async def read_span(self, ref: str, span: SpanOptions) -> SpanText:
-        """Read the text around the passage of a hit."""
-        store = self._env.store
-        return await store.read(lambda db: read_span(db, store.files, ref, span))
 
     async def is_word_prefix(self, prefix: str) -> bool:
         """Tell whether any word in the local texts begins with `prefix`."""

@@ -174,7 +174,8 @@ async def test_an_article_keeps_its_structure_and_not_what_surrounds_it(tmp_path
     async with serving() as site, Inside("Ann", tmp_path).running() as ann:
         site.answers["/t"] = told(page.encode())
         item = await seen(ann, (await keep(ann, site.url("/t"))).id)
-        assert [hit.section for hit in await hits(ann, "water")] == ["Neaps"]
+        [hit] = await hits(ann, "water")
+        assert hit.section == hit.further_passages[0].section == "Neaps"
     text = item.page_markdown or ""
     assert [part for part in (*parts.values(), "Shop") if part not in text] == ["Shop"]
     assert "---" not in item.excerpt and "](" not in (item.page_text or "")

@@ -9,8 +9,9 @@ from typing import NamedTuple
 from aiohttp import web
 
 from pkn_protocol.control.items import ItemDetail, TextState
-from pkn_protocol.control.query import Mark, SpanOptions, SpanText
+from pkn_protocol.control.query import FurtherPassage, Hit, SpanOptions, SpanText
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.file_formats import suffix_of
 from pknd.faces.web.face import FACE
 from pknd.formats.capture.syntax.html import body_text
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
@@ -18,8 +19,9 @@ from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
 _ALWAYS_SHOWN_CHARS = MAX_SHOWN_TEXT_BYTES // 4
 _ALWAYS_SHOWN_SHEET_CHARS = 4000
 """The length of a thousand very short rows."""
-_SHEET_TYPE_ENDINGS = ("text/csv", ".sheet", ".spreadsheet")
+_SHEET_SUFFIXES = (".csv", ".tsv", ".xlsx", ".ods")
 _STEP_BACK_CHARS = 20_000
+_GAP = re.compile(r"\W+")
 _SPAN = re.compile(r"([0-9]{1,9})-([0-9]{1,9})")
 
 
@@ -31,9 +33,15 @@ class LatePassage(NamedTuple):
     later: str
 
 
-def span_query(item: ItemSummary, span: Mark | None) -> str:
+def span_query(item: ItemSummary, passage: Hit | FurtherPassage) -> str:
     """Return the query for a passage's address, which is empty if the view is sure to show the passage."""
-    shown_chars = _ALWAYS_SHOWN_SHEET_CHARS if _is_sheet(item.media_type) else _ALWAYS_SHOWN_CHARS
+    span = passage.span
+    shown_chars = _ALWAYS_SHOWN_CHARS
+    if item.media_type == "text/html" and item.size > MAX_SHOWN_TEXT_BYTES:
+        shown_chars = 0
+    elif item.media_type != "text/markdown" and passage.passage_lines:
+        # These may be the header and a row of a sheet.
+        shown_chars = _ALWAYS_SHOWN_SHEET_CHARS
     return _query(span.start, span.end) if span and span.end > shown_chars else ""
 
 
@@ -44,13 +52,15 @@ async def load_late_passage(request: web.Request, item: ItemDetail, html: str | 
         return None
     start, end = map(int, match.groups())
     is_cut = item.document_cut or item.text_state is TextState.CUT
-    is_beyond_text = is_cut and end > len(item.document_text or item.text or "")
+    is_html = item.media_type == "text/html"
+    is_beyond_text = is_cut and not is_html and end > len(item.document_text or item.text or "")
+    may_be_left_out = (is_cut and is_html) or suffix_of(item.name or "") in _SHEET_SUFFIXES
     is_step = start == end
-    if not (is_step or is_beyond_text or _is_sheet(item.media_type)):
+    if not (is_step or is_beyond_text or may_be_left_out):
         return None
-    part = await request.app[FACE].finding.queries.read_span(item.id, SpanOptions(start, end))
+    part = await request.app[FACE].finding.queries.spans.read(item.id, SpanOptions(start, end))
     length = len(part.text) + len(part.after)
-    is_shown = not (is_step or is_beyond_text) and await asyncio.to_thread(_has_row, html, part.text)
+    is_shown = not (is_step or is_beyond_text) and await asyncio.to_thread(_has_words, html, part.text)
     if is_shown or not length:
         return None
     earlier = max(0, start - _STEP_BACK_CHARS)
@@ -64,9 +74,5 @@ def _query(start: int, end: int) -> str:
     return f"?span={start}-{end}"
 
 
-def _is_sheet(media_type: str | None) -> bool:
-    return (media_type or "").endswith(_SHEET_TYPE_ENDINGS)
-
-
-def _has_row(html: str | None, row: str) -> bool:
-    return html is None or re.sub(r"\W+", "", row) in re.sub(r"\W+", "", body_text(str(html)))
+def _has_words(html: str | None, text: str) -> bool:
+    return html is None or _GAP.sub(" ", f" {text} ") in _GAP.sub(" ", f" {body_text(str(html))} ")

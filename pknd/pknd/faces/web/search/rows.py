@@ -59,7 +59,7 @@ class ResultRow:
 
     def passage_address(self, passage: Hit | FurtherPassage) -> str:
         fragment = f"#{passage.fragment}" if passage.fragment else ""
-        return f"/items/{self.item.item}{span_query(self.item, passage.span)}{fragment}"
+        return f"/items/{self.item.item}{span_query(self.item, passage)}{fragment}"
 
     def pdf_page_address(self, passage: Hit | FurtherPassage) -> str:
         if passage.page and self.item.media_type == "application/pdf":

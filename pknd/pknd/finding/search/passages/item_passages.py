@@ -11,19 +11,23 @@ from heapq import nlargest
 from itertools import accumulate, islice, pairwise
 from typing import NamedTuple
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.channel.messages import MAX_FURTHER_PASSAGES
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.occurrences import Occurrences, find_occurrences, in_batches
 from pkn_protocol.search.passage_scores import PassageScores, score_passages
 from pkn_protocol.search.passages import Passage, WordFinder
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.repetition import matching_sentences
 from pkn_protocol.search.scoring import Statistics
-from pkn_protocol.text.passage_index import PassageIndex, PassageStarts
-from pkn_protocol.text.term_vector import TermVector
+from pkn_protocol.text.passage_index import PassageIndex, PassageStarts, index_passages
+from pkn_protocol.text.sketch import item_text
+from pkn_protocol.text.term_vector import TermVector, term_vector
 from pkn_protocol.text.titles import without_title_heading
+from pkn_protocol.text.whole import read_stems
 from pkn_protocol.text.word_hashes import word_hashes
 from pknd.finding.search.matching.exact_matches import (
     ExactPattern,
@@ -36,7 +40,7 @@ from pknd.finding.search.matching.exact_matches import (
 )
 from pknd.finding.search.matching.texts import PartialText, TextLoader, indexed_item, load_full_text
 from pknd.finding.search.passages.listings import Listings
-from pknd.finding.search.passages.pieces import Piece, Syntax
+from pknd.finding.search.passages.pieces import Piece, Span, Syntax
 from pknd.finding.search.passages.plain_passages import (
     TextPart,
     first_passage,
@@ -52,6 +56,8 @@ from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.web_pages import saved_page
 
 _CHARS_PER_BATCH = 2 * 1024 * 1024
+_MAX_DIVIDED_PAGE_CHARS = 384 * 1024
+"""Total length of the saved web pages that one query divides into passages, for its strong hits."""
 _MAX_WINDOWS = 6
 """Number of places in one text that are quoted to find passages that differ."""
 _MAX_EXACT_OCCURRENCES = 32
@@ -74,6 +80,7 @@ class PassageSelector:
 
     def __init__(self, query: Query, statistics: Statistics, text_of: TextLoader) -> None:
         self.query = query
+        self._page_chars_left = _MAX_DIVIDED_PAGE_CHARS
         self._weights = statistics.weights()
         self._text_of = text_of
         self._finder_for = cache(partial(WordFinder, query))
@@ -106,7 +113,7 @@ class PassageSelector:
                 if cid in scored:
                     passages[cid] = self._select_by_index(scored.pop(cid), max_further)
                 else:
-                    passages[cid] = self._select_without_index(db, stored, text)
+                    passages[cid] = self._select_without_index(db, stored, text, max_further)
         return passages
 
     def _score(self, texts: Mapping[Cid, _IndexedText]) -> dict[Cid, _ScoredText]:
@@ -119,7 +126,7 @@ class PassageSelector:
         }
 
     def _select_without_index(
-        self, db: sqlite3.Connection, stored: StoredRecord, text: str | None
+        self, db: sqlite3.Connection, stored: StoredRecord, text: str | None, max_further: int
     ) -> Passage | None:
         """Quote a text that the index has not divided, or the excerpt if the text is missing."""
         item = body_of(stored.record)
@@ -130,6 +137,12 @@ class PassageSelector:
         # A peer's text lacks the saved page.
         page = None if isinstance(text, PartialText) else saved_page(db, stored.record)
         headings = headings_of_saved_page(page.text, text) if page and page.is_markdown else []
+        if page and max_further and len(text) <= self._page_chars_left:
+            self._page_chars_left -= len(text)
+            vector, passages = _index_saved_page(text, item.title, analysed_as(item), tuple(headings))
+            indexed = _IndexedText(db, item, text, vector, passages, passages.unpack())
+            [scored] = self._score({stored.record.id: indexed}).values()
+            return self._select_by_index(scored, max_further)
         part = TextPart(text, item, begin, section_start=begin, headings=headings)
         passage = plain_passage(part, self.query, self._weights)
         return passage and with_heading_above(passage, text, headings)
@@ -175,9 +188,7 @@ def opening_passage(
         if starts.headings[number]:
             continue
         if passage := first_passage(indexed.part(_Window(number, number)), query):
-            # The whole text is meant, so it opens at the top.
-            passage = with_section(passage, indexed.text, indexed.item, starts, number)
-            return replace(passage, anchor="", target="", span=None)
+            return with_section(passage, indexed.text, indexed.item, starts, number)
     return None
 
 
@@ -208,6 +219,19 @@ def _load_indexed_text(db: sqlite3.Connection, stored: StoredRecord, text: str |
     if not is_indexed_text(text, starts):
         return None
     return _IndexedText(db, indexed_item(db, stored), text, *index_data, starts)
+
+
+@word_cache(maxsize=8)
+def _index_saved_page(
+    text: str, title: str, lang: str, headings: Sequence[Span]
+) -> tuple[TermVector, PassageIndex]:
+    """Divide a bookmark's note and web page, of which the index has only the words."""
+    stems = read_stems(item_text(title, text), lang)
+    lines = [text.count("\n", 0, start) for start, _ in headings]
+    divided = index_passages(
+        text, stems, lang, title=title, excerpt="", strip_markup=None, heading_lines=lines
+    )
+    return term_vector(divided.stems), divided.passages
 
 
 def with_further(passage: Passage, other: Passage | None) -> Passage:
@@ -266,7 +290,7 @@ class _IndexedText:
         part = TextPart(
             self.text, self.item, chars(window.first), chars(window.last + 1), section_start, self.listings
         )
-        if not headings or self.listings.syntax is Syntax.MARKDOWN:
+        if not headings or (self.listings.syntax is Syntax.MARKDOWN and not self.item.page_sketch):
             return part
         near = headings[max(0, above) : bisect_right(headings, window.last) + 1]
         return part._replace(headings=[(chars(number), chars(number + 1)) for number in near])

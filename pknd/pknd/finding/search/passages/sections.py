@@ -9,6 +9,7 @@ from itertools import islice
 from urllib.parse import quote
 
 from pkn_protocol.amounts import format_duration
+from pkn_protocol.caches import word_cache
 from pkn_protocol.file_formats import PAGE_BREAK, PAGE_LABEL_BY_SUFFIX, document_format
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import Passage
@@ -17,6 +18,7 @@ from pkn_protocol.text.passage_index import PassageStarts
 from pknd.finding.search.passages.pieces import Span, Syntax
 from pknd.finding.search.passages.plain_text import CELL_SEPARATOR, syntax_of
 from pknd.formats.capture.syntax.headings import plain_title
+from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 
@@ -26,6 +28,7 @@ _BLOCK_BOUNDARY_PATTERN = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |
 A browser can scroll to a run of words only if the run lies within one block. Characters that may be leftover
 markup count as boundaries too.
 """
+_NOTEBOOK_HEADING = re.compile(r"#+\s")
 _SENTENCE_GAP = re.compile(r"(?<=[.!?:]) ")
 _LEADING_WORD_COUNT = 2
 _LINK_TARGET_WORDS, _MAX_LINK_TARGET_WORDS = 7, 16
@@ -80,17 +83,18 @@ def with_section(
     if len(headings):
         heading_number = headings.item(-1)
         heading_offset = starts.chars.item(heading_number)
-        line = (
-            text[heading_offset : starts.chars.item(heading_number + 1)]
-            .partition("\n")[0]
-            .strip()
-            .lstrip("#")
-        )
-        explicit_id = HEADING_ID.search(line)
+        line = text[heading_offset : starts.chars.item(heading_number + 1)].partition("\n")[0].strip()
         duplicate_number = starts.headings.item(heading_number) - 1
-        section = plain_title(line[: explicit_id.start()] if explicit_id else line)
+        syntax = Syntax.PROSE if item.page_sketch else syntax_of(item, text)
+        explicit_id = None
+        if syntax is Syntax.MARKDOWN or _NOTEBOOK_HEADING.match(line):
+            line = line.lstrip("#")
+            explicit_id = HEADING_ID.search(line)
+            section = plain_title(line[: explicit_id.start()] if explicit_id else line)
+        else:
+            section = " ".join(line.removesuffix("¶").split())
         # The browser shows the headings of other formats without anchors.
-        if (section or explicit_id) and syntax_of(item, text) in (Syntax.MARKDOWN, Syntax.OFFICE):
+        if (section or explicit_id) and syntax in (Syntax.MARKDOWN, Syntax.OFFICE):
             section_anchor = normalise_anchor(
                 explicit_id[1] if explicit_id else f"{section}-{duplicate_number or ''}"
             )
@@ -119,14 +123,22 @@ def with_section(
     )
 
 
-def headings_of_saved_page(markdown: str, text: str) -> list[Span]:
+@word_cache(maxsize=16)
+def headings_of_saved_page(markdown: str, text: str) -> Sequence[Span]:
     """Find the headings of a saved web page in its searched `text`, which has no markup."""
     padded_text = f"\n{text}\n"
     headings = []
     position = 0
-    for *_, heading in islice(find_headings(markdown), _MAX_SAVED_PAGE_HEADINGS):
+    source_position = 0
+    for source_start, source_end, heading in islice(find_headings(markdown), _MAX_SAVED_PAGE_HEADINGS):
         words = plain_title(heading)
+        # A list of contents has the same lines.
+        equal_lines = plain_prose(markdown[source_position:source_start]).split("\n").count(words)
+        source_position = source_end
         start = padded_text.find(f"\n{words}\n", position)
+        while equal_lines and start >= 0:
+            start = padded_text.find(f"\n{words}\n", start + 1)
+            equal_lines -= 1
         if words and start >= 0:
             position = start + len(words)
             headings.append((start, position))

@@ -1,29 +1,119 @@
-"""The text around a passage, for one that lies beyond what the view of its item shows."""
+"""The opening of passages that lie beyond what an item's view shows, or that came without a position."""
 
 from __future__ import annotations
 
 import sqlite3
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
+from itertools import islice, pairwise
 
-from pkn_protocol.control.query import SpanOptions, SpanText
+from pkn_protocol.control.query import MAX_SPAN_CHARS, Hit, SpanOptions, SpanText
 from pkn_protocol.file_formats import PAGE_BREAK
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.patterns import lazy_pattern
+from pkn_protocol.records.ids import cid_text
+from pknd.base.memo import Memo
 from pknd.finding.search.matching.texts import ItemTextReader, load_full_text
+from pknd.finding.search.passages.listings import Listings
+from pknd.finding.search.passages.plain_text import syntax_of
+from pknd.finding.search.passages.sentences import split_sentences
 from pknd.library.references import find_item
-from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.store import Store
 
 _CHARS_BEFORE = 400
 """Little enough for the passage to be on the first screen."""
-_CHARS_FROM_START = 20_000
+_CHARS_AFTER = 20_000
+_MAX_REMEMBERED_HITS = 400
+_WORD = lazy_pattern(r"[^\W_\u0e00-\u109f\u1780-\u17ff\u3000-\u9fff]+|[^\W_]")
+"""Matches a word, or a character of a script without spaces."""
+_HIDDEN_MARKUP = lazy_pattern(r"\]\([^()\s]*+\)|</?[a-z][^<>]*+>")
+_MAX_VOTES = 500_000
+"""Limit on the work for a text that repeats a passage's words without end."""
 
 
-def read_span(db: sqlite3.Connection, files: BlockFiles, ref: str, span: SpanOptions) -> SpanText:
-    """Read the searched text of an item at a position. Raises DomainError for an unknown item."""
-    prefix = ItemTextReader(files).read_text(db, find_item(db, ref))
-    text = load_full_text(db, prefix or "").replace(PAGE_BREAK, "")
-    if span.start >= len(text):
-        return SpanText()
-    earliest = max(0, span.start - _CHARS_BEFORE)
-    first = earliest and max(earliest, text.find(" ", earliest, span.start) + 1)
-    latest = span.start + _CHARS_FROM_START
-    last = text.find("\n", latest, latest + _CHARS_FROM_START) + 1 or latest
-    end = min(max(span.start, span.end), last)
-    return SpanText(text[first : span.start], text[span.start : end], text[end:last], last < len(text))
+class Spans:
+    """Reader of the searched texts of hits."""
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        self._unplaced_hits = Memo(_MAX_REMEMBERED_HITS)
+
+    def remember(self, hits: Iterable[Hit]) -> None:
+        """Keep in memory the passages that have no position, as those of releases up to 0.10."""
+        for hit in hits:
+            if hit.marks and hit.span is None:
+                self._unplaced_hits.slot(hit.id).store(hit)
+
+    async def place(self, ref: str) -> SpanOptions:
+        """Find a remembered passage in its text. The span is empty if either is missing."""
+
+        def find(db: sqlite3.Connection) -> SpanOptions:
+            stored = find_item(db, ref)
+            hit = self._unplaced_hits.slot(cid_text(stored.record.id)).value
+            return _find_sentence(self._read_text(db, stored), _best_sentence(hit)) if hit else SpanOptions()
+
+        return await self._store.read(find)
+
+    async def read(self, ref: str, span: SpanOptions) -> SpanText:
+        """Read the text at and around a position."""
+
+        def cut(db: sqlite3.Connection) -> SpanText:
+            stored = find_item(db, ref)
+            text = self._read_text(db, stored)
+            if span.start >= len(text):
+                return SpanText()
+            end = min(max(span.start, span.end), span.start + MAX_SPAN_CHARS)
+            latest = end + _CHARS_AFTER
+            last = text.find("\n", latest, latest + _CHARS_AFTER) + 1 or latest
+            before = _text_before(text, span.start, Listings(text, syntax_of(body_of(stored.record), text)))
+            return SpanText(before, text[span.start : end], text[end:last], last < len(text))
+
+        return await self._store.read(cut)
+
+    def _read_text(self, db: sqlite3.Connection, stored: StoredRecord) -> str:
+        prefix = ItemTextReader(self._store.files).read_text(db, stored)
+        return load_full_text(db, prefix or "").replace(PAGE_BREAK, "")
+
+
+def _text_before(text: str, position: int, listings: Listings) -> str:
+    for table in listings.tables:
+        if table.body <= position < table.end:
+            return f"{text[table.start : table.body][:_CHARS_AFTER]}\n…\n"
+    if position <= _CHARS_BEFORE:
+        return text[:position]
+    return text[position - _CHARS_BEFORE : position].split(" ", 1)[-1]
+
+
+def _best_sentence(hit: Hit) -> list[str]:
+    """Return the words of the sentence or line in which most different words are marked."""
+    text = hit.passage or ""
+
+    def count_marked_words(span: tuple[int, int]) -> int:
+        return len(
+            {text[mark.start : mark.end].casefold() for mark in hit.marks if mark.start in range(*span)}
+        )
+
+    lines = pairwise(sorted({0, *(line.start for line in hit.passage_lines), len(text)}))
+    start, end = max(
+        (span for line in lines for span in split_sentences(text, *line)), key=count_marked_words
+    )
+    return _WORD.findall(text[start:end])
+
+
+def _find_sentence(text: str, words: Sequence[str]) -> SpanOptions:
+    """Find the place from which most of the `words` follow in order. Markup may have changed a few."""
+    distances = defaultdict[str, list[int]](list)
+    for distance, word in enumerate(words):
+        distances[word].append(distance)
+    visible_text = _HIDDEN_MARKUP.sub(lambda markup: " " * len(markup[0]), text)
+    votes = (
+        number - distance
+        for number, word in enumerate(_WORD.finditer(visible_text))
+        for distance in distances.get(word[0], ())
+    )
+    for first, count in Counter(islice(votes, _MAX_VOTES)).most_common(1):
+        if 2 * count > len(words):
+            sentence = [*islice(_WORD.finditer(visible_text), max(0, first), first + len(words))]
+            return SpanOptions(sentence[0].start(), sentence[-1].end())
+    return SpanOptions()

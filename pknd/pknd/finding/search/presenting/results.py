@@ -110,7 +110,9 @@ class Presenter:
         remarks = present_comments(db, stored, comments, state.query, state.statistics, self.view)
         passage = state.passage_of(db, cid, further=is_strong)
         if passage is None and not remarks:
-            passage = opening_passage(db, stored, state.text_of(db, stored), state.query)
+            opening = opening_passage(db, stored, state.text_of(db, stored), state.query)
+            if opening:
+                summary = {**summary, "excerpt": opening.text, "section": opening.section}
         return Hit(
             **summary,
             folder=folder,

@@ -224,7 +224,8 @@ def document_facts(file_format: FileFormat, file: BinaryIO) -> Facts:
     text = "\n\n".join(extraction.lines)[:MAX_TEXT_CHARS]
     problem = extraction.problem or (None if text else ExtractionProblem.EMPTY)
     hidden = in_order(extraction.hidden)
-    has_sections = file_format.suffixes[0] in SECTIONED_SUFFIXES
+    # A heading above all of the text, such as "Sheet1", tells no place from another.
+    has_sections = file_format.suffixes[0] in SECTIONED_SUFFIXES and any(extraction.heading_lines)
     return Facts(
         extraction.title,
         pages=extraction.page_count,
