@@ -82,7 +82,7 @@ class QueryRequest:
     newest_first: bool = False
     """Sort the good hits by the date that they show, as `sort:newest` among the words does."""
     hides_private: bool = False
-    """The client will drop private hits, so these move no repeated line. All hits get further passages."""
+    """The client will drop private hits, so these lower no other hit. All hits get further passages."""
 
 
 @dataclass(frozen=True, slots=True)

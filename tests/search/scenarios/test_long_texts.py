@@ -4,6 +4,7 @@ import pytest
 
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.news import NEWS
+from pkn_protocol.control.query import QUERY, QueryRequest
 from tests.support.chain import link, publish, run, without_leads
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import InsideNode, settle
@@ -127,6 +128,20 @@ def test_a_summary_passes_a_text_only_by_words_that_it_shows_together(three, mea
     settle()
     for words in (REFUND, "Is there a refund for a train ticket?"):
         assert anna.titles(words)[:3] == ["Train ticket rules", "Journeys", "Refund offers"]
+
+
+def test_a_note_that_an_assistant_may_not_see_lowers_no_summary(three):
+    anna, carla, bea = three
+    import_files(anna, jottings(*MENTIONS))
+    anna.publish(JOURNEYS, "--to", "private")
+    publish(bea, book("Offers", *[f"{word} " * 8 for word in REFUND.split()], gap=2))
+    settle(10)
+    bea.stop()
+    carla.stop()
+    settle()
+    for hides_private, first in ((False, "Journeys"), (True, "Offers")):
+        result = anna.control.call(QUERY, QueryRequest(REFUND, hides_private=hides_private))
+        assert result.hits[0].title == first
 
 
 def test_a_long_summary_is_listed_for_one_word_and_behind_a_full_list(three):

@@ -156,6 +156,7 @@ class _Search:
             rescore=rescore,
             in_comments=True,
             favours_solved=True,
+            hides_private=self.request.hides_private,
             embedding=self.embedding,
         )
         state = QueryState(

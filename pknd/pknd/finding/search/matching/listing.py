@@ -16,7 +16,6 @@ from pkn_protocol.search.repetition import Spread
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
 from pknd.finding.search.matching.outsiders import has_all_words
 from pknd.finding.search.matching.ranking_context import Scoring
-from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
 
@@ -82,7 +81,7 @@ def move_repeats_back(listing: Listing, groups: list[VariantGroup]) -> list[Vari
     """Let repeats follow the hits that differ. Private hits that will be hidden take no part in this."""
 
     def is_fixed(group: VariantGroup) -> bool:
-        return listing.request.hides_private and group.shown.record.audience == PRIVATE
+        return listing.scoring.is_hidden(group.shown.record)
 
     hits, listing.wants_more = listing.spread([group.shown for group in groups if not is_fixed(group)])
     moved = map(VariantGroup, hits)
@@ -113,7 +112,8 @@ def admit_undecided(listing: Listing, groups: list[VariantGroup]) -> list[Varian
         rank = listing.ranks[group.shown.record.id]
         is_placed_summary = rank.summary != 1.0 and rank.claim == 1.0
         if is_placed_summary and coverage_of(group).is_undecided:
-            if any(shown.has_all or shown.is_undecided for shown in map(coverage_of, groups[:limit])):
+            rivals = (other for other in groups[:limit] if not listing.scoring.is_hidden(other.shown.record))
+            if any(rival.has_all or rival.is_undecided for rival in map(coverage_of, rivals)):
                 break
             return _moved_up(groups, place, limit - 1)
     return groups

@@ -212,7 +212,7 @@ def _lowest_scores_with_most_words(
     min_score = _MIN_CEILING_RELEVANCE * sum(scoring.statistics.weights())
     for hit in sorted(hits, key=lambda hit: hit.rank.score):
         # A passer-by must not drag a friend's summary down with it.
-        if hit.rank.score <= min_score or hit.rank.claim < 1.0:
+        if hit.rank.score <= min_score or hit.rank.claim < 1.0 or scoring.is_hidden(hit.stored.record):
             continue
         finding = scoring.coverage.examine(db, hit.stored)
         if (finding.visible or finding.coverage).has_most:

@@ -106,6 +106,7 @@ class Matcher:
         rescore: bool = True,
         in_comments: bool = False,
         favours_solved: bool = False,
+        hides_private: bool = False,
         embedding: Embedding | None = None,
     ) -> MatchResult:
         """Find at least the best `limit` items. With the query's `embedding`, search by meaning too."""
@@ -117,7 +118,7 @@ class Matcher:
             return IndexSearch(
                 db=self.db,
                 index=matcher.index,
-                scoring=Scoring(parsed_query, statistics, self.text_of, embedding, doubted),
+                scoring=Scoring(parsed_query, statistics, self.text_of, embedding, doubted, hides_private),
                 filters=item_filter,
                 limit=limit,
                 ranker_for=partial(matcher._make_ranker, statistics, item_filter),

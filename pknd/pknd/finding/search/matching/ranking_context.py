@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Weights
 from pkn_protocol.search.scoring import Statistics
@@ -21,6 +22,7 @@ from pknd.finding.search.matching.ratings import Ratings
 from pknd.finding.search.matching.texts import TextLoader
 from pknd.finding.search.matching.typed_order import WordOrderBooster
 from pknd.finding.search.matching.typed_spelling import SpellingCheck
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import RankedMatches
@@ -37,6 +39,7 @@ class Scoring:
     embedding: Embedding | None = None
     doubted: frozenset[AuthorId] = frozenset()
     """The authors who have published a false sketch."""
+    hides_private: bool = False
     scanned: dict[Cid, ScannedText] = field(default_factory=dict, kw_only=True)
     """What the rescored texts have of the query, so that no later step reads their vectors again."""
     part_gains: dict[Cid, float] = field(default_factory=dict)
@@ -45,6 +48,10 @@ class Scoring:
     @property
     def query(self) -> Query:
         return self.parsed_query.query
+
+    def is_hidden(self, record: Record) -> bool:
+        """Tell whether the client will drop a hit, which must therefore move no other."""
+        return self.hides_private and record.audience == PRIVATE
 
     @cached_property
     def coverage(self) -> CoverageCheck:
