@@ -133,7 +133,7 @@ def test_a_summary_passes_a_text_only_by_words_that_it_shows_together(three, mea
 def test_a_note_that_an_assistant_may_not_see_lowers_no_summary(three):
     anna, carla, bea = three
     import_files(anna, jottings(*MENTIONS))
-    anna.publish(JOURNEYS, "--to", "private")
+    anna.publish(f"{JOURNEYS} {filler(12)}", "--to", "private")
     publish(bea, book("Offers", *[f"{word} " * 8 for word in REFUND.split()], gap=2))
     settle(10)
     bea.stop()
@@ -141,7 +141,7 @@ def test_a_note_that_an_assistant_may_not_see_lowers_no_summary(three):
     settle()
     for hides_private, first in ((False, "Journeys"), (True, "Offers")):
         result = anna.control.call(QUERY, QueryRequest(REFUND, hides_private=hides_private))
-        assert result.hits[0].title == first
+        assert result.hits[0].title == first, [(hit.title, hit.score) for hit in result.hits]
 
 
 def test_a_long_summary_is_listed_for_one_word_and_behind_a_full_list(three):
