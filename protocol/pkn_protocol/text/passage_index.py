@@ -68,8 +68,9 @@ class PassageIndex(NamedTuple):
     @property
     def text_length(self) -> int:
         """The last of `PassageStarts.chars`."""
-        end = 1 + (len(self.starts) - 1) // len(PassageStarts._fields)
-        return int.from_bytes(self.starts[end - self.starts[0] : end], "little")
+        number_size = self.starts[0]
+        chars_end = 1 + (len(self.starts) - 1) // len(PassageStarts._fields)
+        return int.from_bytes(self.starts[chars_end - number_size : chars_end], "little")
 
     def unpack(self) -> PassageStarts:
         numbers = np.frombuffer(self.starts, f"<u{self.starts[0]}", offset=1).astype(np.intp)

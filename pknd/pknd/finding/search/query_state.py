@@ -152,16 +152,18 @@ class QueryState:
             return False
         coverage = self.scoring.coverage.of(db, stored)
         if coverage.has_all:
+            # The rule says so too, but needs the stems of the names first.
             return True
-        is_good_with = partial(
-            is_good_result, query, self.statistics, coverage, names_of(body_of(stored.record))
-        )
-        if not is_good_with(self.ranks[cid].text):
+        names = names_of(body_of(stored.record))
+        is_good_at_score = partial(is_good_result, query, self.statistics, coverage, names)
+        if not is_good_at_score(self.ranks[cid].text):
             return False
-        if not (coverage.is_long and coverage.has_most) or is_good_with(0.0):
+        depends_on_whole_score = coverage.is_long and coverage.has_most and not is_good_at_score(0.0)
+        if not depends_on_whole_score:
             return True
         # The rule takes the score of the whole text, which neither a best part nor a peer's claim is.
-        return is_good_with(summary_score(stored.record, query, self.statistics) or 0.0)
+        whole_score = summary_score(stored.record, query, self.statistics) or 0.0
+        return is_good_at_score(whole_score)
 
     def passages_of(self, db: sqlite3.Connection, further_by_id: Mapping[Cid, bool]) -> list[Passage | None]:
         """Return `passage_of` for several hits, which is quicker than one by one."""

@@ -75,4 +75,8 @@ def _query(start: int, end: int) -> str:
 
 
 def _has_words(html: str | None, text: str) -> bool:
-    return html is None or _GAP.sub(" ", f" {text} ") in _GAP.sub(" ", f" {body_text(str(html))} ")
+    if html is None:
+        return True
+    words = _GAP.sub(" ", f" {text} ")
+    shown_words = _GAP.sub(" ", f" {body_text(str(html))} ")
+    return words in shown_words

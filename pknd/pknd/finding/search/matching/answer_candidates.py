@@ -258,7 +258,8 @@ class AnswerSearch:
 
     def _find_fullest(self, check: CoverageCheck, scores: Mapping[int, float]) -> set[int]:
         """Return those of the best notes that have the greatest share of the words together."""
-        notes = (get_by_rowid(self._db, doc) for doc in nlargest(_MAX_RIVALS, scores, key=scores.__getitem__))
+        best_docs = nlargest(_MAX_RIVALS, scores, key=scores.__getitem__)
+        notes = (get_by_rowid(self._db, doc) for doc in best_docs)
         shares = {note.rowid: check.of(self._db, note).share for note in notes if note}
         best_share = max(shares.values(), default=0.0)
         return {doc for doc, share in shares.items() if share == best_share}

@@ -89,7 +89,8 @@ def rescore_by_full_texts(
     docs = [hits[position].stored.rowid for position in vectors]
     texts = scan_texts(index or IndexReader(db), docs, vectors.values(), query)
     if scanned is not None:
-        scanned.update(zip((hits[position].stored.record.id for position in vectors), texts, strict=True))
+        ids = [hits[position].stored.record.id for position in vectors]
+        scanned.update(zip(ids, texts, strict=True))
     for position, score in zip(vectors, full_text_scores(texts, query, statistics), strict=True):
         rescored_hits[position] = hits[position].with_score(score)
     return rescored_hits

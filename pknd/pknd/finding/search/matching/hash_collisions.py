@@ -61,7 +61,7 @@ class CollisionCheck:
         item = indexed_item(db, stored)
         roots = self._word_roots(analysed_as(item))
         summary = f"{item.title} {item.excerpt}".lower()
-        if any(map(summary.__contains__, roots)) or has_substring(db, stored.rowid, roots):
+        if any(root in summary for root in roots) or has_substring(db, stored.rowid, roots):
             return True
         if self.text_has_word(folder_text(folder_of(db, stored.rowid)), analysed_as(item)):
             return True

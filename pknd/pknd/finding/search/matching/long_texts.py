@@ -116,7 +116,8 @@ def _examine_together(search: IndexSearch, items: Sequence[StoredRecord]) -> Non
     texts = [(stored, vector) for stored in items if (vector := indexed_vector(search.db, stored))]
     docs = [stored.rowid for stored, _ in texts]
     scanned = scan_texts(search.index, docs, (vector for _, vector in texts), scoring.query)
-    scoring.scanned.update(zip((stored.record.id for stored, _ in texts), scanned, strict=True))
+    ids = [stored.record.id for stored, _ in texts]
+    scoring.scanned.update(zip(ids, scanned, strict=True))
     scoring.coverage.examine_all(search.db, items)
 
 

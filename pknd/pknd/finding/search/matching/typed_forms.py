@@ -117,11 +117,8 @@ def _judge_hits(search: IndexSearch, hits: Sequence[LocalHit]) -> list[_Verdict]
     verdicts = []
     for hit in hits:
         doc = hit.stored.rowid
-        case = (
-            doc
-            if doc in split_docs
-            else (analysed_as(body_of(hit.stored.record)), frozenset(stems_by_doc[doc]))
-        )
+        lang = analysed_as(body_of(hit.stored.record))
+        case = doc if doc in split_docs else (lang, frozenset(stems_by_doc[doc]))
         if case not in verdict_by_case:
             verdict_by_case[case] = _judge(scoring, hit, stems_by_doc[doc])
         verdicts.append(verdict_by_case[case])
@@ -139,9 +136,12 @@ def _find_stems(search: IndexSearch, hits: Sequence[LocalHit]) -> dict[int, set[
         stems_by_doc[hit.stored.rowid] = {stem & ~FOLDER_KEY_FLAG for stem in stems}
         if scanned is None:
             unscanned.add(hit.stored.rowid)
+    if not unscanned:
+        return stems_by_doc
     docs = np.array(sorted(unscanned), np.uint32)
-    for stem in filter(search.index.posting_list, query_stems if unscanned else ()):
-        for doc in docs[search.index.posting_list(stem).probe(docs)[0]].tolist():
+    for stem in filter(search.index.posting_list, query_stems):
+        has_stem, _ = search.index.posting_list(stem).probe(docs)
+        for doc in docs[has_stem].tolist():
             stems_by_doc[doc].add(stem & ~FOLDER_KEY_FLAG)
     return stems_by_doc
 

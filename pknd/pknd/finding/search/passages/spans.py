@@ -51,7 +51,9 @@ class Spans:
         def find(db: sqlite3.Connection) -> SpanOptions:
             stored = find_item(db, ref)
             hit = self._unplaced_hits.slot(cid_text(stored.record.id)).value
-            return _find_sentence(self._read_text(db, stored), _best_sentence(hit)) if hit else SpanOptions()
+            if hit is None:
+                return SpanOptions()
+            return _find_sentence(self._read_text(db, stored), _best_sentence(hit))
 
         return await self._store.read(find)
 
@@ -64,10 +66,14 @@ class Spans:
             if span.start >= len(text):
                 return SpanText()
             end = min(max(span.start, span.end), span.start + MAX_SPAN_CHARS)
-            latest = end + _CHARS_AFTER
-            last = text.find("\n", latest, latest + _CHARS_AFTER) + 1 or latest
-            before = _text_before(text, span.start, Listings(text, syntax_of(body_of(stored.record), text)))
-            return SpanText(before, text[span.start : end], text[end:last], last < len(text))
+            after_end = _line_end_near(text, end + _CHARS_AFTER)
+            syntax = syntax_of(body_of(stored.record), text)
+            return SpanText(
+                before=_text_before(text, span.start, Listings(text, syntax)),
+                text=text[span.start : end],
+                after=text[end:after_end],
+                more=after_end < len(text),
+            )
 
         return await self._store.read(cut)
 
@@ -76,7 +82,14 @@ class Spans:
         return load_full_text(db, prefix or "").replace(PAGE_BREAK, "")
 
 
+def _line_end_near(text: str, position: int) -> int:
+    """Return the end of the line at `position`, or `position` itself if no line break follows soon."""
+    line_break = text.find("\n", position, position + _CHARS_AFTER)
+    return position if line_break < 0 else line_break + 1
+
+
 def _text_before(text: str, position: int, listings: Listings) -> str:
+    """Return the header of the table at `position`, or else the last few lines."""
     for table in listings.tables:
         if table.body <= position < table.end:
             return f"{text[table.start : table.body][:_CHARS_AFTER]}\n…\n"
@@ -90,14 +103,13 @@ def _best_sentence(hit: Hit) -> list[str]:
     text = hit.passage or ""
 
     def count_marked_words(span: tuple[int, int]) -> int:
-        return len(
-            {text[mark.start : mark.end].casefold() for mark in hit.marks if mark.start in range(*span)}
-        )
+        marks = (mark for mark in hit.marks if mark.start in range(*span))
+        return len({text[mark.start : mark.end].casefold() for mark in marks})
 
-    lines = pairwise(sorted({0, *(line.start for line in hit.passage_lines), len(text)}))
-    start, end = max(
-        (span for line in lines for span in split_sentences(text, *line)), key=count_marked_words
-    )
+    line_starts = {line.start for line in hit.passage_lines}
+    lines = pairwise(sorted({0, *line_starts, len(text)}))
+    sentences = (span for line in lines for span in split_sentences(text, *line))
+    start, end = max(sentences, key=count_marked_words)
     return _WORD.findall(text[start:end])
 
 
@@ -107,6 +119,7 @@ def _find_sentence(text: str, words: Sequence[str]) -> SpanOptions:
     for distance, word in enumerate(words):
         distances[word].append(distance)
     visible_text = _HIDDEN_MARKUP.sub(lambda markup: " " * len(markup[0]), text)
+    # Each matching word votes for the number of the word at which the sentence would begin.
     votes = (
         number - distance
         for number, word in enumerate(_WORD.finditer(visible_text))
