@@ -47,7 +47,8 @@ class Assistant:
         return self.portal.call(self.client.list_tools).tools
 
     def attempt(self, tool: str, **arguments: Any) -> CallToolResult:
-        return self.portal.call(self.client.call_tool, tool, arguments)
+        result: CallToolResult = self.portal.call(self.client.call_tool, tool, arguments)
+        return result
 
     def call(self, tool: str, **arguments: Any) -> dict[str, Any]:
         result = self.attempt(tool, **arguments)

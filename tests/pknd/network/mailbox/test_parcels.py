@@ -265,7 +265,7 @@ def test_a_member_on_0_9_reads_and_confirms_several_parcels(tmp_path) -> None:
             "both items", lambda: [item["have_payload"] for item in olga.pkn("list")["items"]] == [True] * 2
         )
         assert "Regretted" not in titles(olga)
-        wait_for("her receipt", lambda: bridge.files("receipt").keys() - receipts.keys())
+        wait_for("her receipt", lambda: bool(bridge.files("receipt").keys() - receipts.keys()))
     with awake(carla):
         assert not marks(carla)
 
