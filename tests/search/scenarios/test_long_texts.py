@@ -144,7 +144,7 @@ def test_a_note_that_an_assistant_may_not_see_lowers_no_summary(three):
         assert result.hits[0].title == first, [(hit.title, hit.score) for hit in result.hits]
 
 
-def test_a_long_summary_is_listed_for_one_word_and_behind_a_full_list(three):
+def test_a_long_summary_is_listed_for_one_word_and_behind_a_full_list(three, tmp_path):
     anna, carla, bea = three
     import_files(anna, jottings(*MENTIONS, *(f"Clean filter {number}." for number in range(7)), each=2))
     publish(bea, HANDBOOK)
@@ -155,6 +155,11 @@ def test_a_long_summary_is_listed_for_one_word_and_behind_a_full_list(three):
     _, note, summary = anna.query("pump")
     assert summary["title"] == "Handbook" and summary["score"] > note["score"] / 2
     assert anna.titles(PUMP)[9:] == ["Handbook"]
+    with running(seller := InsideNode("Seller", tmp_path)):
+        publish(seller, f"# Offer\n\n{PUMP}")
+        seller.connect(anna)
+        settle()
+        assert anna.titles(PUMP)[8:] == ["Handbook", "Offer"]
 
 
 def test_the_last_place_goes_to_a_passer_by_who_has_the_words_together(anna, tmp_path):

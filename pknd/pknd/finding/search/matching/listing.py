@@ -105,22 +105,20 @@ def admit_undecided(listing: Listing, groups: list[VariantGroup]) -> list[Varian
     if limit < _MIN_PLACES_TO_SPARE_ONE:
         return groups
 
-    def coverage_of(group: VariantGroup) -> Coverage:
-        return listing.scoring.coverage.of(listing.db, listing.records[group.shown.record.id])
-
     for place, group in enumerate(groups[limit:], limit):
-        rank = listing.ranks[group.shown.record.id]
-        is_placed_summary = rank.summary != 1.0 and rank.claim == 1.0
-        if is_placed_summary and coverage_of(group).is_undecided:
+        if _is_undecided_summary(listing, group):
             rivals = (other for other in groups[:limit] if not listing.scoring.is_hidden(other.shown.record))
-            if any(rival.has_all or rival.is_undecided for rival in map(coverage_of, rivals)):
+            if any(_is_promising(listing, rival) for rival in rivals):
                 break
             return _moved_up(groups, place, limit - 1)
     return groups
 
 
 def admit_passer_by(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
-    """Give the last shown place to a passer-by's hit that has all the words together."""
+    """Give the last shown place to a passer-by's hit that has all the words together.
+
+    A long summary with all the words stays in the list, if a less promising hit before it can give way.
+    """
     limit = listing.request.limit
     if not _MIN_PLACES_TO_SPARE_ONE <= limit < len(groups):
         return groups
@@ -131,6 +129,10 @@ def admit_passer_by(listing: Listing, groups: list[VariantGroup]) -> list[Varian
         rank = listing.ranks[group.shown.record.id]
         is_better = rank.is_passer_by and rank.score / PASSER_BY_FACTOR > last_rank.score
         if is_better and _has_all_together(listing, group.shown.record):
+            if _is_undecided_summary(listing, groups[limit - 1]) and not _is_promising(
+                listing, groups[limit - 2]
+            ):
+                return _moved_up(_moved_up(groups, limit - 1, limit - 2), place, limit - 1)
             return _moved_up(groups, place, limit - 1)
     return groups
 
@@ -139,9 +141,20 @@ def _moved_up(groups: list[VariantGroup], place: int, new_place: int) -> list[Va
     return [*groups[:new_place], groups[place], *groups[new_place:place], *groups[place + 1 :]]
 
 
+def _coverage_of(listing: Listing, record: Record) -> Coverage:
+    return listing.scoring.coverage.of(listing.db, listing.records[record.id])
+
+
+def _is_undecided_summary(listing: Listing, group: VariantGroup) -> bool:
+    rank = listing.ranks[group.shown.record.id]
+    is_placed_summary = rank.summary != 1.0 and rank.claim == 1.0
+    return is_placed_summary and _coverage_of(listing, group.shown.record).is_undecided
+
+
+def _is_promising(listing: Listing, group: VariantGroup) -> bool:
+    coverage = _coverage_of(listing, group.shown.record)
+    return coverage.has_all or coverage.is_undecided
+
+
 def _has_all_together(listing: Listing, record: Record) -> bool:
-    scoring = listing.scoring
-    return (
-        has_all_words(record, scoring.query)
-        and scoring.coverage.of(listing.db, listing.records[record.id]).has_all
-    )
+    return has_all_words(record, listing.scoring.query) and _coverage_of(listing, record).has_all
