@@ -82,7 +82,9 @@ def _document_filters(function: Callable[..., None]) -> Callable[..., None]:
 @click.option("--all", "each", is_flag=True, help="Show copies and cuttings as separate results.")
 @click.option("--as-typed", is_flag=True, help="Correct no word, and keep a phrase that no item has.")
 @click.option("--words-only", is_flag=True, help="Leave out search by meaning, if it is on.")
-@click.option("--explain", is_flag=True, help="Show how each score was made.")
+@click.option(
+    "--explain", is_flag=True, help="Show how each score was made. docs/spec/search.md explains the names."
+)
 @options.timeout("peers", DEFAULT_TIMEOUT_MS / 1000, MAX_TIMEOUT_MS / 1000)
 @options.pass_filters
 @_document_filters

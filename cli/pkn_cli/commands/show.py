@@ -98,7 +98,7 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
         detail = read(ItemDetail, reply)
     if not local and _is_text_missing(detail):
         # By its id: the typed reference may become ambiguous meanwhile.
-        reference = detail.id + (FIRST_VERSION if shown_version_ref(detail).endswith(FIRST_VERSION) else "")
+        reference = _exact_ref(detail)
         _fetch_text(app, reference, timeout)
         reply = app.client.json(ITEM.of(reference), local_options)
         detail = read(ItemDetail, reply)
@@ -179,6 +179,11 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
         app.note(f"the content is not a text; to open it: {typed('open {}', shown_version_ref(detail))}")
 
 
+def _exact_ref(detail: ItemDetail) -> str:
+    """Name the shown version in full. A first version's id alone stands for the newest."""
+    return detail.id + (FIRST_VERSION if shown_version_ref(detail).endswith(FIRST_VERSION) else "")
+
+
 def _positions_of_passages(app: App, detail: ItemDetail) -> list[Position]:
     """Return the positions of an item's passages, if its number in a search's results has named it."""
     is_listed = TYPED_LINE_NUMBER in click.get_current_context().meta
@@ -188,7 +193,7 @@ def _positions_of_passages(app: App, detail: ItemDetail) -> list[Position]:
     from pkn_protocol.control.query import PLACE
 
     try:
-        span = app.client.call(PLACE.of(detail.id))
+        span = app.client.call(PLACE.of(_exact_ref(detail)))
     except Failure as failure:
         # An older daemon does not know the route.
         if failure.code != ErrorCode.NO_SUCH_ROUTE:
@@ -201,7 +206,7 @@ def _with_visible_text(app: App, detail: ItemDetail) -> ItemDetail:
     """Replace the source of a web page by the text that the search has read."""
     from pkn_protocol.control.query import MAX_SPAN_CHARS, SPAN, SpanOptions
 
-    part = app.client.call(SPAN.of(detail.id), SpanOptions(0, MAX_SPAN_CHARS))
+    part = app.client.call(SPAN.of(_exact_ref(detail)), SpanOptions(0, MAX_SPAN_CHARS))
     state = TextState.CUT if part.after else TextState.WHOLE
     return replace(detail, text=part.text, text_state=state, hidden_comments=())
 
@@ -217,7 +222,9 @@ def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str], positi
     searched = detail
     if detail.hidden_comments:
         # Positions count in the text that other readers get.
-        searched = app.client.call(ITEM.of(detail.id), ShowOptions(fetch=False, hidden=False, page=1))
+        searched = app.client.call(
+            ITEM.of(_exact_ref(detail)), ShowOptions(fetch=False, hidden=False, page=1)
+        )
     if _is_beyond_text(searched, positions[0]):
         _print_with_late_passage(app, detail, rows, positions[0])
         return
@@ -229,7 +236,7 @@ def _print_at_passage(app: App, detail: ItemDetail, lines: Iterable[str], positi
         marked_rows(row) if any(number in run for run in runs) else [row] for number, row in enumerate(rows)
     ]
     target = range(sum(map(len, blocks[: runs[0].start])), sum(map(len, blocks[: runs[0].stop])))
-    print_paged_at([row for block in blocks for row in block], target)
+    print_paged_at([row for block in blocks for row in block], target, detail.title)
 
 
 def _is_beyond_text(detail: ItemDetail, position: Position) -> bool:
@@ -242,14 +249,16 @@ def _print_with_late_passage(app: App, detail: ItemDetail, rows: list[str], posi
     from pkn_cli.output.landing import rows_around
     from pkn_protocol.control.query import SPAN, SpanOptions
 
-    part = app.client.call(SPAN.of(detail.id), SpanOptions(position.start, position.end))
+    part = app.client.call(SPAN.of(_exact_ref(detail)), SpanOptions(position.start, position.end))
     if not part.text:
         print_paged(rows)
         return
     late_rows, target = rows_around(part)
     if part.more:
         late_rows += ["", f"(cut here; to read on: {typed('open {}', shown_version_ref(detail))})"]
-    print_paged_at([*rows, *late_rows], range(len(rows) + target.start, len(rows) + target.stop))
+    print_paged_at(
+        [*rows, *late_rows], range(len(rows) + target.start, len(rows) + target.stop), detail.title
+    )
 
 
 def _with_org_as_markdown(app: App, item: str, detail: ItemDetail, show_options: ShowOptions) -> ItemDetail:

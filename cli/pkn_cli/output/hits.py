@@ -82,13 +82,14 @@ def head_rows(rank: int, hit: Hit) -> list[str]:
 
 
 def quoted_rows(hit: Hit, number: int, max_rows: int | None = None) -> list[str]:
-    """Return the rows of a result's passage, from 0. A further one begins with its section or page."""
+    """Return the rows of a result's passage, from 0. A further one names its section, if that is new."""
     if number == 0:
         return _indented(
             _passage_rows(hit if hit.passage else replace(hit, passage=hit.excerpt), "", max_rows)
         )
     passage = hit.further_passages[number - 1]
-    section = clip(sanitized(passage.section), _MAX_SECTION_COLUMNS)
+    is_named_above = all(other.section == hit.section for other in hit.further_passages[:number])
+    section = "" if is_named_above else clip(sanitized(passage.section), _MAX_SECTION_COLUMNS)
     return _indented(_passage_rows(passage, f"› {section}: " if section else "› ", max_rows))
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import shutil
 import sys
 from collections.abc import Iterable, Sequence
 from itertools import chain
 from pathlib import Path
+from unicodedata import combining, normalize
 
 import click
 
@@ -16,6 +18,7 @@ from pkn_cli.output.terminal import dim, is_terminal, terminal_size, terminal_wi
 from pkn_system import system
 
 _PROMPT_ROWS = 2
+_MAX_TITLE_COLUMNS = 60
 _ROWS_ABOVE_TARGET = 4
 """The rows that stay in sight above the row at which a text opens."""
 _FRAME_ROWS = 4
@@ -43,7 +46,7 @@ def print_paged(lines: Iterable[str]) -> None:
         click.echo(line)
 
 
-def print_paged_at(lines: Sequence[str], target: range) -> None:
+def print_paged_at(lines: Sequence[str], target: range, title: str) -> None:
     """Print all lines, so that those of `target` are in sight.
 
     Only less can be told where to open. Another pager gets the screen around the target before the whole.
@@ -57,7 +60,7 @@ def print_paged_at(lines: Sequence[str], target: range) -> None:
     if sum(_count_rows(line, width) for line in lines) <= free_rows or (pager and target.stop < free_rows):
         print_paged(lines)
     elif pager == "less":
-        _open_less_at(lines, min(first, max(0, len(lines) - height + 1)))
+        _open_less_at(lines, min(first, max(0, len(lines) - height + 1)), title)
     elif pager:
         print_paged([dim("The passage that was found:"), *part, "", dim("The whole text:"), *lines])
     else:
@@ -78,10 +81,20 @@ def _find_pager() -> str:
     return "" if name == "cat" else name
 
 
-def _open_less_at(lines: Sequence[str], first: int) -> None:
+def _less_prompt(title: str) -> str:
+    """Return a prompt that names the text, as far as its title has Latin letters."""
+    plain_title = "".join(char for char in normalize("NFKD", title) if not combining(char))
+    # A "$" would end the option, and less 590 garbles a prompt that is not ASCII.
+    text = re.sub(r"[^ -~]|\$", "_", plain_title[:_MAX_TITLE_COLUMNS])
+    if not any(map(str.isalnum, text)):
+        return "(q to quit)"
+    return re.sub(r"[?:.%\\]", r"\\\g<0>", text) + " (q to quit)"
+
+
+def _open_less_at(lines: Sequence[str], first: int, title: str) -> None:
     # click passes no arguments to the pager. "$" ends the command, so that the user's options still count.
     own_options = os.environ.get("LESS", "")
-    os.environ["LESS"] = f"-R +{first + 1}g$ {own_options}"
+    os.environ["LESS"] = f"-R -Ps{_less_prompt(title)}$ +{first + 1}g$ {own_options}"
     try:
         click.echo_via_pager((f"{line}\n" for line in lines), color=True)
     finally:

@@ -10,6 +10,7 @@ from aiohttp import web
 
 from pkn_protocol.control.items import ItemDetail, TextState
 from pkn_protocol.control.query import FurtherPassage, Hit, SpanOptions, SpanText
+from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.file_formats import suffix_of
 from pknd.faces.web.face import FACE
@@ -58,7 +59,8 @@ async def load_late_passage(request: web.Request, item: ItemDetail, html: str | 
     is_step = start == end
     if not (is_step or is_beyond_text or may_be_left_out):
         return None
-    part = await request.app[FACE].finding.queries.spans.read(item.id, SpanOptions(start, end))
+    version = item.id + FIRST_VERSION * (item.id == item.item and item.id not in item.heads)
+    part = await request.app[FACE].finding.queries.spans.read(version, SpanOptions(start, end))
     length = len(part.text) + len(part.after)
     is_shown = not (is_step or is_beyond_text) and await asyncio.to_thread(_has_words, html, part.text)
     if is_shown or not length:
