@@ -313,6 +313,8 @@ def test_the_sample_of_an_export_reaches_its_converter(name, tmp_path):
         (".gitignore", "", "*"),
         (".gitignore", "", "?*"),
         *(("html.visible_text", "", sign) for sign in _HTML_SIGNS),
+        ("html.body_with_rows", "", "<table><td>a"),
+        ("html.body_with_rows", "<table>", "<tr><td rowspan=9999 colspan=9999>a<td>b"),
         *(("links.links_of", "", sign) for sign in _LINK_SIGNS),
     ],
 )

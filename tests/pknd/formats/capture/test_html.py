@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pknd.formats.capture.syntax.html import title_and_text, visible_text
+from pknd.formats.capture.syntax.html import body_lines, body_with_rows, title_and_text, visible_text
 
 
 @pytest.mark.parametrize(
@@ -35,3 +35,26 @@ def test_a_page_has_the_text_that_its_reader_sees(source: str, text: str) -> Non
 def test_the_title_is_told_apart_from_the_text() -> None:
     assert title_and_text("<title>A</title><p>B</p>") == ("A", "B")
     assert title_and_text("<p>B</p>") == (None, "B")
+
+
+ROWS = "<tr><th>a<th>b<tr><td>c<td>d"
+
+
+@pytest.mark.parametrize(
+    ("table", "text"),
+    [
+        (f"<caption>Fees</caption>{ROWS}", "Fees\na\tb\nc\td"),
+        (f"{ROWS}<tr><td>&nbsp;<td><p>e<p>&lt;f&gt;", "a\tb\nc\td\n\te <f>"),
+        ("<tr><td rowspan=2>a<td colspan='2'>b<td>c<tr><td>d<td>e", "a\tb\t\tc\n\td\te"),
+        (f"<tr><td>Menu<td><table>{ROWS}</table><tr><td>e<td>f", "Menu\na\tb\nc\td\ne\nf"),
+        (f"{ROWS}<h1>e</h1>", "a\nb\nc\nd\ne"),
+        (ROWS + "<p>e" * 8, "a\nb\nc\nd" + "\ne" * 8),
+        (f"{ROWS}<td>#1", "a\nb\nc\nd\n#1"),
+        ("<tr><td>Menu<td>Article", "Menu\nArticle"),
+    ],
+)
+def test_a_table_has_rows_unless_it_lays_out_the_page(table: str, text: str) -> None:
+    source = f"<table>{table}</table><h2>Next</h2>"
+    assert body_with_rows(source) == f"{text}\nNext"
+    assert body_with_rows(source).split() == visible_text(source).split()
+    assert body_lines(source)[-1] == ("Next", True)

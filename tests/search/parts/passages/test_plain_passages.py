@@ -231,3 +231,17 @@ def test_any_text_gives_a_passage_that_peers_accept() -> None:
             assert len(found.text.encode()) <= PASSAGE_BYTES and len(starts) <= MAX_PASSAGE_LINES, text
             assert starts == sorted(set(starts)) and all(start < len(found.text) for start in starts), text
             assert all(0 <= start < end <= len(found.text) for start, end in found.marks), text
+
+
+@pytest.mark.parametrize(
+    ("media_type", "gap"), [("text/html", "\n"), ("message/rfc822", "\n"), ("application/epub+zip", "\n\n")]
+)
+def test_a_table_from_html_shows_its_header_and_the_matching_row(media_type: str, gap: str) -> None:
+    rows = ["Our fees.", "\tDay\tWeek", *["Canoe\t5\t20"] * 9, "Sails\t", "Yawl\t\t90", "Pay in cash."]
+    found = passage(gap.join(rows), "yawl", media_type)
+    assert found and found.text == "Our fees. – · Day · Week Yawl · – · 90"
+
+
+def test_a_tab_after_a_bullet_in_a_mail_makes_no_row() -> None:
+    found = passage("Bring:\n*\trope\n*\toars", "oars", "message/rfc822")
+    assert found and found.text == "Bring: • rope • oars"

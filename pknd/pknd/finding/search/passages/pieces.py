@@ -23,6 +23,8 @@ class Syntax(Enum):
     PROSE = auto()
     OFFICE = auto()
     """The text of an office file, in which a table's row is a paragraph with bars between its cells."""
+    HTML = auto()
+    """Prose from HTML, as in e-books and mails too. A table's row is a line with tabs between its cells."""
     CSV = auto()
     CODE = auto()
 
@@ -78,6 +80,8 @@ _BLOCK_START = re.compile(
     r"|(?P<heading>#{1,6}[ \t])|(?P<row>\|)|(?P<item>(?:[-*+•]|\d{1,9}[.)])[ \t])"
     r"|(?P<container>!!!|\?\?\?|:::|<)|(?P<definition>\[[^\[\]^]++\]:))?"
 )
+_TABBED_ROW = lazy_pattern(r"(?![ \t>]*+(?:[-*+•·o]|\w{1,3}[.)])\t[^\t]*+\Z)[\s>]*+[^\t]++\t\s*+\S")
+"""Matches a line with two cells. In a plain mail, a tab may also indent a line or follow a bullet."""
 _QUOTE_MARKS = lazy_pattern(r"(?>[ \t]{0,3}> ?)*+")
 
 
@@ -192,7 +196,7 @@ class _BlockReader:
     def _read_word_lines(self, position: int, limit: int) -> int:
         """Read the prose at `position`, if there is any, and return the offset of the next line."""
         lines = _WORD_LINES.match(self._text, position, limit)
-        if lines is None:
+        if lines is None or (self._syntax is Syntax.HTML and "\t" in lines[0]):
             return position
         last_kind = self._blocks[-1].kind if self._is_block_open else None
         self._is_in_container &= last_kind is Kind.ITEM
@@ -215,10 +219,15 @@ class _BlockReader:
             self._add_code(start, end)
         elif not line:
             self._is_block_open &= self._fence is not None
-        elif self._syntax is Syntax.CSV or (self._syntax is Syntax.OFFICE and " | " in line):
+        elif self._is_row(line):
             self._add(start, end, Kind.ROW)
         elif not self._read_fence(line, start):
             self._read_text_line(line, start, end)
+
+    def _is_row(self, line: str) -> bool:
+        if self._syntax is Syntax.HTML:
+            return _TABBED_ROW.match(line) is not None
+        return self._syntax is Syntax.CSV or (self._syntax is Syntax.OFFICE and " | " in line)
 
     def _read_fence(self, line: str, start: int) -> bool:
         """Read a line if it is a fence or lies behind one."""

@@ -81,6 +81,8 @@ class PlainPieces:
             header = self._text[:_MAX_CSV_ROW_CHARS].lstrip().partition("\n")[0]
             row = source[:_MAX_CSV_ROW_CHARS].lstrip("\ufeff")
             return next(csv.reader([row], delimiter=max(",;\t|", key=header.count)))
+        if self._syntax is Syntax.HTML and "\t" in source:
+            return source.split("\t")
         if self._syntax is not Syntax.OFFICE:
             source = source.lstrip(" \t>").removeprefix("|")
         return _CELL_BORDER.split(source)
@@ -94,10 +96,14 @@ def syntax_of(item: Item, text: str) -> Syntax:
     if media_type == MARKDOWN:
         return Syntax.MARKDOWN
     if document := document_format(media_type, item.name):
+        if document.suffixes[0] in (".epub", ".eml"):
+            return Syntax.HTML
         return Syntax.OFFICE if document.suffixes[0] in STRUCTURED_SUFFIXES else Syntax.PROSE
     if media_type == "text/csv" or suffix_of(item.name or "") == ".tsv":
         return Syntax.CSV
-    is_data = media_type != "text/html" and text_format(item.name or "").reader == "data"
+    if media_type == "text/html":
+        return Syntax.HTML
+    is_data = text_format(item.name or "").reader == "data"
     return Syntax.CODE if is_data and media_type.startswith(("text/", "application/")) else Syntax.PROSE
 
 

@@ -8,9 +8,12 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator
+from html import escape
 
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.entities import unescape
+from pknd.formats.capture.syntax.excerpts import excerpt_of
+from pknd.formats.capture.syntax.html_rows import Cell, data_rows
 from pknd.formats.capture.syntax.latex import with_plain_letters
 from pknd.formats.capture.syntax.transcripts import read_transcript
 from pknd.formats.hidden_content import HiddenContent, in_order
@@ -68,6 +71,10 @@ _DATA_ATTRIBUTE = lazy_pattern(
 _MAX_PLAIN_SCRIPT_CHARS = 2000
 """A longer script may hold data in any encoding."""
 _HEADING_TAG = lazy_pattern(r"<(/?)h[1-6][\s/>]", re.IGNORECASE)
+_TABLE_TAG = lazy_pattern(r"<(/?)table[\s/>]", re.IGNORECASE)
+_LAYOUT_SIGN = lazy_pattern(r"""<h[1-6][\s/>]|\srole=["']?presentation""", re.IGNORECASE)
+_CELL_MARK = "\ufdd2"
+"""A noncharacter that stands for the tab between cells while white space is collapsed."""
 _LINE_ENDS = lazy_pattern(r" ?\n\s*+")
 _SPACES = lazy_pattern(r"[^\S\n]+")
 
@@ -83,13 +90,19 @@ def body_text(source: str) -> str:
     return _extract_title_and_text(source)[1]
 
 
+def body_with_rows(source: str) -> str:
+    """Return `body_text` with each row of a table on one line, and tabs between its cells."""
+    return _text_with_rows(_blocks_of_document(source))
+
+
 def searchable_text(source: str, media_type: str) -> str:
     """Return the text that the search index stores for a document. HTML and transcripts lose their markup.
 
     LaTeX gets the letters that its accents stand for.
     """
     if media_type.partition(";")[0].strip() == "text/html":
-        return visible_text(source)
+        title, blocks = _extract_title_and_blocks(source)
+        return "\n".join(part for part in (title, _text_with_rows(_join_cells(blocks))) if part)
     if media_type == "text/plain":
         return read_transcript(source, media_type) or with_plain_letters(source)
     return source
@@ -100,14 +113,14 @@ def searchable_headings(source: str, media_type: str) -> list[int]:
     if media_type.partition(";")[0].strip() != "text/html":
         return []
     title, blocks = _extract_title_and_blocks(source)
-    return [number + bool(title) for number in _find_heading_lines(blocks)]
+    return [number + bool(title) for number in _find_heading_lines(_join_cells(blocks))]
 
 
 def body_lines(source: str) -> list[tuple[str, bool]]:
-    """List the lines of `body_text`, and tell of each whether it begins a heading."""
-    _, blocks = _extract_title_and_blocks(source)
+    """List the lines of `body_with_rows`, and tell of each whether it begins a heading."""
+    blocks = _blocks_of_document(source)
     headings = set(_find_heading_lines(blocks))
-    return [(line, number in headings) for number, line in enumerate(_text_of_blocks(blocks).splitlines())]
+    return [(line, number in headings) for number, line in enumerate(_text_with_rows(blocks).splitlines())]
 
 
 def title_and_text(source: str) -> tuple[str | None, str]:
@@ -215,6 +228,58 @@ def _extract_title_and_blocks(source: str) -> tuple[str, str]:
 def _text_of_blocks(blocks: str) -> str:
     text = _SPACES.sub(" ", unescape(_TAG.sub("\n", blocks)))
     return _LINE_ENDS.sub("\n", text).strip()
+
+
+def _blocks_of_document(source: str) -> str:
+    """Join cells, unless the signed excerpt would change: it drops a title's line, and a line's first "#"."""
+    title, blocks = _extract_title_and_blocks(source)
+    joined = _join_cells(blocks)
+    if joined == blocks:
+        return blocks
+    is_same = excerpt_of(_text_with_rows(joined), title) == excerpt_of(_text_of_blocks(blocks), title)
+    return joined if is_same else blocks
+
+
+def _text_with_rows(blocks: str) -> str:
+    return _text_of_blocks(blocks).replace(_CELL_MARK, "\t")
+
+
+def _join_cells(blocks: str) -> str:
+    """Make one block of each row. A table with another table in it only lays out the page."""
+    parts = []
+    offset = 0
+    table_start = None
+    for tag in _TAG.finditer(blocks) if _TABLE_TAG.search(blocks) else ():
+        if table_tag := _TABLE_TAG.match(tag[0]):
+            if table_tag[1] and table_start is not None:
+                parts += [blocks[offset:table_start], _join_cells_of_table(blocks[table_start : tag.start()])]
+                offset = tag.start()
+            table_start = None if table_tag[1] else tag.start()
+    if table_start is None:
+        return "".join([*parts, blocks[offset:]])
+    return "".join([*parts, blocks[offset:table_start], _join_cells_of_table(blocks[table_start:])])
+
+
+def _join_cells_of_table(table: str) -> str:
+    if _LAYOUT_SIGN.search(table):
+        return table
+    caption_end = 0
+    cells: list[list[Cell]] = []
+    is_new_row = True
+    tags = []
+    for tag in _NAMED_TAG.finditer(table):
+        is_new_row |= tag[2].lower() == "tr"
+        if not tag[1] and tag[2].lower() in ("td", "th"):
+            caption_end = caption_end or tag.start()
+            tags.append((tag, is_new_row))
+            is_new_row = False
+    ends = [*(tag.start() for tag, _ in tags[1:]), len(table)]
+    for (tag, opens_row), end in zip(tags, ends, strict=False):
+        if opens_row:
+            cells.append([])
+        cells[-1].append(Cell(_text_of_blocks(table[tag.end() : end]), tag[3]))
+    rows = [escape(_CELL_MARK.join(row), quote=False) for row in data_rows(cells)]
+    return "<tr>".join([table[:caption_end], *rows]) if rows else table
 
 
 def _find_heading_lines(blocks: str) -> Iterator[int]:

@@ -138,12 +138,21 @@ class Extraction:
         if self.heading_lines:
             self.heading_lines.append(self._next_line - 1)
 
-    def add_text(self, text: str, *, checks_deadline: bool = True, heading_lines: Sequence[int] = ()) -> None:
+    def add_text(
+        self,
+        text: str,
+        *,
+        checks_deadline: bool = True,
+        heading_lines: Sequence[int] = (),
+        has_rows: bool = False,
+    ) -> None:
         """Add a paragraph to the text. Raise `UnreadableDocument` at the size or time limit.
 
         `heading_lines` has the numbers, from 0, of those of its lines that are headings.
+        With `has_rows` the text is not stripped, since a tab at its edge stands for an empty cell.
         """
-        if text := _INVISIBLE_CHARS.sub("", text[: MAX_TEXT_CHARS + 1]).strip():
+        text = _INVISIBLE_CHARS.sub("", text[: MAX_TEXT_CHARS + 1])
+        if text := text if has_rows else text.strip():
             self.lines.append(PAGE_BREAK * self._pending_page_breaks + "\n".join(text.splitlines()))
             self.heading_lines += [self._next_line + number for number in heading_lines]
             self._next_line += self.lines[-1].count("\n") + 2

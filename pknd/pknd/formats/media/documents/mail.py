@@ -12,7 +12,7 @@ from typing import BinaryIO
 from pkn_protocol.file_formats import document_format
 from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.fields.dates import parse_date
-from pknd.formats.capture.syntax.html import body_text
+from pknd.formats.capture.syntax.html import body_with_rows
 from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.extraction import Extraction, read_whole_file
 from pknd.formats.missing_text import ExtractionProblem
@@ -55,7 +55,7 @@ def _add_part(part: Message, extraction: Extraction) -> None:
             extraction.read_document(document, io.BytesIO(data))
         elif content_type.startswith(("text/", "multipart/")):
             text = decode_html(data, part.get_content_charset())
-            extraction.add_text(body_text(text) if content_type == "text/html" else text)
+            extraction.add_text(body_with_rows(text) if content_type == "text/html" else text)
         elif not content_type.startswith(("image/", "audio/", "video/")) and "signature" not in content_type:
             extraction.hidden.add(HiddenContent.ATTACHED_FILES)
 

@@ -1,0 +1,57 @@
+"""The rows of an HTML table that holds data, with each cell in its column."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from pkn_protocol.patterns import lazy_pattern
+
+_MAX_CELL_CHARS, _MAX_CELL_LINES = 1000, 8
+"""A larger cell is a part of a page, such as its menu or its article."""
+_MAX_SPANNED_COLUMNS = 30
+"""Spans count only in the first columns, so that a short source cannot make a long text."""
+_SPAN = lazy_pattern(r"""\s(col|row)span=["']?([0-9]{1,4})""", re.IGNORECASE)
+
+
+class Cell(NamedTuple):
+    """A cell's visible text, and the source of its attributes."""
+
+    text: str
+    attributes: str
+
+
+def data_rows(table: Sequence[Sequence[Cell]]) -> list[list[str]]:
+    """Return the texts of each row that has any, or nothing if the table only lays out a page."""
+    texts = (cell.text for row in table for cell in row)
+    if any(len(text) > _MAX_CELL_CHARS or text.count("\n") >= _MAX_CELL_LINES for text in texts):
+        return []
+    rows = [row for row in _align(table) if row]
+    full_rows = [number for number, row in enumerate(rows) if sum(map(bool, row)) > 1]
+    if len(full_rows) < 2:
+        return []
+    for row in rows[full_rows[0] : full_rows[-1]]:
+        if len(row) == 1:
+            # A line without a second cell would end the table.
+            row.append("")
+    return rows
+
+
+def _align(table: Sequence[Sequence[Cell]]) -> list[list[str]]:
+    """Put an empty cell in each place that a merged cell covers. No row ends with an empty cell."""
+    rows = []
+    free_from_row: dict[int, int] = {}
+    for number, cells in enumerate(table):
+        row: list[str] = []
+        for cell in cells:
+            while free_from_row.get(len(row), 0) > number:
+                row.append("")
+            spans = {axis.lower(): int(count) for axis, count in _SPAN.findall(cell.attributes)}
+            for column in range(len(row), min(len(row) + spans.get("col", 1), _MAX_SPANNED_COLUMNS)):
+                free_from_row[column] = number + spans.get("row", 1)
+            row.append(cell.text.replace("\n", " "))
+        while row and not row[-1]:
+            row.pop()
+        rows.append(row)
+    return rows
