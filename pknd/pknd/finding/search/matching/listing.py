@@ -129,10 +129,9 @@ def admit_passer_by(listing: Listing, groups: list[VariantGroup]) -> list[Varian
         rank = listing.ranks[group.shown.record.id]
         is_better = rank.is_passer_by and rank.score / PASSER_BY_FACTOR > last_rank.score
         if is_better and _has_all_together(listing, group.shown.record):
-            if _is_undecided_summary(listing, groups[limit - 1]) and not _is_promising(
-                listing, groups[limit - 2]
-            ):
-                return _moved_up(_moved_up(groups, limit - 1, limit - 2), place, limit - 1)
+            last_but_one, last = groups[limit - 2 : limit]
+            if _is_undecided_summary(listing, last) and not _is_promising(listing, last_but_one):
+                groups = _moved_up(groups, limit - 1, limit - 2)
             return _moved_up(groups, place, limit - 1)
     return groups
 

@@ -263,23 +263,29 @@ def _join_cells(blocks: str) -> str:
 def _join_cells_of_table(table: str) -> str:
     if _LAYOUT_SIGN.search(table):
         return table
-    caption_end = 0
+    cell_tags = [*_find_cell_tags(table)]
+    borders = [*(tag.start() for tag, _ in cell_tags), len(table)]
     cells: list[list[Cell]] = []
-    is_new_row = True
-    tags = []
-    for tag in _NAMED_TAG.finditer(table):
-        is_new_row |= tag[2].lower() == "tr"
-        if not tag[1] and tag[2].lower() in ("td", "th"):
-            caption_end = caption_end or tag.start()
-            tags.append((tag, is_new_row))
-            is_new_row = False
-    ends = [*(tag.start() for tag, _ in tags[1:]), len(table)]
-    for (tag, opens_row), end in zip(tags, ends, strict=False):
+    for (tag, opens_row), end in zip(cell_tags, borders[1:], strict=True):
         if opens_row:
             cells.append([])
         cells[-1].append(Cell(_text_of_blocks(table[tag.end() : end]), tag[3]))
     rows = [escape(_CELL_MARK.join(row), quote=False) for row in data_rows(cells)]
-    return "<tr>".join([table[:caption_end], *rows]) if rows else table
+    caption = table[: borders[0]]
+    return "<tr>".join([caption, *rows]) if rows else table
+
+
+def _find_cell_tags(table: str) -> Iterator[tuple[re.Match[str], bool]]:
+    """Yield the start tag of each cell, and whether that cell is the first of its row."""
+    opens_row = True
+    for tag in _NAMED_TAG.finditer(table):
+        is_end = bool(tag[1])
+        name = tag[2].lower()
+        if name == "tr":
+            opens_row = True
+        elif name in ("td", "th") and not is_end:
+            yield tag, opens_row
+            opens_row = False
 
 
 def _find_heading_lines(blocks: str) -> Iterator[int]:

@@ -8,7 +8,8 @@ from typing import NamedTuple
 
 from pkn_protocol.patterns import lazy_pattern
 
-_MAX_CELL_CHARS, _MAX_CELL_LINES = 1000, 8
+_MAX_CELL_CHARS = 1000
+_MAX_CELL_LINES = 8
 """A larger cell is a part of a page, such as its menu or its article."""
 _MAX_SPANNED_COLUMNS = 30
 """Spans count only in the first columns, so that a short source cannot make a long text."""

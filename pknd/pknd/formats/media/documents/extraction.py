@@ -152,7 +152,9 @@ class Extraction:
         With `has_rows` the text is not stripped, since a tab at its edge stands for an empty cell.
         """
         text = _INVISIBLE_CHARS.sub("", text[: MAX_TEXT_CHARS + 1])
-        if text := text if has_rows else text.strip():
+        if not has_rows:
+            text = text.strip()
+        if text:
             self.lines.append(PAGE_BREAK * self._pending_page_breaks + "\n".join(text.splitlines()))
             self.heading_lines += [self._next_line + number for number in heading_lines]
             self._next_line += self.lines[-1].count("\n") + 2
