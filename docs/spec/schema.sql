@@ -294,6 +294,7 @@ CREATE TABLE epoch (
     made INTEGER NOT NULL,
     current INTEGER NOT NULL
 ) WITHOUT ROWID;
+CREATE INDEX epoch_of_set ON epoch (circle) WHERE circle GLOB 'several people *';
 CREATE TRIGGER roster_change_2 AFTER INSERT ON epoch
     BEGIN UPDATE roster_stamp SET stamp = randomblob(16); END;
 CREATE TRIGGER roster_change_3 AFTER DELETE ON epoch
