@@ -111,6 +111,7 @@ class FindingWing:
             recent_hits,
             self._matchers,
         )
+        self.spans = self.queries.spans
         self.expert_search = ExpertSearch(
             env, self._config, self._people, holders, self.meaning, recent_hits, self._matchers
         )

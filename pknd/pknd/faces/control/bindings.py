@@ -335,8 +335,8 @@ def _bind_search_news_routes(router: Router, services: Services) -> None:
     bind(items.TAGS, lambda request: services.library.items.tags(author=request.author, limit=request.limit))
     bind(titles.TITLES, services.library.items.titles)
     bind(query.QUERY, services.finding.queries.query)
-    bind(query.SPAN, services.finding.queries.spans.read)
-    bind(query.PLACE, services.finding.queries.spans.place)
+    bind(query.SPAN, services.finding.spans.read)
+    bind(query.PLACE, services.finding.spans.place)
     router.bind_untyped(discovering.WHO, services.finding.expert_search.find_experts, shielded=False)
     router.bind_untyped(
         discovering.SOLVED_LIKE, services.finding.expert_search.find_similar_solved, shielded=False

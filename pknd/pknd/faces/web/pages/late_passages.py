@@ -61,7 +61,7 @@ async def load_late_passage(request: web.Request, item: ItemDetail, html: str | 
         return None
     is_old_first_version = item.id == item.item and item.id not in item.heads
     version = item.id + FIRST_VERSION if is_old_first_version else item.id
-    part = await request.app[FACE].finding.queries.spans.read(version, SpanOptions(start, end))
+    part = await request.app[FACE].finding.spans.read(version, SpanOptions(start, end))
     length = len(part.text) + len(part.after)
     is_shown = not (is_step or is_beyond_text) and await asyncio.to_thread(_has_words, html, part.text)
     if is_shown or not length:
