@@ -181,6 +181,17 @@ async def test_an_article_keeps_its_structure_and_not_what_surrounds_it(tmp_path
     assert "---" not in item.excerpt and "](" not in (item.page_text or "")
 
 
+async def test_an_articles_table_is_quoted_by_its_header_and_the_matching_row(tmp_path: Path) -> None:
+    prose = "".join(f"<p>On day {n} the water stood above the mark at the pier.</p>" for n in range(9))
+    rows = "".join(f"<tr><td>Harbour {n}<td>{n} feet" for n in range(60))
+    table = f"<table><tr><th>Port<th>Height{rows}<tr><td>Dover<td>22 feet{rows}</table>"
+    async with serving() as site, Inside("Ann", tmp_path).running() as ann:
+        site.answers["/t"] = told(f"<article>{prose}{table}{prose}</article>".encode())
+        await keep(ann, site.url("/t"))
+        [hit] = await hits(ann, "dover")
+    assert "Port · Height Dover · 22 feet" in (hit.passage or "")
+
+
 async def test_an_article_keeps_the_links_in_its_code_and_to_its_own_parts(tmp_path: Path) -> None:
     prose = "".join(f"<p>On day {n} the water stood above the mark at the pier.</p>" for n in range(9))
     page = (

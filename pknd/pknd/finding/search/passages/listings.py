@@ -28,6 +28,7 @@ _ROW = r"[^|\n]*+\|.*+"
 _MARKDOWN_ROWS = lazy_pattern(rf"(?P<header>.*+)(?P<body>\n[ \t>|:]*+-[-|:+ \t\r]*+(?>\n{_ROW})++)?")
 _DOCUMENT_ROWS = lazy_pattern(rf"(?P<header>.*+)(?P<body>(?>\n\n{_ROW})++)?")
 _TABBED_ROWS = lazy_pattern(r"(?P<header>.*+)(?P<body>(?>\n\n?[^\t\n]*+\t.*+)++)?")
+_DOTTED_ROWS = lazy_pattern(r"(?P<header>.*+)(?P<body>\n(?>\n[^·\n]*+·.*+)++)?")
 _FIRST_LINE = lazy_pattern(r"\s*+([^\r\n]*+)")
 _END_OF_OTHER_BLOCK = lazy_pattern(r"(?ms)(?:.*\n|^)[ \t>]*+(?:(?:#|\||```|~~~|---|===)[^\n]*+|\r?)$\n?")
 _AMOUNT = lazy_pattern(r"\W*+(?!(?:19|20)\d\d\s*+\Z)\d")
@@ -88,12 +89,15 @@ class Listings:
         return [parent] if parent else self.lead_of(listings[number])
 
     def _find_rows(self) -> Iterator[Listing]:
-        """Yield each run of lines with bars or tabs. One that is no table has an empty body."""
+        """Yield each run of lines with bars, tabs or dots. One that is no table has an empty body."""
         pattern = _DOCUMENT_ROWS if self.syntax is Syntax.OFFICE else _MARKDOWN_ROWS
         border = "|"
         if self.syntax is Syntax.HTML and "\t" in self._text:
             pattern = _TABBED_ROWS
             border = "\t"
+        elif self.syntax is Syntax.SAVED_PAGE:
+            pattern = _DOTTED_ROWS
+            border = " · "
         position = 0
         while self.syntax is not Syntax.CODE and (bar := self._text.find(border, position)) >= 0:
             rows = pattern.match(self._text, self._text.rfind("\n", 0, bar) + 1)

@@ -25,6 +25,8 @@ class Syntax(Enum):
     """The text of an office file, in which a table's row is a paragraph with bars between its cells."""
     HTML = auto()
     """Prose from HTML, as in e-books and mails too. A table's row is a line with tabs between its cells."""
+    SAVED_PAGE = auto()
+    """A bookmark's saved page that has a table. A row is a line with dots between its filled cells."""
     CSV = auto()
     CODE = auto()
 
@@ -196,7 +198,7 @@ class _BlockReader:
     def _read_word_lines(self, position: int, limit: int) -> int:
         """Read the prose at `position`, if there is any, and return the offset of the next line."""
         lines = _WORD_LINES.match(self._text, position, limit)
-        if lines is None or (self._syntax is Syntax.HTML and "\t" in lines[0]):
+        if lines is None or self._may_have_row(lines[0]):
             return position
         last_kind = self._blocks[-1].kind if self._is_block_open else None
         self._is_in_container &= last_kind is Kind.ITEM
@@ -224,7 +226,14 @@ class _BlockReader:
         elif not self._read_fence(line, start):
             self._read_text_line(line, start, end)
 
+    def _may_have_row(self, lines: str) -> bool:
+        if self._syntax is Syntax.SAVED_PAGE:
+            return " · " in lines
+        return self._syntax is Syntax.HTML and "\t" in lines
+
     def _is_row(self, line: str) -> bool:
+        if self._syntax is Syntax.SAVED_PAGE:
+            return " · " in line
         if self._syntax is Syntax.HTML:
             return _TABBED_ROW.match(line) is not None
         return self._syntax is Syntax.CSV or (self._syntax is Syntax.OFFICE and " | " in line)

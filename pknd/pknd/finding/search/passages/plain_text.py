@@ -23,6 +23,8 @@ _CELL_BORDER = lazy_pattern(r"(?<![\\|])\|(?![^\[\]]{0,200}+\]\])")
 _BULLET = lazy_pattern(r"\s*+[-*+•]\s++")
 _UNMARKED_LINE = lazy_pattern(r"\s*+(?:[-*+] )?([^\W_](?>[^\]`~<*_\\&={^#\0\r\n]++|\\[-.()_])*+)\s*+")
 """Matches a sentence with no markup but a bullet and escapes, which needs none of Markdown's many rules."""
+_SAVED_TABLE = lazy_pattern(r" · [^·\n]*+\n\n[^·\n]++· ")
+"""Matches from the last cell of a header to the first of the next row."""
 _TAB_COLUMNS = 4
 _MAX_CACHED_CHARS = 500
 _MAX_CSV_ROW_CHARS = 20_000
@@ -81,6 +83,8 @@ class PlainPieces:
             header = self._text[:_MAX_CSV_ROW_CHARS].lstrip().partition("\n")[0]
             row = source[:_MAX_CSV_ROW_CHARS].lstrip("\ufeff")
             return next(csv.reader([row], delimiter=max(",;\t|", key=header.count)))
+        if self._syntax is Syntax.SAVED_PAGE and CELL_SEPARATOR in source:
+            return source.split(CELL_SEPARATOR)
         if self._syntax is Syntax.HTML and "\t" in source:
             return source.split("\t")
         if self._syntax is not Syntax.OFFICE:
@@ -93,6 +97,8 @@ def syntax_of(item: Item, text: str) -> Syntax:
     media_type = _media_type(item)
     if text == item.excerpt or isinstance(text, Transcript):
         return Syntax.PROSE
+    if item.page_sketch and _SAVED_TABLE.search(text):
+        return Syntax.SAVED_PAGE
     if media_type == MARKDOWN:
         return Syntax.MARKDOWN
     if document := document_format(media_type, item.name):
