@@ -69,7 +69,9 @@ async def load_late_passage(request: web.Request, item: ItemDetail, html: str | 
     earlier = max(0, start - _STEP_BACK_CHARS)
     later = start + length
     return LatePassage(
-        part, _query(earlier, earlier) if start else "", _query(later, later) if part.more else ""
+        part,
+        earlier=_query(earlier, earlier) if start else "",
+        later=_query(later, later) if part.more else "",
     )
 
 

@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from pkn_protocol.channel.messages import MAX_PASSAGE_LINES, PASSAGE_BYTES
 from pkn_protocol.search.passages import PASSAGE_CHARS, Line
-from pknd.finding.search.passages.pieces import MAX_LISTED_LINES, Kind, Piece
-from pknd.finding.search.passages.plain_text import CELL_SEPARATOR, PlainPieces
+from pknd.finding.search.passages.pieces import CELL_SEPARATOR, MAX_LISTED_LINES, Kind, Piece
+from pknd.finding.search.passages.plain_text import PlainPieces
 
 _MAX_PROSE_CHARS = 400
 """Length up to which a passage grows to finish its first sentence, or to reach a block of code."""

@@ -9,7 +9,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from pkn_protocol.patterns import lazy_pattern
-from pknd.finding.search.passages.pieces import Kind, Piece, Syntax
+from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Syntax
 from pknd.finding.search.passages.sentences import split_sentences
 
 _MAX_LISTINGS = 2000
@@ -97,7 +97,7 @@ class Listings:
             border = "\t"
         elif self.syntax is Syntax.SAVED_PAGE:
             pattern = _DOTTED_ROWS
-            border = " · "
+            border = CELL_SEPARATOR
         position = 0
         while self.syntax is not Syntax.CODE and (bar := self._text.find(border, position)) >= 0:
             rows = pattern.match(self._text, self._text.rfind("\n", 0, bar) + 1)

@@ -54,6 +54,7 @@ class Piece(NamedTuple):
 
 Span = tuple[int, int]
 
+CELL_SEPARATOR = " · "
 MAX_LISTED_LINES = 3
 """Number of lines that a passage shows of a block of code, a list or a table."""
 _CHARS_BEFORE = 200
@@ -228,12 +229,12 @@ class _BlockReader:
 
     def _may_have_row(self, lines: str) -> bool:
         if self._syntax is Syntax.SAVED_PAGE:
-            return " · " in lines
+            return CELL_SEPARATOR in lines
         return self._syntax is Syntax.HTML and "\t" in lines
 
     def _is_row(self, line: str) -> bool:
         if self._syntax is Syntax.SAVED_PAGE:
-            return " · " in line
+            return CELL_SEPARATOR in line
         if self._syntax is Syntax.HTML:
             return _TABBED_ROW.match(line) is not None
         return self._syntax is Syntax.CSV or (self._syntax is Syntax.OFFICE and " | " in line)

@@ -26,8 +26,8 @@ from pkn_protocol.search.repetition import all_sentences
 from pkn_protocol.text.titles import without_title_heading
 from pknd.finding.search.passages.layout import Anchor, Layouter
 from pknd.finding.search.passages.listings import Listings
-from pknd.finding.search.passages.pieces import Kind, Piece, Span, pieces_around
-from pknd.finding.search.passages.plain_text import CELL_SEPARATOR, PlainPieces, syntax_of
+from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Span, pieces_around
+from pknd.finding.search.passages.plain_text import PlainPieces, syntax_of
 from pknd.finding.search.passages.sections import link_target
 
 _MAX_FOCUS_CHARS = 720

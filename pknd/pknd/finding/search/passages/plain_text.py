@@ -10,7 +10,7 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, document_format, suffix_of, text_format
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.model import Item
-from pknd.finding.search.passages.pieces import Kind, Piece, Syntax
+from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Syntax
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
@@ -28,7 +28,6 @@ _SAVED_TABLE = lazy_pattern(r" · [^·\n]*+\n\n[^·\n]++· ")
 _TAB_COLUMNS = 4
 _MAX_CACHED_CHARS = 500
 _MAX_CSV_ROW_CHARS = 20_000
-CELL_SEPARATOR = " · "
 _EMPTY_CELL = "–"
 
 

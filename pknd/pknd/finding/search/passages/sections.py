@@ -15,8 +15,8 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.text.headings import find_headings
 from pkn_protocol.text.passage_index import PassageStarts
-from pknd.finding.search.passages.pieces import Span, Syntax
-from pknd.finding.search.passages.plain_text import CELL_SEPARATOR, syntax_of
+from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Span, Syntax
+from pknd.finding.search.passages.plain_text import syntax_of
 from pknd.formats.capture.syntax.headings import plain_title
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.formats.capture.syntax.transcripts import Transcript
