@@ -193,7 +193,7 @@ def _may_have_other_spellings(item: Item) -> bool:
     """Guess by its summary whether a text has accents, so that a search of English notes reads no texts."""
     if primary(item.lang or "en") != "en":
         return True
-    beginning = item.title + item.excerpt
+    beginning = item.title + item.excerpt.removesuffix("…")
     return not beginning.isascii() and _LATIN_ACCENTED_LETTER.search(beginning) is not None
 
 

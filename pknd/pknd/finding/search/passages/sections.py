@@ -22,11 +22,11 @@ from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 
-_BLOCK_BOUNDARY_PATTERN = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>•…]")
+_BLOCK_BOUNDARY_PATTERN = re.compile(r"[\n|\[\]*`$<>•…](?:(?<=\n)[ \t]*(?:\d{1,9}[.)] )?)?")
 """Regex for a boundary between blocks of text, such as paragraphs or table cells.
 
 A browser can scroll to a run of words only if the run lies within one block. Characters that may be leftover
-markup count as boundaries too.
+markup count as boundaries too. With one class of characters at its start, the scan can skip all others.
 """
 _NOTEBOOK_HEADING = re.compile(r"#+\s")
 _SENTENCE_GAP = re.compile(r"(?<=[.!?:]) ")
@@ -58,10 +58,10 @@ def link_target(line: str, start: int, end: int, text_before: str | None = None)
 
 def _words_around(text: str, start: int, end: int, word_count: int) -> str:
     """Return a few whole words around `text[start:end]`, all from the same block of the plain text."""
-    before = _BLOCK_BOUNDARY_PATTERN.split(text[:start])[-1]
+    before = _BLOCK_BOUNDARY_PATTERN.split(f"\n{text[:start]}")[-1]
     after = _BLOCK_BOUNDARY_PATTERN.split(text[end:], maxsplit=1)[0]
     leading_words = " ".join(f"{before}{text[start:end]}".split()[-1 - _LEADING_WORD_COUNT :])
-    return " ".join(f"{leading_words}{after}".split()[:word_count])
+    return " ".join(f"{leading_words}{after}".split(maxsplit=word_count)[:word_count])
 
 
 def with_section(
