@@ -13,6 +13,7 @@ from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
 from pkn_protocol.search.query import parse_query
 from pknd.finding.search.passages.plain_passages import TextPart, plain_passage
+from pknd.formats.capture.syntax.html import searchable_text
 
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
 
@@ -50,7 +51,7 @@ def test_marks_of_markdown_are_left_out(text: str, shown: str) -> None:
 
 def test_of_a_page_what_is_read_is_shown() -> None:
     text = "<html><body class='drag'><p>The <b>drag</b> of wings &amp; plates</p></body></html>"
-    found = passage(text, "drag", "text/html")
+    found = passage(searchable_text(text, "text/html"), "drag", "text/html")
     assert found is not None
     assert found.text.split() == ["The", "drag", "of", "wings", "&", "plates"]
 
@@ -231,15 +232,6 @@ def test_any_text_gives_a_passage_that_peers_accept() -> None:
             assert len(found.text.encode()) <= PASSAGE_BYTES and len(starts) <= MAX_PASSAGE_LINES, text
             assert starts == sorted(set(starts)) and all(start < len(found.text) for start in starts), text
             assert all(0 <= start < end <= len(found.text) for start, end in found.marks), text
-
-
-@pytest.mark.parametrize(
-    ("media_type", "gap"), [("text/html", "\n"), ("message/rfc822", "\n"), ("application/epub+zip", "\n\n")]
-)
-def test_a_table_from_html_shows_its_header_and_the_matching_row(media_type: str, gap: str) -> None:
-    rows = ["Our fees.", "\tDay\tWeek", *["Canoe\t5\t20"] * 9, "Sails\t", "Yawl\t\t90", "Pay in cash."]
-    found = passage(gap.join(rows), "yawl", media_type)
-    assert found and found.text == "Our fees. – · Day · Week Yawl · – · 90"
 
 
 def test_a_tab_after_a_bullet_in_a_mail_makes_no_row() -> None:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from pkn_protocol.channel.messages import MAX_PASSAGE_LINES, PASSAGE_BYTES
 from pkn_protocol.search.passages import PASSAGE_CHARS, Line
+from pknd.finding.search.passages.listings import Listings
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, MAX_LISTED_LINES, Kind, Piece
 from pknd.finding.search.passages.plain_text import PlainPieces
 
@@ -66,19 +67,22 @@ class Layouter:
         self,
         pieces: Sequence[Piece],
         plain: PlainPieces,
+        listings: Listings,
         anchor: Anchor,
         terms_in: Callable[[str], set[int]],
         shown_text: str,
     ) -> None:
         self._pieces = pieces
         self._plain = plain
+        self._listings = listings
         self._anchor = anchor
         self._terms_in = terms_in
         self._shown_text = shown_text
 
-    def lay_out(self, lead: Sequence[Piece]) -> Layout:
-        """Make the passage. `lead` has the introduction and the header of the anchor's list or table."""
+    def lay_out(self) -> Layout:
+        """Make the passage."""
         piece = self._pieces[self._anchor.piece]
+        lead = self._listings.lead_of_line(piece)
         if piece.kind is Kind.ROW and lead:
             parts = self._from_table(lead)
         elif piece.kind in _LISTED_KINDS:
@@ -264,8 +268,12 @@ class Layouter:
 
     def _continues_listing(self, number: int) -> bool:
         piece = self._pieces[number]
+        if number == 0 or piece.kind is not self._pieces[number - 1].kind:
+            return False
+        if piece.kind is Kind.ROW:
+            return self._listings.share_columns(self._pieces[number - 1], piece)
         is_new_code = piece.kind is Kind.CODE and piece.opens_block
-        return number > 0 and piece.kind is self._pieces[number - 1].kind and not is_new_code
+        return not is_new_code
 
     def _opens_line(self, number: int) -> bool:
         return self._pieces[number].opens_block or self._pieces[number].kind is Kind.CODE

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from pkn_protocol.patterns import lazy_pattern
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Syntax
 from pknd.finding.search.passages.sentences import split_sentences
+from pknd.formats.table_marks import HEADER_MARK, ROW_MARK
 
 _MAX_LISTINGS = 2000
 """Number of lists, and of tables, that are found in one text. Lines of later ones have no lead."""
@@ -27,8 +28,14 @@ _LIST = lazy_pattern(
 _ROW = r"[^|\n]*+\|.*+"
 _MARKDOWN_ROWS = lazy_pattern(rf"(?P<header>.*+)(?P<body>\n[ \t>|:]*+-[-|:+ \t\r]*+(?>\n{_ROW})++)?")
 _DOCUMENT_ROWS = lazy_pattern(rf"(?P<header>.*+)(?P<body>(?>\n\n{_ROW})++)?")
-_TABBED_ROWS = lazy_pattern(r"(?P<header>.*+)(?P<body>(?>\n\n?[^\t\n]*+\t.*+)++)?")
-_DOTTED_ROWS = lazy_pattern(r"(?P<header>.*+)(?P<body>\n(?>\n[^·\n]*+·.*+)++)?")
+_HTML_ROWS = lazy_pattern(rf"(?P<header>.*+)(?P<body>(?>\n\n?(?!{HEADER_MARK}){ROW_MARK}.*+)++)?")
+_HAS_CELLS = rf"(?=.*?{CELL_SEPARATOR})"
+_SEVERAL_ROWS = rf"(?=.++\n{_HAS_CELLS}|{_HAS_CELLS}.++\n.).++(?>\n.++)++"
+_ONLY_ROW = rf"{_HAS_CELLS}(?!.*?[.!?](?!\S)).++(?!\n\n{_HAS_CELLS})"
+"""Matches a line with cells that has no sentence, and is not itself a header below a byline."""
+_AFTER_HEADER = r"(?<![^·]{12}[.!])\n\n"
+"""Matches the empty line below a header, whose last cell may be "No." but no sentence."""
+_DOTTED_ROWS = lazy_pattern(rf"(?P<header>.*+)(?P<body>{_AFTER_HEADER}(?:{_SEVERAL_ROWS}|{_ONLY_ROW}))?")
 _FIRST_LINE = lazy_pattern(r"\s*+([^\r\n]*+)")
 _END_OF_OTHER_BLOCK = lazy_pattern(r"(?ms)(?:.*\n|^)[ \t>]*+(?:(?:#|\||```|~~~|---|===)[^\n]*+|\r?)$\n?")
 _AMOUNT = lazy_pattern(r"\W*+(?!(?:19|20)\d\d\s*+\Z)\d")
@@ -50,6 +57,7 @@ class Listings:
         self._text = text
         self.syntax = syntax
         self._leads: dict[Listing, list[Piece]] = {}
+        self._widths: dict[Listing, int] = {}
 
     @cached_property
     def lists(self) -> list[Listing]:
@@ -79,22 +87,53 @@ class Listings:
 
     def lead_of_line(self, piece: Piece) -> list[Piece]:
         """Return the lead of an item or a row. A nested item is introduced by its parent."""
-        if piece.kind not in (Kind.ITEM, Kind.ROW):
-            return []
-        listings = self.lists if piece.kind is Kind.ITEM else self.tables
-        number = bisect_right(listings, piece.start, key=lambda listing: listing.body) - 1
-        if number < 0 or listings[number].end <= piece.start:
-            return []
-        parent = self._parent_of(piece, listings[number]) if piece.kind is Kind.ITEM else None
-        return [parent] if parent else self.lead_of(listings[number])
+        if piece.kind is Kind.ROW:
+            table = self.table_of_row(piece.start)
+            return self.lead_of(table) if table and table.body <= piece.start else []
+        if piece.kind is Kind.ITEM and (listing := _listing_at(self.lists, piece.start)):
+            parent = self._parent_of(piece, listing)
+            return [parent] if parent else self.lead_of(listing)
+        return []
+
+    def is_in_table(self, position: int) -> bool:
+        return _listing_at(self.tables, position) is not None
+
+    def table_of_row(self, start: int) -> Listing | None:
+        """Return the table of the row or header at `start`, unless the row's columns are in doubt."""
+        table = _listing_at(self.tables, start)
+        if table is None or self.syntax is not Syntax.SAVED_PAGE or start < table.body:
+            return table
+        # A saved page lacks its empty cells, so only a full row fits, and only below a full header.
+        is_full = self._count_cells(start) == self._count_cells(table.start) == self._width_of(table)
+        return table if is_full else None
+
+    def share_columns(self, row: Piece, next_row: Piece) -> bool:
+        """Tell whether a passage may show `next_row` below `row`."""
+        if self.syntax is Syntax.MARKDOWN:
+            # This spares a query the search for tables.
+            return not self._text.endswith(("\n\n", "\n\r\n"), 0, next_row.start)
+        if self.syntax in (Syntax.HTML, Syntax.SAVED_PAGE):
+            return self.table_of_row(row.start) == self.table_of_row(next_row.start)
+        return True
+
+    def _count_cells(self, start: int) -> int:
+        line = _FIRST_LINE.match(self._text, start)
+        return line[0].count(CELL_SEPARATOR) + 1 if line else 0
+
+    def _width_of(self, table: Listing) -> int:
+        """Count the cells of the fullest row of a saved page's table."""
+        if table not in self._widths:
+            rows = self._text[table.body : table.end].split("\n")
+            self._widths[table] = max(row.count(CELL_SEPARATOR) + 1 for row in rows)
+        return self._widths[table]
 
     def _find_rows(self) -> Iterator[Listing]:
-        """Yield each run of lines with bars, tabs or dots. One that is no table has an empty body."""
+        """Yield each run of lines with bars, row marks or dots. One that is no table has an empty body."""
         pattern = _DOCUMENT_ROWS if self.syntax is Syntax.OFFICE else _MARKDOWN_ROWS
         border = "|"
-        if self.syntax is Syntax.HTML and "\t" in self._text:
-            pattern = _TABBED_ROWS
-            border = "\t"
+        if self.syntax is Syntax.HTML and HEADER_MARK in self._text:
+            pattern = _HTML_ROWS
+            border = HEADER_MARK
         elif self.syntax is Syntax.SAVED_PAGE:
             pattern = _DOTTED_ROWS
             border = CELL_SEPARATOR
@@ -118,10 +157,17 @@ class Listings:
         earliest = max(0, position - _MAX_INTRODUCTION_CHARS)
         end = earliest + len(self._text[earliest:position].rstrip())
         other_block = _END_OF_OTHER_BLOCK.match(self._text, earliest, end)
-        *_, (start, _) = split_sentences(self._text, other_block.end() if other_block else earliest, end)
+        prose_start = other_block.end() if other_block else earliest
+        if self.syntax in (Syntax.HTML, Syntax.SAVED_PAGE):
+            prose_start = max(prose_start, self._end_of_table_before(position))
+        *_, (start, _) = split_sentences(self._text, prose_start, end)
         is_whole = start > earliest or start == 0
         is_sentence = start < end and not _ITEM.search(self._text, start, end)
         return [Piece(start, end, Kind.PARAGRAPH)] if is_whole and is_sentence else []
+
+    def _end_of_table_before(self, position: int) -> int:
+        count = bisect_right(self.tables, position, key=lambda table: table.end)
+        return self.tables[count - 1].end if count else 0
 
     def _parent_of(self, piece: Piece, listing: Listing) -> Piece | None:
         line_start = self._text.rfind("\n", 0, piece.start) + 1
@@ -131,6 +177,11 @@ class Listings:
         items = [*_ITEM.finditer(self._text, earliest, piece.end)]
         parent = next((item for item in reversed(items) if len(item[1]) < len(items[-1][1])), None)
         return Piece(*parent.span(), Kind.ITEM) if parent else None
+
+
+def _listing_at(listings: list[Listing], position: int) -> Listing | None:
+    number = bisect_right(listings, position, key=lambda listing: listing.start) - 1
+    return listings[number] if number >= 0 and position < listings[number].end else None
 
 
 def _columns_with_amounts(row: str) -> list[int]:

@@ -7,13 +7,14 @@ lines around a match.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from enum import Enum, auto
 from typing import NamedTuple
 
 from pkn_protocol.file_formats import PAGE_BREAK
 from pkn_protocol.patterns import lazy_pattern
 from pknd.finding.search.passages.sentences import split_sentences
+from pknd.formats.table_marks import ROW_MARK
 
 
 class Syntax(Enum):
@@ -24,7 +25,7 @@ class Syntax(Enum):
     OFFICE = auto()
     """The text of an office file, in which a table's row is a paragraph with bars between its cells."""
     HTML = auto()
-    """Prose from HTML, as in e-books and mails too. A table's row is a line with tabs between its cells."""
+    """Prose from HTML, as in e-books and mails too. A row has a `ROW_MARK`, and tabs between its cells."""
     SAVED_PAGE = auto()
     """A bookmark's saved page that has a table. A row is a line with dots between its filled cells."""
     CSV = auto()
@@ -83,17 +84,22 @@ _BLOCK_START = re.compile(
     r"|(?P<heading>#{1,6}[ \t])|(?P<row>\|)|(?P<item>(?:[-*+•]|\d{1,9}[.)])[ \t])"
     r"|(?P<container>!!!|\?\?\?|:::|<)|(?P<definition>\[[^\[\]^]++\]:))?"
 )
-_TABBED_ROW = lazy_pattern(r"(?![ \t>]*+(?:[-*+•·o]|\w{1,3}[.)])\t[^\t]*+\Z)[\s>]*+[^\t]++\t\s*+\S")
-"""Matches a line with two cells. In a plain mail, a tab may also indent a line or follow a bullet."""
 _QUOTE_MARKS = lazy_pattern(r"(?>[ \t]{0,3}> ?)*+")
 
 
 def pieces_around(
-    text: str, begin: int, end: int, syntax: Syntax, section_start: int, headings: Sequence[Span] = ()
+    text: str,
+    begin: int,
+    end: int,
+    syntax: Syntax,
+    section_start: int,
+    headings: Sequence[Span],
+    is_in_table: Callable[[int], bool],
 ) -> list[Piece]:
     """Divide `text[begin:end]` and its surroundings. `section_start` is an earlier offset outside code.
 
     `headings` are those that no markup shows. If the first piece opens no block, it may lack its start.
+    `is_in_table` tells by its offset whether a line of a saved page is a row, since prose has dots too.
     """
     start = _find_region_start(text, begin, section_start)
     fence = _open_fence(text, section_start, start)
@@ -103,7 +109,7 @@ def pieces_around(
     may_have_code = _CODE_HINT.search(text, end, end + _CHARS_AFTER) is not None
     limit = min(len(text), end + (_CHARS_AFTER if may_have_code else _CHARS_AFTER_WITHOUT_CODE))
     pieces: list[Piece] = []
-    for block in _BlockReader(text, syntax, fence).read(start, end, limit, headings):
+    for block in _BlockReader(text, syntax, fence, is_in_table).read(start, end, limit, headings):
         if block.kind in (Kind.PARAGRAPH, Kind.ITEM):
             spans = split_sentences(text, block.start, block.end)
             pieces += (Piece(*span, block.kind, span[0] == block.start) for span in spans)
@@ -160,10 +166,13 @@ def _fence_after(line: re.Match[str], fence: re.Match[str] | None) -> re.Match[s
 class _BlockReader:
     """Reader of the blocks in a range of lines. Each line of code and each row is a block of its own."""
 
-    def __init__(self, text: str, syntax: Syntax, fence: re.Match[str] | None) -> None:
+    def __init__(
+        self, text: str, syntax: Syntax, fence: re.Match[str] | None, is_in_table: Callable[[int], bool]
+    ) -> None:
         self._text = text
         self._syntax = syntax
         self._fence = fence
+        self._is_in_table = is_in_table
         self._blocks: list[Piece] = []
         self._is_block_open = False
         """Whether the next line may continue the last block."""
@@ -222,21 +231,19 @@ class _BlockReader:
             self._add_code(start, end)
         elif not line:
             self._is_block_open &= self._fence is not None
-        elif self._is_row(line):
+        elif self._is_row(line, start):
             self._add(start, end, Kind.ROW)
         elif not self._read_fence(line, start):
             self._read_text_line(line, start, end)
 
     def _may_have_row(self, lines: str) -> bool:
-        if self._syntax is Syntax.SAVED_PAGE:
-            return CELL_SEPARATOR in lines
-        return self._syntax is Syntax.HTML and "\t" in lines
+        return self._syntax is Syntax.SAVED_PAGE and CELL_SEPARATOR in lines
 
-    def _is_row(self, line: str) -> bool:
+    def _is_row(self, line: str, start: int) -> bool:
         if self._syntax is Syntax.SAVED_PAGE:
-            return CELL_SEPARATOR in line
+            return self._is_in_table(start)
         if self._syntax is Syntax.HTML:
-            return _TABBED_ROW.match(line) is not None
+            return line.startswith(ROW_MARK)
         return self._syntax is Syntax.CSV or (self._syntax is Syntax.OFFICE and " | " in line)
 
     def _read_fence(self, line: str, start: int) -> bool:

@@ -79,10 +79,11 @@ def first_passage(part: TextPart, query: Query) -> Passage | None:
 
 def sentences_around(part: TextPart) -> set[str]:
     """Return the sentences and lines in and near a part, in the form that `matching_sentences` has."""
-    syntax = syntax_of(part.item, part.text)
-    plain = PlainPieces(part.text, part.item, syntax)
+    listings = part.listings or Listings(part.text, syntax_of(part.item, part.text))
+    plain = PlainPieces(part.text, part.item, listings.syntax)
+    end = part.end or len(part.text)
     pieces = pieces_around(
-        part.text, part.begin, part.end or len(part.text), syntax, part.section_start, part.headings
+        part.text, part.begin, end, listings.syntax, part.section_start, part.headings, listings.is_in_table
     )
     texts = [plain[piece] for piece in pieces]
     return all_sentences(" ".join(texts)).union(*map(all_sentences, texts))
@@ -109,7 +110,9 @@ class _Quoter:
         self._finder = finder or WordFinder(query, item.lang or "")
         self._shown_text = shown_text
         self._listings = listings or Listings(text, syntax_of(item, text))
-        self._pieces = pieces_around(text, begin, end, self._listings.syntax, section_start, headings)
+        self._pieces = pieces_around(
+            text, begin, end, self._listings.syntax, section_start, headings, self._listings.is_in_table
+        )
         self._plain = PlainPieces(text, item, self._listings.syntax)
         self._matches_by_text: dict[str, list[WordMatch]] = {}
         self._link_text = ""
@@ -141,8 +144,10 @@ class _Quoter:
 
     def quote(self, anchor: Anchor) -> Passage:
         piece = self._pieces[anchor.piece]
-        layouter = Layouter(self._pieces, self._plain, anchor, self._terms_in, self._shown_text)
-        layout = layouter.lay_out(self._listings.lead_of_line(piece))
+        layouter = Layouter(
+            self._pieces, self._plain, self._listings, anchor, self._terms_in, self._shown_text
+        )
+        layout = layouter.lay_out()
         spans = [(start, end) for start, end, _ in self._find_matches(layout.text)]
         if self._link_text and (start := layout.text.find(self._link_text)) >= 0:
             spans.append((start, start + len(self._link_text)))

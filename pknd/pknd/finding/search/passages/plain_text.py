@@ -1,4 +1,4 @@
-"""The words of a text's pieces as readers see them, without the markup of Markdown, HTML and Org."""
+"""The words of a text's pieces as readers see them, without the markup of Markdown and Org."""
 
 from __future__ import annotations
 
@@ -11,13 +11,11 @@ from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, document_format, suff
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.model import Item
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Syntax
-from pknd.formats.capture.syntax.entities import unescape
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
 from pknd.formats.capture.syntax.transcripts import Transcript
+from pknd.formats.table_marks import ROW_MARK
 
-_INCOMPLETE_HTML_TAG_PATTERN = lazy_pattern(r"\A[^<>]*>|<[^<>]*\Z")
-_HTML_TAG_PATTERN = lazy_pattern(r"<[^<>]*>")
 _ORG_LINK = lazy_pattern(r"\[\[[^\[\]]*+\]\[([^\[\]]*+)\]\]")
 _CELL_BORDER = lazy_pattern(r"(?<![\\|])\|(?![^\[\]]{0,200}+\]\])")
 _BULLET = lazy_pattern(r"\s*+[-*+•]\s++")
@@ -84,7 +82,7 @@ class PlainPieces:
             return next(csv.reader([row], delimiter=max(",;\t|", key=header.count)))
         if self._syntax is Syntax.SAVED_PAGE and CELL_SEPARATOR in source:
             return source.split(CELL_SEPARATOR)
-        if self._syntax is Syntax.HTML and "\t" in source:
+        if self._syntax is Syntax.HTML and source.startswith(ROW_MARK):
             return source.split("\t")
         if self._syntax is not Syntax.OFFICE:
             source = source.lstrip(" \t>").removeprefix("|")
@@ -113,7 +111,7 @@ def syntax_of(item: Item, text: str) -> Syntax:
 
 
 def markup_stripper(item: Item) -> Callable[[str], str]:
-    """Return the function that removes the markup of an item's format, such as Markdown or HTML."""
+    """Return the function that removes the markup of an item's format. HTML's searched text has none."""
     return _MARKUP_STRIPPERS.get(_media_type(item), without_conflict_marks)
 
 
@@ -131,16 +129,11 @@ _strip_markdown_cached = word_cache(maxsize=1024)(_strip_markdown)
 """The passages of one text overlap, and the pages of one manual repeat each other's lines."""
 
 
-def _strip_html(text: str) -> str:
-    return unescape(_HTML_TAG_PATTERN.sub(" ", _INCOMPLETE_HTML_TAG_PATTERN.sub(" ", text)))
-
-
 def _strip_plain_text(text: str) -> str:
     return without_conflict_marks(_ORG_LINK.sub(r"\1", text))
 
 
 _MARKUP_STRIPPERS: dict[str, Callable[[str], str]] = {
     MARKDOWN: plain_markdown,
-    "text/html": _strip_html,
     "text/plain": _strip_plain_text,
 }

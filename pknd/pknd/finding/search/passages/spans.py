@@ -90,9 +90,9 @@ def _line_end_near(text: str, position: int) -> int:
 
 def _text_before(text: str, position: int, listings: Listings) -> str:
     """Return the header of the table at `position`, or else the last few lines."""
-    for table in listings.tables:
-        if table.body <= position < table.end:
-            return f"{text[table.start : table.body][:_CHARS_AFTER]}\n…\n"
+    table = listings.table_of_row(position)
+    if table and table.body <= position:
+        return f"{text[table.start : table.body][:_CHARS_AFTER]}\n…\n"
     if position <= _CHARS_BEFORE:
         return text[:position]
     return text[position - _CHARS_BEFORE : position].split(" ", 1)[-1]

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from html import escape
+from typing import NamedTuple
 
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.entities import unescape
@@ -17,6 +18,7 @@ from pknd.formats.capture.syntax.html_rows import Cell, data_rows
 from pknd.formats.capture.syntax.latex import with_plain_letters
 from pknd.formats.capture.syntax.transcripts import read_transcript
 from pknd.formats.hidden_content import HiddenContent, in_order
+from pknd.formats.table_marks import CELL_LINE_BREAK, ROW_MARK
 
 # Title and first lines stand near the beginning.
 _MAX_READ_CHARS = 256 * 1024
@@ -73,10 +75,20 @@ _MAX_PLAIN_SCRIPT_CHARS = 2000
 _HEADING_TAG = lazy_pattern(r"<(/?)h[1-6][\s/>]", re.IGNORECASE)
 _TABLE_TAG = lazy_pattern(r"<(/?)table[\s/>]", re.IGNORECASE)
 _LAYOUT_SIGN = lazy_pattern(r"""<h[1-6][\s/>]|\srole=["']?presentation""", re.IGNORECASE)
-_CELL_MARK = "\ufdd2"
-"""A noncharacter that stands for the tab between cells while white space is collapsed."""
+_MASK_BY_MARK = {"\t": "\ufdd2", ROW_MARK: "\ufdd3", CELL_LINE_BREAK: "\ufdd4"}
+"""Noncharacters that stand for the marks in a row while white space is collapsed."""
+_MAX_TABLES_IN_EXCERPT = 4
+"""Limit on the tables that are given up one by one to keep an excerpt. Each try reads the whole text."""
 _LINE_ENDS = lazy_pattern(r" ?\n\s*+")
 _SPACES = lazy_pattern(r"[^\S\n]+")
+
+
+class _Table(NamedTuple):
+    """The offsets of a table with data, and its HTML with one block for each row."""
+
+    start: int
+    end: int
+    joined: str
 
 
 def visible_text(source: str) -> str:
@@ -114,6 +126,18 @@ def searchable_headings(source: str, media_type: str) -> list[int]:
         return []
     title, blocks = _extract_title_and_blocks(source)
     return [number + bool(title) for number in _find_heading_lines(_join_cells(blocks))]
+
+
+def ends_in_table(source: str) -> bool:
+    """Tell whether the start of a document ends within a table, whose rest decides whether it has rows."""
+    slashes = _TABLE_TAG.findall(source)
+    return bool(slashes) and not slashes[-1]
+
+
+def cut_after_table(source: str, position: int) -> str:
+    """Return a document up to the tag that ends the table at `position`, or that begins one within it."""
+    tag = _TABLE_TAG.search(source, position)
+    return source[: tag.end()] if tag else source
 
 
 def body_lines(source: str) -> list[tuple[str, bool]]:
@@ -231,38 +255,68 @@ def _text_of_blocks(blocks: str) -> str:
 
 
 def _blocks_of_document(source: str) -> str:
-    """Join cells, unless the signed excerpt would change: it drops a title's line, and a line's first "#"."""
+    """Join cells, except in first tables where the signed excerpt would change: it drops a line's "#"."""
     title, blocks = _extract_title_and_blocks(source)
-    joined = _join_cells(blocks)
-    if joined == blocks:
+    tables = [*_find_data_tables(blocks)]
+    if not tables:
         return blocks
-    is_same = excerpt_of(_text_with_rows(joined), title) == excerpt_of(_text_of_blocks(blocks), title)
-    return joined if is_same else blocks
+    excerpt = excerpt_of(_text_of_blocks(blocks), title)
+    for first in range(_MAX_TABLES_IN_EXCERPT + 1):
+        joined = _replace_tables(blocks, tables[first:])
+        if excerpt_of(_text_with_rows(joined), title) == excerpt:
+            return joined
+    return blocks
 
 
 def _text_with_rows(blocks: str) -> str:
-    return _text_of_blocks(blocks).replace(_CELL_MARK, "\t")
+    text = _text_of_blocks(blocks)
+    for mark, mask in _MASK_BY_MARK.items():
+        text = text.replace(mask, mark)
+    return text
+
+
+def _escape_row(row: str) -> str:
+    for mark, mask in _MASK_BY_MARK.items():
+        row = row.replace(mark, mask)
+    return escape(row, quote=False)
 
 
 def _join_cells(blocks: str) -> str:
-    """Make one block of each row. A table with another table in it only lays out the page."""
+    """Make one block of each row."""
+    return _replace_tables(blocks, _find_data_tables(blocks))
+
+
+def _replace_tables(blocks: str, tables: Iterable[_Table]) -> str:
     parts = []
     offset = 0
-    table_start = None
+    for table in tables:
+        parts += [blocks[offset : table.start], table.joined]
+        offset = table.end
+    return "".join([*parts, blocks[offset:]])
+
+
+def _find_data_tables(blocks: str) -> Iterator[_Table]:
+    for start, end in _find_innermost_tables(blocks):
+        if joined := _join_cells_of_table(blocks[start:end]):
+            yield _Table(start, end, joined)
+
+
+def _find_innermost_tables(blocks: str) -> Iterator[tuple[int, int]]:
+    """Yield the offsets of tables. A table with another table in it only lays out the page."""
+    start = None
     for tag in _TAG.finditer(blocks) if _TABLE_TAG.search(blocks) else ():
         if table_tag := _TABLE_TAG.match(tag[0]):
-            if table_tag[1] and table_start is not None:
-                parts += [blocks[offset:table_start], _join_cells_of_table(blocks[table_start : tag.start()])]
-                offset = tag.start()
-            table_start = None if table_tag[1] else tag.start()
-    if table_start is None:
-        return "".join([*parts, blocks[offset:]])
-    return "".join([*parts, blocks[offset:table_start], _join_cells_of_table(blocks[table_start:])])
+            is_end = bool(table_tag[1])
+            if is_end and start is not None:
+                yield start, tag.start()
+            start = None if is_end else tag.start()
+    if start is not None:
+        yield start, len(blocks)
 
 
-def _join_cells_of_table(table: str) -> str:
+def _join_cells_of_table(table: str) -> str | None:
     if _LAYOUT_SIGN.search(table):
-        return table
+        return None
     cell_tags = [*_find_cell_tags(table)]
     borders = [*(tag.start() for tag, _ in cell_tags), len(table)]
     cells: list[list[Cell]] = []
@@ -270,9 +324,9 @@ def _join_cells_of_table(table: str) -> str:
         if opens_row:
             cells.append([])
         cells[-1].append(Cell(_text_of_blocks(table[tag.end() : end]), tag[3]))
-    rows = [escape(_CELL_MARK.join(row), quote=False) for row in data_rows(cells)]
+    rows = [_escape_row(row) for row in data_rows(cells)]
     caption = table[: borders[0]]
-    return "<tr>".join([caption, *rows]) if rows else table
+    return "<tr>".join([caption, *rows]) if rows else None
 
 
 def _find_cell_tags(table: str) -> Iterator[tuple[re.Match[str], bool]]:

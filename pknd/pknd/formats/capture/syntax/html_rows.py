@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pkn_protocol.patterns import lazy_pattern
+from pknd.formats.table_marks import HEADER_MARK, ROW_MARK, join_cell_lines
 
 _MAX_CELL_CHARS = 1000
 _MAX_CELL_LINES = 8
@@ -23,20 +24,20 @@ class Cell(NamedTuple):
     attributes: str
 
 
-def data_rows(table: Sequence[Sequence[Cell]]) -> list[list[str]]:
-    """Return the texts of each row that has any, or nothing if the table only lays out a page."""
+def data_rows(table: Sequence[Sequence[Cell]]) -> list[str]:
+    """Return a line for each row that has text, or nothing if the table only lays out a page."""
     texts = (cell.text for row in table for cell in row)
     if any(len(text) > _MAX_CELL_CHARS or text.count("\n") >= _MAX_CELL_LINES for text in texts):
         return []
     rows = [row for row in _align(table) if row]
-    full_rows = [number for number, row in enumerate(rows) if sum(map(bool, row)) > 1]
+    full_rows = [row for row in rows if sum(map(bool, row)) > 1]
     if len(full_rows) < 2:
         return []
-    for row in rows[full_rows[0] : full_rows[-1]]:
-        if len(row) == 1:
-            # A line without a second cell would end the table.
-            row.append("")
-    return rows
+    lines = ["\t".join(row) for row in rows]
+    # Single cells above and below the columns are titles and footnotes.
+    header, *_, last = (number for number, row in enumerate(rows) if len(row) > 1)
+    body = [ROW_MARK + line for line in lines[header + 1 : last + 1]]
+    return [*lines[:header], HEADER_MARK + lines[header], *body, *lines[last + 1 :]]
 
 
 def _align(table: Sequence[Sequence[Cell]]) -> list[list[str]]:
@@ -51,7 +52,7 @@ def _align(table: Sequence[Sequence[Cell]]) -> list[list[str]]:
             spans = {axis.lower(): int(count) for axis, count in _SPAN.findall(cell.attributes)}
             for column in range(len(row), min(len(row) + spans.get("col", 1), _MAX_SPANNED_COLUMNS)):
                 free_from_row[column] = number + spans.get("row", 1)
-            row.append(cell.text.replace("\n", " "))
+            row.append(join_cell_lines(cell.text))
         while row and not row[-1]:
             row.pop()
         rows.append(row)

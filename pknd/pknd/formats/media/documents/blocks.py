@@ -12,6 +12,7 @@ from typing import Any, TypeAlias
 from lxml import etree
 
 from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS
+from pknd.formats.table_marks import join_cell_lines
 
 Element: TypeAlias = Any
 CELL_SEPARATOR = " | "
@@ -77,7 +78,7 @@ def paragraphs(block: Element) -> Iterator[tuple[str, bool]]:
     if block.tag in _PARAGRAPH_TAGS:
         yield _list_markers_to_labels(_inline_text(block)).replace("~~~~", ""), block.tag != "p"
     elif block.tag == "tr":
-        cells = [" ".join(" ".join(paragraph_texts(table_cell)).split()) for table_cell in block]
+        cells = [join_cell_lines("\n".join(paragraph_texts(table_cell))) for table_cell in block]
         yield row_text(cells), False
     else:
         yield block.text or "", False

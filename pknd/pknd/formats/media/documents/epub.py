@@ -36,4 +36,4 @@ def read_epub(file: BinaryIO, extraction: Extraction) -> None:
             extraction.problem = ExtractionProblem.DAMAGED
         else:
             for line, is_heading in body_lines(decode_html(b"".join(package.read_chunks(part)), "utf-8")):
-                extraction.add_text(line, heading_lines=[0] if is_heading else (), has_rows="\t" in line)
+                extraction.add_text(line, heading_lines=[0] if is_heading else ())

@@ -24,6 +24,7 @@ from pknd.base.libraries.catalogue import find_culprit
 from pknd.formats.hidden_content import Aside, HiddenContent, in_order
 from pknd.formats.media.facts import Facts
 from pknd.formats.missing_text import ExtractionProblem
+from pknd.formats.table_marks import ROW_MARK
 
 if TYPE_CHECKING:
     from pknd.formats.media.documents.blocks import Element
@@ -138,21 +139,13 @@ class Extraction:
         if self.heading_lines:
             self.heading_lines.append(self._next_line - 1)
 
-    def add_text(
-        self,
-        text: str,
-        *,
-        checks_deadline: bool = True,
-        heading_lines: Sequence[int] = (),
-        has_rows: bool = False,
-    ) -> None:
+    def add_text(self, text: str, *, checks_deadline: bool = True, heading_lines: Sequence[int] = ()) -> None:
         """Add a paragraph to the text. Raise `UnreadableDocument` at the size or time limit.
 
         `heading_lines` has the numbers, from 0, of those of its lines that are headings.
-        With `has_rows` the text is not stripped, since a tab at its edge stands for an empty cell.
         """
         text = _INVISIBLE_CHARS.sub("", text[: MAX_TEXT_CHARS + 1])
-        if not has_rows:
+        if not text.startswith(ROW_MARK) or text.isspace():
             text = text.strip()
         if text:
             self.lines.append(PAGE_BREAK * self._pending_page_breaks + "\n".join(text.splitlines()))

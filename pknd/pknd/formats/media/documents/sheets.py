@@ -10,6 +10,7 @@ from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.blocks import Element, add_cell, append_text, make_element, row_text
 from pknd.formats.media.documents.extraction import MAX_TEXT_CHARS, Extraction, UnreadableDocument
 from pknd.formats.missing_text import ExtractionProblem
+from pknd.formats.table_marks import join_cell_lines
 
 MAX_ROWS, MAX_COLUMNS, MAX_CELLS = 1000, 100, 20_000
 """Size limits for a sheet's HTML table. A browser takes seconds to show a larger table."""
@@ -64,7 +65,7 @@ class Sheet:
         for row in rows:
             cells = self._rows[row]
             self._extraction.add_text(
-                row_text([" ".join(cells.get(column, "").split()) for column in columns]),
+                row_text([join_cell_lines(cells.get(column, "")) for column in columns]),
                 checks_deadline=False,
             )
 
