@@ -5,8 +5,11 @@ from __future__ import annotations
 import random
 
 import pytest
+from lxml import etree
 
 from pknd.formats.capture.secrets.credentials import find_credentials
+from pknd.formats.capture.syntax.html import body_with_rows
+from pknd.formats.media.documents.blocks import paragraph_texts
 from tests.support.secrets import TOKEN, WIFI, letters
 
 VALUE = "Quince4Jelly"
@@ -30,6 +33,8 @@ LABELLED = [
     "| Site | Password |\n|---|---|\n| bank | sunflower |",
     f"url | username | password\n\nbank.org | bea | {VALUE}",
     f"| Network | Home |\n| Password | {VALUE} |",
+    f"curl 'https://api.corp.test/v1?user=a&token={letters(16)}'",
+    f"[The newsletter](https://a.test) has [figures](https://api.corp.test/v1?user=a&token={letters(16)})",
 ]
 
 
@@ -52,6 +57,10 @@ def test_a_labelled_value_is_found_as_uncertain(text: str) -> None:
         "connect(password=args.pw)",
         "The password is required.",
         "Secret: butter",
+        "| Password: please ask Bea | Guests |",
+        f"![](https://files.test/o/plan?alt=media&token={letters(32)})",
+        f"https://files.test/plan.png?width=600&token={letters(32)}",
+        f"https://news.test/post?id=7&token={letters(32)}&utm_source=mail",
         f'"NextToken": "{letters(40)}"',
         f"PublicKey = {letters(43)}=",
         "| Field | Type |\n|---|---|\n| password | string |\n| email | string |",
@@ -101,3 +110,16 @@ def test_a_value_keeps_its_fingerprint_whatever_stands_around_it() -> None:
         pieces = (text[chance.randrange(9) : chance.randrange(60)] for text in chance.choices(LABELLED, k=6))
         found = find_credentials(f"{''.join(pieces)}\n{WIFI}\n", "passwords.txt")
         assert expected.fingerprint in {credential.fingerprint for credential in found}
+
+
+@pytest.mark.parametrize("cell", ["Password: sunflower", "Password: sunflower<br/>Valid until May"])
+def test_a_plain_word_is_a_password_at_the_end_of_a_cell_or_of_its_line(cell: str) -> None:
+    html = f"<table><tr><td>Access</td><td>For</td></tr><tr><td>{cell}</td><td>Guests</td></tr></table>"
+    office_row = etree.fromstring(f"<tr><td><p>{cell}</p></td><td><p>Guests</p></td></tr>")
+    [expected] = find_credentials("Password: sunflower")
+    for text in html, body_with_rows(html), f"| {cell} | Guests |", *paragraph_texts(office_row):
+        assert [found.fingerprint for found in find_credentials(text)] == [expected.fingerprint], text
+
+
+def test_the_first_column_of_a_mail_may_be_the_label() -> None:
+    assert find_credentials(body_with_rows(f"<table><tr><td>User<td>bea<tr><td>Password<td>{VALUE}"))

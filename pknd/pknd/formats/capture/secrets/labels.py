@@ -6,10 +6,11 @@ Manuals are full of such labels, so most of this file tells real values from pla
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from pkn_protocol.patterns import lazy_pattern
+from pknd.formats.table_marks import CELL_LINE_BREAK, without_table_marks
 
 
 class LabelledSecret(NamedTuple):
@@ -46,7 +47,16 @@ _ADDRESS = lazy_pattern(r"://(?P<user>[^\s:/@]{0,100}+):(?P<value>[^\s/@]{1,200}
 _BEARER = lazy_pattern(r"""(?i)authorization["']?: ["']?bearer ([\w.~+/=-]{1,2000}+)""")
 _COLUMN = lazy_pattern(rf"(?:[\w-]{{1,20}}[ _-])?{_LABEL}s?:?", re.IGNORECASE)
 _CELL_SEPARATORS = "|\t;,"
+_CELL_OR_LINE_END = lazy_pattern(
+    rf"(?i)(?<![:：])\t|(?<![\\|])\|(?!\|)|{CELL_LINE_BREAK}|</?(?:br|td|th|tr|table|p|div|li)\b[^<>]*+>"
+)
 _MAX_HEADER_WORDS = 4
+_PICTURE_OR_NEWSLETTER = lazy_pattern(
+    r"(?i)\.(?:png|jpe?g|gif|webp|avif|svg)\?|[?&](?:alt=media|utm_)|unsubscribe|newsletter"
+)
+_ADDRESS_END = lazy_pattern(r"""[\s"'<>]""")
+_MAX_ADDRESS_CHARS = 500
+"""Characters of an address that are read on each side of its token."""
 _NO_SECRET_BEFORE = lazy_pattern(
     r"(?i)(?:next|page|starting|continuation|client|request|change|task|sync|csrf|idempotency)[ _-]token"
 )
@@ -103,10 +113,11 @@ def find_labelled_secrets(text: str, name: str) -> Iterator[LabelledSecret]:
         markers.append("://")
     if not markers:
         return
-    lines = text.split("\n")
+    marked_lines = text.split("\n")
+    lines = without_table_marks(text).split("\n")
     table_end = 0
     for index in _lines_with(folded, markers):
-        for kind, value in _in_line(lines[index]):
+        for kind, value in _in_line_and_cells(marked_lines[index]):
             yield LabelledSecret(index + 1, kind, value)
         if index >= table_end:
             secrets, table_end = _in_table(lines, index)
@@ -124,6 +135,12 @@ def _lines_with(text: str, markers: Sequence[str]) -> list[int]:
     return sorted(indexes)
 
 
+def _in_line_and_cells(line: str) -> Iterable[tuple[str, str]]:
+    """Read each line of each cell by itself too, since a plain word is a password only at a line's end."""
+    parts = dict.fromkeys([without_table_marks(line), *_CELL_OR_LINE_END.split(line)])
+    return dict.fromkeys(secret for part in parts for secret in _in_line(part))
+
+
 def _in_line(line: str) -> Iterator[tuple[str, str]]:
     line = line.rstrip(" \t\r,;")
     for match in _ADDRESS.finditer(line):
@@ -137,12 +154,21 @@ def _in_line(line: str) -> Iterator[tuple[str, str]]:
         value = match["quoted"] or _trim(match["bare"])
         if not match["password"]:
             is_cursor = _NO_SECRET_BEFORE.search(line, max(match.start() - 15, 0), match.start("sign"))
-            # Links from newsletters and image hosts have such a parameter.
-            is_in_link = line[max(match.start() - 1, 0) : match.start("sign")] == "&token"
-            if _is_key(value) and not (is_cursor or is_in_link):
+            if _is_key(value) and not (is_cursor or _is_link_token(match)):
                 yield _KEY, value
         elif _is_real(value) and (_is_mixed(value) or _is_literal(match, value)):
             yield _PASSWORD, value
+
+
+def _is_link_token(assignment: re.Match[str]) -> bool:
+    """Tell whether this is the `&token=` that image hosts and newsletters add to their links."""
+    line = assignment.string
+    sign = assignment.start("sign")
+    if not line.endswith("&token", 0, sign):
+        return False
+    before = _ADDRESS_END.split(line[max(sign - _MAX_ADDRESS_CHARS, 0) : sign])[-1]
+    after = _ADDRESS_END.split(line[sign : sign + _MAX_ADDRESS_CHARS])[0]
+    return _PICTURE_OR_NEWSLETTER.search(before + after) is not None
 
 
 def _trim(word: str) -> str:
