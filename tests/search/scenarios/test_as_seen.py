@@ -163,6 +163,18 @@ def test_a_result_names_its_slide(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+def test_the_first_read_goes_on_to_a_tables_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pknd.finding.search.matching.texts.FIRST_READ_BYTES", 1000)
+    anna = InsideNode("Anna", tmp_path)
+    rows = "<tr><td>Canoe<td><td>20" * 20
+    (tmp_path / "fees.html").write_text(f"<table>{rows}<tr><td>Yawl<td>9{rows * 5}<h2>Layout</h2></table>")
+    with running(anna):
+        anna.pkn("publish", str(tmp_path / "fees.html"))
+        [hit] = anna.query("yawl")
+        assert hit["span"]["start"] == len("Canoe 20 ") * 20
+
+
+@pytest.mark.slow
 def test_a_result_names_the_page_of_a_long_pdf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pknd.finding.search.matching.texts.FIRST_READ_BYTES", 100)
     anna = InsideNode("Anna", tmp_path)

@@ -18,7 +18,7 @@ from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.titles import without_title_heading
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
-from pknd.formats.capture.syntax.html import searchable_text
+from pknd.formats.capture.syntax.html import cut_after_table, ends_in_table, searchable_text
 from pknd.formats.capture.syntax.transcripts import Paragraph, Transcript, transcript_of
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
@@ -114,8 +114,12 @@ class ItemTextReader:
             return PartialText(text_with_web_page) if web_page is None else text_with_web_page
         if text is None or not isinstance(item, Item) or item.payload is None:
             return None
+        is_cut = item.payload.size > max_bytes
+        if is_cut and item.payload.type.startswith("text/html") and ends_in_table(text):
+            source = read_text(db, self._files, stored, max_bytes=MAX_ANALYSED_BYTES)
+            text = cut_after_table(source or text, len(text))
         text = searchable_text(text, item.payload.type)
-        if item.payload.size <= max_bytes:
+        if not is_cut:
             return text
         if isinstance(text, Transcript) and not in_full:
             # Later cues decide which names are speakers.
