@@ -6,6 +6,7 @@ from urllib.request import urlopen
 import pytest
 
 from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
+from tests.support.documents import eml
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.media_files import pdf
 from tests.support.released import ReleasedNode
@@ -79,15 +80,17 @@ def test_an_old_home_gets_the_new_forms_in_the_background(tmp_path):
     old = ReleasedNode("Anna", tmp_path, "0.10.0")
     (tmp_path / "Plumber.txt").write_text("Mornings only\nAsk for a receipt\n")
     (tmp_path / "report.pdf").write_bytes(pdf("The HttpClientFactory failed."))
+    (tmp_path / "fees.eml").write_bytes(eml("<table><tr><td>Boat<td>Day<tr><td>Yawl<td>90"))
     with running(old):
         item = old.publish("# Restarts\n\n## Causes\n\nA NullPointerException, or readConfigFile.\n")
         old.pkn("comment", item, "See getTenantById.")
-        for name in "Plumber.txt", "report.pdf":
+        for name in "Plumber.txt", "report.pdf", "fees.eml":
             old.pkn("publish", str(tmp_path / name))
         assert not old.query("plumber pointer tenant factory")
     with running(new := Node("Anna", tmp_path)):
         assert new.titles("causes") == ["Restarts"]
         words = ("plumber", "pointer", "tenant", "factory", "config", "receipt")
         wait_for("the new forms", lambda: all(len(new.query(word)) == 1 for word in words))
+        wait_for("the mail's rows", lambda: new.query("yawl")[0]["passage"] == "Boat · Day Yawl · 90")
         assert not new.asked_of_disk("SELECT 1 FROM outdated_postings")
         assert new.run("verify").returncode == 0

@@ -10,7 +10,6 @@ import sqlite3
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pkn_protocol.file_formats import SECTIONED_SUFFIXES
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of
@@ -20,7 +19,7 @@ from pknd.formats.capture.syntax.html import searchable_headings, searchable_tex
 from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
-from pknd.storage.store.index.document_texts import document_text, queue_for_reading
+from pknd.storage.store.index.document_texts import document_text, needs_file_to_index, queue_for_reading
 from pknd.storage.store.index.folder_words import folder_of, put_folder_words
 from pknd.storage.store.index.index import NewDocument, renew_documents
 from pknd.storage.store.records.discussion.recognised import searchable_words
@@ -41,9 +40,8 @@ class OutdatedEntry(NamedTuple):
     is_extracted: bool = False
 
     @property
-    def has_sections(self) -> bool:
-        kind = document_of(self.stored.record) if self.text else None
-        return kind is not None and kind.suffixes[0] in SECTIONED_SUFFIXES
+    def needs_file(self) -> bool:
+        return bool(self.text) and needs_file_to_index(document_of(self.stored.record))
 
 
 def load_outdated(db: sqlite3.Connection, files: BlockFiles) -> list[OutdatedEntry]:
@@ -122,8 +120,7 @@ def renew_outdated(
         )
     documents = [document for document in documents if document.rowid in rowids]
     renew_documents(db, documents)
-    # Only its file tells which lines of a document are headings.
-    queue_for_reading(db, *rowids.intersection(entry.stored.rowid for entry in entries if entry.has_sections))
+    queue_for_reading(db, *rowids.intersection(entry.stored.rowid for entry in entries if entry.needs_file))
     put_folder_words(
         db, ((entry.rowid, folder_of(db, entry.rowid), body_of(entry.record)) for entry in documents)
     )

@@ -10,7 +10,7 @@ import sqlite3
 from collections.abc import Sequence
 from dataclasses import replace
 
-from pkn_protocol.file_formats import PAGE_LABEL_BY_SUFFIX, SECTIONED_SUFFIXES
+from pkn_protocol.file_formats import PAGE_LABEL_BY_SUFFIX
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.limits import TEXT_BYTES
 from pkn_protocol.records.model import Item, Payload, Record
@@ -32,7 +32,7 @@ from pknd.formats.missing_text import SCAN_PROBLEMS
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index import term_vectors, vocabulary
-from pknd.storage.store.index.document_texts import DocumentText, document_text, put_text
+from pknd.storage.store.index.document_texts import DocumentText, document_text, needs_file_to_index, put_text
 from pknd.storage.store.index.doubted_authors import all_doubted_authors
 from pknd.storage.store.index.index import NewDocument, add_documents, update_postings
 from pknd.storage.store.index.postings import IndexedTerms
@@ -75,7 +75,7 @@ class PendingDocument:
     heading_lines: Sequence[int] = ()
     """The numbers of the lines of `extracted` that are headings."""
     earlier_vector: TermVector | None = None
-    """The indexed words of a document that may lack only its sections."""
+    """The indexed words of a document that may lack only its sections or rows."""
 
     @property
     def file_to_extract(self) -> Payload | None:
@@ -146,16 +146,16 @@ def _load_batch(
             continue
         text = read_text(db, files, stored, max_bytes=MAX_ANALYSED_BYTES) if is_on_disk else None
         kind = document_of(stored.record) if is_fully_indexed and is_on_disk and not is_outdated else None
-        has_sections = kind is not None and kind.suffixes[0] in SECTIONED_SUFFIXES
-        may_lack_passages = kind and (has_sections or not term_vectors.passages_of(db, stored))
+        needs_file = needs_file_to_index(kind)
+        may_lack_passages = kind and (needs_file or not term_vectors.passages_of(db, stored))
         earlier_extraction = document_text(db, doc) if may_lack_passages else None
-        # A stored text does not show its headings, and earlier releases kept no page breaks.
+        # Earlier releases kept no page breaks.
         is_final = (
             kind
             and earlier_extraction
             and earlier_extraction.problem is None
             and kind.suffixes[0] not in PAGE_LABEL_BY_SUFFIX
-            and not has_sections
+            and not needs_file
         )
         # Each further part of a long scan must not extract the file again.
         if (recognised := searchable_words(db, stored.record)).parts and (scan := document_text(db, doc)):
@@ -175,7 +175,7 @@ def _load_batch(
                 outdated=bool(is_outdated),
                 earlier_extraction=earlier_extraction,
                 recognised=recognised,
-                earlier_vector=term_vectors.vector_of(db, stored) if has_sections else None,
+                earlier_vector=term_vectors.vector_of(db, stored) if needs_file else None,
             )
         )
         size += len(earlier_extraction.text if earlier_extraction else text or "") + TEXT_BYTES * len(

@@ -9,6 +9,7 @@ import sqlite3
 import zlib
 from typing import NamedTuple
 
+from pkn_protocol.file_formats import SECTIONED_SUFFIXES, FileFormat
 from pkn_protocol.records.ids import AuthorId
 from pknd.formats.missing_text import ExtractionProblem, describe_missing_text
 
@@ -37,6 +38,11 @@ def put_text(db: sqlite3.Connection, doc: int, extracted: DocumentText) -> None:
         (extracted.problem and extracted.problem.name, _compress(extracted.text), doc),
     )
     db.execute("DELETE FROM unread_document WHERE doc = ?", (doc,))
+
+
+def needs_file_to_index(kind: FileFormat | None) -> bool:
+    """Tell whether a stored text is not enough: it shows no headings, and an older mail's has no rows."""
+    return kind is not None and kind.suffixes[0] in (*SECTIONED_SUFFIXES, ".eml")
 
 
 def queue_for_reading(db: sqlite3.Connection, *docs: int) -> None:
