@@ -17,4 +17,5 @@ def join_cell_lines(text: str) -> str:
 
 
 def without_table_marks(text: str) -> str:
-    return text.replace(ROW_MARK, "").replace(CELL_LINE_BREAK, " ")
+    """Put a plain space for each mark, so that the positions of passages still hold."""
+    return text.replace(ROW_MARK, " ").replace(CELL_LINE_BREAK, " ")

@@ -11,7 +11,7 @@ import pytest
 from pkn_protocol.text.analysis import stem_hash
 from pkn_protocol.text.word_hashes import word_hashes
 from tests.search.scenarios.findable import failures
-from tests.support.documents import odf, pptx
+from tests.support.documents import eml, odf, pptx
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.media_files import pdf
@@ -160,6 +160,17 @@ def test_a_result_names_its_slide(tmp_path: Path) -> None:
             ("Slide 3", 3, slides[2])
         ] * 2
         assert "\f" not in anna.pkn("show", hits[0]["item"])["document_text"]
+
+
+@pytest.mark.slow
+def test_a_shown_table_has_plain_spaces_and_its_row_at_the_passages_position(tmp_path: Path) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    (tmp_path / "fees.eml").write_bytes(eml("<table><tr><th>Boat<th>Day<tr><td>Old<br>yawl<td>9"))
+    with running(anna):
+        anna.pkn("publish", str(tmp_path / "fees.eml"))
+        [hit] = anna.query('"old yawl"')
+        text = anna.pkn("show", hit["item"])["document_text"]
+        assert text[hit["span"]["start"] : hit["span"]["end"]].strip(" ") == "Old yawl\t9"
 
 
 @pytest.mark.slow

@@ -26,6 +26,7 @@ from pknd.base.threads import background_threads
 from pknd.formats.media.facts import PICTURE_TYPES, Facts
 from pknd.formats.media.reader import MediaReader, RangeReader, has_media_facts
 from pknd.formats.missing_text import ILLEGIBLE_PART, SCAN_PROBLEMS, ExtractionProblem, describe_missing_text
+from pknd.formats.table_marks import without_table_marks
 from pknd.library.contents.parts import make_range_reader
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
@@ -207,7 +208,7 @@ class Media:
 def _with_text(detail: ItemDetail, text: str, missing: str | None) -> ItemDetail:
     return replace(
         detail,
-        document_text=text[:MAX_DOCUMENT_CHARS].replace(PAGE_BREAK, "") or None,
+        document_text=without_table_marks(text[:MAX_DOCUMENT_CHARS]).replace(PAGE_BREAK, "") or None,
         document_cut=len(text) > MAX_DOCUMENT_CHARS,
         missing_text=missing,
     )

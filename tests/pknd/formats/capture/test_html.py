@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pknd.formats.capture.syntax.html import body_lines, body_with_rows, title_and_text, visible_text
-from pknd.formats.table_marks import without_table_marks
+from pknd.formats.table_marks import ROW_MARK, without_table_marks
 
 
 @pytest.mark.parametrize(
@@ -56,11 +56,11 @@ ROWS = "<tr><th>a<th>b<tr><td>c<td>d"
 )
 def test_a_table_has_rows_unless_it_lays_out_the_page(table: str, text: str) -> None:
     source = f"<table>{table}</table><h2>Next</h2>"
-    assert without_table_marks(body_with_rows(source)) == f"{text}\nNext"
+    assert without_table_marks(body_with_rows(source).replace(ROW_MARK, "")) == f"{text}\nNext"
     assert body_with_rows(source).split() == visible_text(source).split()
     assert body_lines(source)[-1] == ("Next", True)
 
 
 def test_only_the_table_that_would_change_the_excerpt_has_no_rows() -> None:
     text = body_with_rows(f"<table>{ROWS}<td>#1042</table><table>{ROWS}</table>")
-    assert without_table_marks(text) == "a\nb\nc\nd\n#1042\na\tb\nc\td"
+    assert text.replace(ROW_MARK, "") == "a\nb\nc\nd\n#1042\na\tb\nc\td"

@@ -34,6 +34,10 @@ LABELLED = [
     f"url | username | password\n\nbank.org | bea | {VALUE}",
     f"| Network | Home |\n| Password | {VALUE} |",
     f"curl 'https://api.corp.test/v1?user=a&token={letters(16)}'",
+    f"https://api.corp.test/newsletter/send?id=1&token={letters(16)}",
+    f"[![build](https://a.test/build.svg?x=1)](https://ci.test/run?a=1&token={letters(16)})",
+    "<p><b>Password:</b> sunflower</p>",
+    "password: Xk29fj|Qz81",
     f"[The newsletter](https://a.test) has [figures](https://api.corp.test/v1?user=a&token={letters(16)})",
 ]
 
@@ -57,6 +61,8 @@ def test_a_labelled_value_is_found_as_uncertain(text: str) -> None:
         "connect(password=args.pw)",
         "The password is required.",
         "Secret: butter",
+        "password: Credential | None = None",
+        f'<img src="https://files.test/plan.png?width=600&amp;token={letters(32)}">',
         "| Password: please ask Bea | Guests |",
         f"![](https://files.test/o/plan?alt=media&token={letters(32)})",
         f"https://files.test/plan.png?width=600&token={letters(32)}",

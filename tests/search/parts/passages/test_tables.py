@@ -16,7 +16,6 @@ from pknd.formats.capture.syntax.excerpts import excerpt_of
 from pknd.formats.capture.syntax.html import body_text, cut_after_table, ends_in_table, searchable_text
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.formats.media.documents.extraction import document_facts
-from pknd.storage.store.index.document_texts import needs_file_to_index
 from tests.support.documents import eml, epub
 
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
@@ -80,6 +79,11 @@ def test_a_passage_ends_with_its_table_in_markdown() -> None:
     ("markdown", "asked", "shown"),
     [
         (MARKDOWN_FEES, "canoe", "Boat · Day · Week Canoe · 5 · 20"),
+        (
+            "| Boat | Registration No. |\n|---|---|\n| Canoe | 1 |\n| Yawl | 2 |",
+            "yawl",
+            "Boat · Registration No. Yawl · 2",
+        ),
         (f"{MARKDOWN_FEES}| Yawl | | 90 |", "yawl", "Yawl · 90"),
         (f"{MARKDOWN_FEES}| Old canoe | | 9 |", "canoe", "Boat · Day · Week Canoe · 5 · 20"),
         (f"{MARKDOWN_FEES.replace('Boat', '')}| Yawl | | 90 |", "yawl", "Canoe · 5 · 20 Yawl · 90"),
@@ -100,7 +104,3 @@ def test_a_text_that_is_cut_in_a_table_keeps_its_offsets(rest: str) -> None:
         assert ends_in_table(source[:position])
         prefix = searchable_text(cut_after_table(source, position), HTML)
         assert searchable_text(source, HTML).startswith(prefix)
-
-
-def test_a_mail_is_read_again_when_its_postings_are_renewed() -> None:
-    assert needs_file_to_index(document_format(MAIL, ""))

@@ -17,6 +17,7 @@ from pkn_protocol.records.recognised import SPEECH, RecognisedText, recognition_
 from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.titles import without_title_heading
+from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.formats.capture.syntax.html import cut_after_table, ends_in_table, searchable_text
 from pknd.formats.capture.syntax.transcripts import Paragraph, Transcript, transcript_of
@@ -36,6 +37,9 @@ The rest of the text is read only if the index shows a match in it.
 
 MAX_CACHED_CHARS = 4 * 1024 * 1024
 """Maximum total length of the texts that one query caches in memory."""
+_HTML = "text/html"
+_HTML_TEXTS = Memo(MAX_CACHED_CHARS)
+"""A megabyte of tables takes a second to read, and a long text matches one query after another."""
 TextLoader = Callable[[sqlite3.Connection, StoredRecord], str | None]
 """Function that returns an item's visible text, or None if the text is missing.
 
@@ -115,16 +119,28 @@ class ItemTextReader:
         if text is None or not isinstance(item, Item) or item.payload is None:
             return None
         is_cut = item.payload.size > max_bytes
-        if is_cut and item.payload.type.startswith("text/html") and ends_in_table(text):
-            source = read_text(db, self._files, stored, max_bytes=MAX_ANALYSED_BYTES)
-            text = cut_after_table(source or text, len(text))
-        text = searchable_text(text, item.payload.type)
+        if item.payload.type.partition(";")[0].strip() == _HTML:
+            text = self._text_of_html(db, stored, text, is_cut=is_cut)
+        else:
+            text = searchable_text(text, item.payload.type)
         if not is_cut:
             return text
         if isinstance(text, Transcript) and not in_full:
             # Later cues decide which names are speakers.
             return self._read(db, stored, in_full=True)
         return PartialText(text) if in_full else self._make_prefix(text, stored)
+
+    def _text_of_html(
+        self, db: sqlite3.Connection, stored: StoredRecord, source: str, *, is_cut: bool
+    ) -> str:
+        if is_cut and ends_in_table(source):
+            whole_source = read_text(db, self._files, stored, max_bytes=MAX_ANALYSED_BYTES)
+            source = cut_after_table(whole_source or source, len(source))
+        slot: Slot[str] = _HTML_TEXTS.slot((stored.record.id, len(source)))
+        if slot.value is not None:
+            return slot.value
+        text = searchable_text(source, _HTML)
+        return slot.store(text, len(text))
 
     def _make_prefix(self, text: str, stored: StoredRecord) -> TextPrefix:
         prefix = TextPrefix(text)

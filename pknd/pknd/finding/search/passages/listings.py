@@ -33,9 +33,11 @@ _HAS_CELLS = rf"(?=.*?{CELL_SEPARATOR})"
 _SEVERAL_ROWS = rf"(?=.++\n{_HAS_CELLS}|{_HAS_CELLS}.++\n.).++(?>\n.++)++"
 _ONLY_ROW = rf"{_HAS_CELLS}(?!.*?[.!?](?!\S)).++(?!\n\n{_HAS_CELLS})"
 """Matches a line with cells that has no sentence, and is not itself a header below a byline."""
-_AFTER_HEADER = r"(?<![^·]{12}[.!])\n\n"
-"""Matches the empty line below a header, whose last cell may be "No." but no sentence."""
-_DOTTED_ROWS = lazy_pattern(rf"(?P<header>.*+)(?P<body>{_AFTER_HEADER}(?:{_SEVERAL_ROWS}|{_ONLY_ROW}))?")
+_AFTER_NO_SENTENCE = r"(?<![^·]{12}[.!])"
+"""Matches at the end of a header whose last cell is no sentence. It may be "No."."""
+_DOTTED_ROWS = lazy_pattern(
+    rf"(?P<header>.*+)(?P<body>\n\n{_SEVERAL_ROWS}|{_AFTER_NO_SENTENCE}\n\n{_ONLY_ROW})?"
+)
 _FIRST_LINE = lazy_pattern(r"\s*+([^\r\n]*+)")
 _END_OF_OTHER_BLOCK = lazy_pattern(r"(?ms)(?:.*\n|^)[ \t>]*+(?:(?:#|\||```|~~~|---|===)[^\n]*+|\r?)$\n?")
 _AMOUNT = lazy_pattern(r"\W*+(?!(?:19|20)\d\d\s*+\Z)\d")

@@ -17,6 +17,7 @@ from pknd.finding.search.matching.texts import ItemTextReader, load_full_text
 from pknd.finding.search.passages.listings import Listings
 from pknd.finding.search.passages.plain_text import syntax_of
 from pknd.finding.search.passages.sentences import split_sentences
+from pknd.formats.table_marks import without_table_marks
 from pknd.library.references import find_item
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.store import Store
@@ -69,9 +70,9 @@ class Spans:
             after_end = _line_end_near(text, end + _CHARS_AFTER)
             syntax = syntax_of(body_of(stored.record), text)
             return SpanText(
-                before=_text_before(text, span.start, Listings(text, syntax)),
-                text=text[span.start : end],
-                after=text[end:after_end],
+                before=without_table_marks(_text_before(text, span.start, Listings(text, syntax))),
+                text=without_table_marks(text[span.start : end]),
+                after=without_table_marks(text[end:after_end]),
                 more=after_end < len(text),
             )
 

@@ -48,13 +48,16 @@ _BEARER = lazy_pattern(r"""(?i)authorization["']?: ["']?bearer ([\w.~+/=-]{1,200
 _COLUMN = lazy_pattern(rf"(?:[\w-]{{1,20}}[ _-])?{_LABEL}s?:?", re.IGNORECASE)
 _CELL_SEPARATORS = "|\t;,"
 _CELL_OR_LINE_END = lazy_pattern(
-    rf"(?i)(?<![:：])\t|(?<![\\|])\|(?!\|)|{CELL_LINE_BREAK}|</?(?:br|td|th|tr|table|p|div|li)\b[^<>]*+>"
+    rf"(?i)(?<![:：])\t|{CELL_LINE_BREAK}|</?(?:br|td|th|tr|table|p|div|li)\b[^<>]*+>"
+    # In code, a bar may make a type optional.
+    r"|(?<=\s)\|(?!\|| (?:none|null|undefined)\b(?! \|))"
 )
+_INLINE_TAG = lazy_pattern(r"(?i)</?(?:b|i|u|em|strong|span|code)(?:\s[^<>]*+)?>")
 _MAX_HEADER_WORDS = 4
 _PICTURE_OR_NEWSLETTER = lazy_pattern(
-    r"(?i)\.(?:png|jpe?g|gif|webp|avif|svg)\?|[?&](?:alt=media|utm_)|unsubscribe|newsletter"
+    r"(?i)\.(?:png|jpe?g|gif|webp|avif|svg)\?|[?&;](?:alt=media|utm_)|unsubscribe"
 )
-_ADDRESS_END = lazy_pattern(r"""[\s"'<>]""")
+_ADDRESS_END = lazy_pattern(r"""[\s"'<>()\[\]]""")
 _MAX_ADDRESS_CHARS = 500
 """Characters of an address that are read on each side of its token."""
 _NO_SECRET_BEFORE = lazy_pattern(
@@ -137,7 +140,8 @@ def _lines_with(text: str, markers: Sequence[str]) -> list[int]:
 
 def _in_line_and_cells(line: str) -> Iterable[tuple[str, str]]:
     """Read each line of each cell by itself too, since a plain word is a password only at a line's end."""
-    parts = dict.fromkeys([without_table_marks(line), *_CELL_OR_LINE_END.split(line)])
+    cells = _CELL_OR_LINE_END.split(_INLINE_TAG.sub("", line))
+    parts = dict.fromkeys([without_table_marks(line), *cells])
     return dict.fromkeys(secret for part in parts for secret in _in_line(part))
 
 
@@ -164,7 +168,7 @@ def _is_link_token(assignment: re.Match[str]) -> bool:
     """Tell whether this is the `&token=` that image hosts and newsletters add to their links."""
     line = assignment.string
     sign = assignment.start("sign")
-    if not line.endswith("&token", 0, sign):
+    if not line.endswith(("&token", "&amp;token"), 0, sign):
         return False
     before = _ADDRESS_END.split(line[max(sign - _MAX_ADDRESS_CHARS, 0) : sign])[-1]
     after = _ADDRESS_END.split(line[sign : sign + _MAX_ADDRESS_CHARS])[0]

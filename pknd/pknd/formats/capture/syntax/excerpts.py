@@ -6,6 +6,7 @@ import re
 
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
+from pknd.formats.table_marks import without_table_marks
 
 EXCERPT_CHARS = 280
 MARKDOWN = "text/markdown"
@@ -76,7 +77,7 @@ def excerpt_of(text: str, title: str) -> str:
     length = 0
     for line in text.splitlines():
         plain_line = line.strip().lstrip("#").strip() if line.lstrip().startswith("#") else line.strip()
-        if not plain_line or (not lines and plain_line == title):
+        if not plain_line or (not lines and title in (plain_line, without_table_marks(plain_line))):
             continue
         lines.append(plain_line)
         length += len(plain_line) + 1

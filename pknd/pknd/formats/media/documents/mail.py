@@ -16,6 +16,7 @@ from pknd.formats.capture.syntax.html import body_with_rows
 from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.extraction import Extraction, read_whole_file
 from pknd.formats.missing_text import ExtractionProblem
+from pknd.formats.table_marks import without_table_marks
 
 # All headers are read as free text: the parser of addresses fails on some that people send.
 _MAIL_PARSING_POLICY = default.clone(header_factory=HeaderRegistry(use_default_map=False))
@@ -55,7 +56,9 @@ def _add_part(part: Message, extraction: Extraction) -> None:
             extraction.read_document(document, io.BytesIO(data))
         elif content_type.startswith(("text/", "multipart/")):
             text = decode_html(data, part.get_content_charset())
-            extraction.add_text(body_with_rows(text) if content_type == "text/html" else text)
+            extraction.add_text(
+                body_with_rows(text) if content_type == "text/html" else without_table_marks(text)
+            )
         elif not content_type.startswith(("image/", "audio/", "video/")) and "signature" not in content_type:
             extraction.hidden.add(HiddenContent.ATTACHED_FILES)
 
