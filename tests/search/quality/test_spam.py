@@ -107,6 +107,7 @@ def ranked(held: Held, text: str, limit: int) -> list[str | None]:
     return [held.names.get(hit.stored.record.id) for hit in hits]
 
 
+@pytest.mark.longest
 @sizes("count, stride", (100, 1), (2000, 3))
 def test_spam_stands_below_every_honest_match_and_changes_nothing_above(
     held: Held, count: int, stride: int, monkeypatch: pytest.MonkeyPatch
