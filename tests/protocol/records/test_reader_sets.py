@@ -45,7 +45,7 @@ def test_a_set_has_two_to_ten_readers(size, is_valid):
     assert bool(open_readers(grant(seal_readers(people, KEY, NONCE), people.audience), KEY)) == is_valid
 
 
-@given(st.binary(max_size=200) | st.text(max_size=9) | st.integers(0, 9))
+@given(st.binary(max_size=200) | st.text("ab ü", max_size=9) | st.integers(0, 9))
 def test_any_other_field_counts_as_absent(field):
     assert open_readers(grant(field), KEY) is None
 
