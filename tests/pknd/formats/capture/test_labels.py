@@ -38,6 +38,7 @@ LABELLED = [
     f"[![build](https://a.test/build.svg?x=1)](https://ci.test/run?a=1&token={letters(16)})",
     "<p><b>Password:</b> sunflower</p>",
     "password: Xk29fj|Qz81",
+    "|Password: sunflower|Guests| May |",
     f"[The newsletter](https://a.test) has [figures](https://api.corp.test/v1?user=a&token={letters(16)})",
 ]
 

@@ -109,6 +109,8 @@ class ItemTextReader:
             # The cut may have taken a part of a character.
             is_truncated = not in_full and len(extracted_text.text.encode()) > max_bytes - 4
             return self._make_prefix(extracted_text.text, stored) if is_truncated else extracted_text.text
+        # Taken before the read, so that the cache notices an erasure in between.
+        html_slot: Slot[str] = _HTML_TEXTS.slot((stored.record.id, max_bytes))
         text = read_text(db, self._files, stored, max_bytes=max_bytes)
         if isinstance(item, Item) and has_page(stored.record):
             web_page = None if self._for_peers else web_page_text(db, stored.record)
@@ -120,7 +122,8 @@ class ItemTextReader:
             return None
         is_cut = item.payload.size > max_bytes
         if item.payload.type.partition(";")[0].strip() == _HTML:
-            text = self._text_of_html(db, stored, text, is_cut=is_cut)
+            text = html_slot.value or self._text_of_html(db, stored, text, is_cut=is_cut)
+            html_slot.store(text, len(text))
         else:
             text = searchable_text(text, item.payload.type)
         if not is_cut:
@@ -136,11 +139,7 @@ class ItemTextReader:
         if is_cut and ends_in_table(source):
             whole_source = read_text(db, self._files, stored, max_bytes=MAX_ANALYSED_BYTES)
             source = cut_after_table(whole_source or source, len(source))
-        slot: Slot[str] = _HTML_TEXTS.slot((stored.record.id, len(source)))
-        if slot.value is not None:
-            return slot.value
-        text = searchable_text(source, _HTML)
-        return slot.store(text, len(text))
+        return searchable_text(source, _HTML)
 
     def _make_prefix(self, text: str, stored: StoredRecord) -> TextPrefix:
         prefix = TextPrefix(text)

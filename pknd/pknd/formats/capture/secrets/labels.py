@@ -141,6 +141,8 @@ def _lines_with(text: str, markers: Sequence[str]) -> list[int]:
 def _in_line_and_cells(line: str) -> Iterable[tuple[str, str]]:
     """Read each line of each cell by itself too, since a plain word is a password only at a line's end."""
     cells = _CELL_OR_LINE_END.split(_INLINE_TAG.sub("", line))
+    if line.startswith("|") and not line.startswith("| "):
+        cells += line.split("|")
     parts = dict.fromkeys([without_table_marks(line), *cells])
     return dict.fromkeys(secret for part in parts for secret in _in_line(part))
 
