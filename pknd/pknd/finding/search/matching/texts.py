@@ -12,14 +12,14 @@ from functools import partial
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.recognised import SPEECH, RecognisedText, recognition_kind_of
 from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.titles import without_title_heading
 from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
-from pknd.formats.capture.syntax.html import cut_after_table, ends_in_table, searchable_text
+from pknd.formats.capture.syntax.html import cut_after_table, ends_in_table, is_html, searchable_text
 from pknd.formats.capture.syntax.transcripts import Paragraph, Transcript, transcript_of
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
@@ -37,7 +37,6 @@ The rest of the text is read only if the index shows a match in it.
 
 MAX_CACHED_CHARS = 4 * 1024 * 1024
 """Maximum total length of the texts that one query caches in memory."""
-_HTML = "text/html"
 _HTML_TEXTS = Memo(MAX_CACHED_CHARS)
 """A megabyte of tables takes a second to read, and a long text matches one query after another."""
 TextLoader = Callable[[sqlite3.Connection, StoredRecord], str | None]
@@ -109,37 +108,43 @@ class ItemTextReader:
             # The cut may have taken a part of a character.
             is_truncated = not in_full and len(extracted_text.text.encode()) > max_bytes - 4
             return self._make_prefix(extracted_text.text, stored) if is_truncated else extracted_text.text
-        # Taken before the read, so that the cache notices an erasure in between.
-        html_slot: Slot[str] = _HTML_TEXTS.slot((stored.record.id, max_bytes))
-        text = read_text(db, self._files, stored, max_bytes=max_bytes)
         if isinstance(item, Item) and has_page(stored.record):
+            text = read_text(db, self._files, stored, max_bytes=max_bytes)
             web_page = None if self._for_peers else web_page_text(db, stored.record)
             text_with_web_page = (
                 f"{text or ''}\n\n{without_title_heading(web_page or item.excerpt, item.title)}".strip()
             )
             return PartialText(text_with_web_page) if web_page is None else text_with_web_page
-        if text is None or not isinstance(item, Item) or item.payload is None:
+        if not isinstance(item, Item) or item.payload is None:
             return None
-        is_cut = item.payload.size > max_bytes
-        if item.payload.type.partition(";")[0].strip() == _HTML:
-            text = html_slot.value or self._text_of_html(db, stored, text, is_cut=is_cut)
-            html_slot.store(text, len(text))
+        if is_html(item.payload.type):
+            text = self._read_html(db, stored, item.payload, max_bytes)
         else:
-            text = searchable_text(text, item.payload.type)
-        if not is_cut:
+            source = read_text(db, self._files, stored, max_bytes=max_bytes)
+            text = None if source is None else searchable_text(source, item.payload.type)
+        if text is None or item.payload.size <= max_bytes:
             return text
         if isinstance(text, Transcript) and not in_full:
             # Later cues decide which names are speakers.
             return self._read(db, stored, in_full=True)
         return PartialText(text) if in_full else self._make_prefix(text, stored)
 
-    def _text_of_html(
-        self, db: sqlite3.Connection, stored: StoredRecord, source: str, *, is_cut: bool
-    ) -> str:
-        if is_cut and ends_in_table(source):
+    def _read_html(
+        self, db: sqlite3.Connection, stored: StoredRecord, payload: Payload, max_bytes: int
+    ) -> str | None:
+        # Taken before the read, so that the cache notices an erasure in between.
+        slot: Slot[str] = _HTML_TEXTS.slot((stored.record.id, max_bytes))
+        source = read_text(db, self._files, stored, max_bytes=max_bytes)
+        if source is None:
+            return None
+        if slot.value is not None:
+            return slot.value
+        can_read_on = max_bytes < min(payload.size, MAX_ANALYSED_BYTES)
+        if can_read_on and ends_in_table(source):
             whole_source = read_text(db, self._files, stored, max_bytes=MAX_ANALYSED_BYTES)
             source = cut_after_table(whole_source or source, len(source))
-        return searchable_text(source, _HTML)
+        text = searchable_text(source, payload.type)
+        return slot.store(text, len(text))
 
     def _make_prefix(self, text: str, stored: StoredRecord) -> TextPrefix:
         prefix = TextPrefix(text)

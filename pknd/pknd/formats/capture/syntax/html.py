@@ -107,12 +107,16 @@ def body_with_rows(source: str) -> str:
     return _text_with_rows(_blocks_of_document(source))
 
 
+def is_html(media_type: str) -> bool:
+    return media_type.partition(";")[0].strip() == "text/html"
+
+
 def searchable_text(source: str, media_type: str) -> str:
     """Return the text that the search index stores for a document. HTML and transcripts lose their markup.
 
     LaTeX gets the letters that its accents stand for.
     """
-    if media_type.partition(";")[0].strip() == "text/html":
+    if is_html(media_type):
         title, blocks = _extract_title_and_blocks(source)
         return "\n".join(part for part in (title, _text_with_rows(_join_cells(blocks))) if part)
     if media_type == "text/plain":
@@ -122,7 +126,7 @@ def searchable_text(source: str, media_type: str) -> str:
 
 def searchable_headings(source: str, media_type: str) -> list[int]:
     """Return the numbers, from 0, of the lines of `searchable_text` with which HTML's headings begin."""
-    if media_type.partition(";")[0].strip() != "text/html":
+    if not is_html(media_type):
         return []
     title, blocks = _extract_title_and_blocks(source)
     return [number + bool(title) for number in _find_heading_lines(_join_cells(blocks))]
