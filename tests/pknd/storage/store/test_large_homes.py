@@ -7,8 +7,9 @@ from collections.abc import Callable
 
 import pytest
 
+from pkn_protocol.records.model import Share
 from pknd.finding.search.matching.local import filter_documents
-from pknd.storage.store.contents.missing import missing_content_rows
+from pknd.storage.store.contents.missing import missing_content_rows, missing_contents
 from pknd.storage.store.index import index, recent
 from pknd.storage.store.news.unread import unseen_news
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
@@ -19,6 +20,7 @@ from pknd.storage.store.records.lookup import (
     records_of_kind,
     store_counts,
 )
+from pknd.storage.store.records.quotas.lead_texts import lead_texts_of
 from pknd.storage.store.records.quotas.retention import disk_usage, strangers_to_evict
 from tests.support.people import NOW, Person
 
@@ -48,6 +50,28 @@ def test_frequent_reads_do_not_go_through_all_records(db: sqlite3.Connection, an
             read()
             taken[name].append(len(steps))
     assert {name for name, (few, many) in taken.items() if many > few + 100} == set()
+
+
+def test_fetching_a_leads_text_does_not_go_through_all_shares(
+    db: sqlite3.Connection, anna: Person, bruno: Person
+) -> None:
+    anna.join(db)
+    bruno.join(db)
+    note = bruno.text_note("Frost softens medlars.")
+    [added] = ingest_many(db, [IncomingRecord(note)], now=NOW)
+    db.execute("INSERT INTO lead VALUES (?)", (bruno.author,))
+    steps: list[None] = []
+    db.set_progress_handler(lambda: steps.append(None), 1)
+    taken = []
+    for numbers in (range(5), range(5, 100)):
+        others = [anna.note(f"N{n}", time=NOW - n) for n in numbers]
+        shares = [anna.record("share", Share(other.id), item=other.id) for other in others]
+        ingest_many(db, [IncomingRecord(record) for record in others + shares], now=NOW)
+        steps.clear()
+        assert [text.is_missing for text in lead_texts_of(db, [note.id])] == [True]
+        assert list(missing_contents(db, [added.rowid])) == []
+        taken.append(len(steps))
+    assert taken[1] <= taken[0] + 100
 
 
 def test_a_few_changed_documents_leave_the_runs_of_the_index_alone(

@@ -51,8 +51,8 @@ def not_blocked_sql(alias: str = "record") -> str:
 def known_shares_sql(item: str = "record.item", *, in_public: bool = False) -> str:
     """Return the query for known people's shares of an item. `item` is a column or a parameter."""
     query = (
-        f"SELECT 1 FROM record AS share WHERE share.item = {item} AND +share.kind = 'share'"
-        f" AND +share.shown AND {by_known_sql('share')}"
+        f"SELECT 1 FROM record AS share INDEXED BY record_item WHERE share.item = {item}"
+        f" AND share.kind = 'share' AND +share.shown AND {by_known_sql('share')}"
     )
     return f"{query} AND +share.scope = x''" if in_public else query
 
@@ -102,16 +102,24 @@ def introduced_sql(alias: str = "record") -> str:
     )
 
 
-def no_hidden_lead_sql(alias: str = "record") -> str:
+def no_hidden_lead_sql(alias: str = "record", *, for_few_rows: bool = False) -> str:
     """Exclude the public records of hidden leads (friends' friends whom the user never met).
 
     The records of an item are not excluded if the user has opened the item, or a known person has shared it.
     A share of the user's own item uncovers nothing.
+
+    By default SQLite first lists all opened and shared items, which suits a query through many records.
+    With `for_few_rows`, it looks up each record's item instead.
     """
+    is_opened = f"+{alias}.item IN ({_OPENED_ITEMS})"
+    is_shared = f"+{alias}.item IN ({_SHARED_ITEMS})"
+    if for_few_rows:
+        is_opened = f"EXISTS ({_OPENED_ITEMS} AND supplied.item = {alias}.item)"
+        is_shared = _is_shared_sql(alias)
     return (
         f"(+{alias}.author NOT IN lead OR {alias}.audience NOT NULL"
-        f" OR (+{alias}.item IN ({_OPENED_ITEMS}) AND EXISTS (SELECT 1 FROM {copy_row_sql(alias)}))"
-        f" OR (+{alias}.item IN ({_SHARED_ITEMS}) AND NOT {_on_own_item_sql(alias)}))"
+        f" OR ({is_opened} AND EXISTS (SELECT 1 FROM {copy_row_sql(alias)}))"
+        f" OR ({is_shared} AND NOT {_on_own_item_sql(alias)}))"
     )
 
 
@@ -136,9 +144,9 @@ def shown_head_sql(alias: str = "record") -> str:
     return f"{alias}.head AND {alias}.shown AND {not_blocked_sql(alias)}"
 
 
-def visible_sql(alias: str = "record") -> str:
+def visible_sql(alias: str = "record", *, for_few_rows: bool = False) -> str:
     """Select the current versions that the user may see. `listed_clauses` adds the rules of lists."""
-    return f"{shown_head_sql(alias)} AND {no_hidden_lead_sql(alias)}"
+    return f"{shown_head_sql(alias)} AND {no_hidden_lead_sql(alias, for_few_rows=for_few_rows)}"
 
 
 def listed_clauses(alias: str, now: int, *, leads: bool) -> tuple[list[str], list[object]]:

@@ -9,13 +9,13 @@ from typing import NamedTuple
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.trust.leads import LEAD_TEXT_BYTES
 from pknd.storage.store.records.deleting.removal import drop_payload
-from pknd.storage.store.records.visibility import OPENED_OR_SHARED
+from pknd.storage.store.records.visibility import known_shares_sql
 from pknd.storage.store.rows import select_from_values
 
+_COPY = "SELECT 1 FROM supplied WHERE supplied.item = record.item"
 _COLUMNS = (
-    "record.rowid, record.item, record.author, size, complete, head AND shown,"  # noqa: S608
-    f" record.item IN (SELECT item FROM supplied UNION {OPENED_OR_SHARED}),"
-    " record.item IN (SELECT item FROM supplied WHERE awaited)"
+    "record.rowid, record.item, record.author, size, complete, head AND shown,"
+    f" EXISTS ({_COPY}) OR EXISTS ({known_shares_sql()}), EXISTS ({_COPY} AND awaited)"
 )
 _SHORT_TEXTS = (
     "CROSS JOIN payload ON payload.record = record.rowid"
