@@ -192,6 +192,12 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
 
 
 @pytest.fixture
+def no_decoys(monkeypatch: pytest.MonkeyPatch) -> None:
+    """For a test that counts work. Otherwise a recovery record follows some publications, at random."""
+    monkeypatch.setattr("pknd.social.people.recovery_writer.DECOY_RECORD_PROBABILITY", 0)
+
+
+@pytest.fixture
 def patient_copies(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep a busy process from passing for a sleeping friend, who is then skipped for 45 s."""
     monkeypatch.setattr("pknd.finding.copies.service._RECORD_TIMEOUT_SECONDS", 10.0)

@@ -14,7 +14,7 @@ from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.steps import counted_work
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("no_decoys")]
 
 
 def steps_of(act: Callable[[], object]) -> int:
@@ -25,24 +25,30 @@ def steps_of(act: Callable[[], object]) -> int:
 
 
 def steps_by_event(folder: Path, notes: int) -> dict[str, int]:
-    anna, bruno = InsideNode("Anna", folder), InsideNode("Bruno", folder)
-    with running(anna, bruno):
+    anna, bruno, carla = (InsideNode(name, folder) for name in ("Anna", "Bruno", "Carla"))
+    with running(anna, bruno, carla):
         trust_each_other(anna, bruno)
+        trust_each_other(bruno, carla)
+        carla.connect(bruno)
         items = [anna.publish(f"Old {number}", "--to", "public") for number in range(3)]
         anna.stop()
         settling.run(add_friends(anna.home, notes, friends=1))
         anna.start().connect(bruno)
-        settle()
+        # Some texts are missing for good. After this time, the retries are minutes apart.
+        settle(270)
         acts: dict[str, Callable[[str], object]] = {
             "note": lambda item: bruno.publish(f"Quinces {item[-8:]}", "--to", "public"),
+            "lead's note": lambda item: carla.publish(f"Medlars {item[-8:]}", "--to", "public"),
             "tag": lambda item: bruno.pkn("tag", item, "fruit"),
             "share": lambda item: bruno.pkn("share", item),
             "upkeep": lambda _: Background.current().run(anna.inside.daemon.network.maintain()),
         }
-        # The least of three, since each daemon's work of every minute may fall on one.
+        # The least of three, since Carla's first note makes her a lead, and a timer may fall on another.
         return {name: min(steps_of(partial(act, item)) for item in items) for name, act in acts.items()}
 
 
 def test_no_event_goes_through_the_whole_home(tmp_path: Path) -> None:
     small, large = (steps_by_event(tmp_path / str(notes), notes) for notes in (100, 1500))
-    assert {name: (small[name], steps) for name, steps in large.items() if steps > small[name] + 1000} == {}
+    # Indexing a note varies by a tenth, with the fill of the index's buffer.
+    dearer = [name for name in large if large[name] > 1.1 * small[name] + 1000]
+    assert {name: (small[name], large[name]) for name in dearer} == {}
