@@ -39,6 +39,9 @@ LABELLED = [
     "<p><b>Password:</b> sunflower</p>",
     "password: Xk29fj|Qz81",
     "|Password: sunflower|Guests| May |",
+    "|<b>Password:</b> sunflower|Guests| May |",
+    "  |Password: sunflower|Guests| May |",
+    "> | Password: sunflower|Guests| May |",
     f"[The newsletter](https://a.test) has [figures](https://api.corp.test/v1?user=a&token={letters(16)})",
 ]
 

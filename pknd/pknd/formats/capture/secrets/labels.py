@@ -52,6 +52,7 @@ _CELL_OR_LINE_END = lazy_pattern(
     # In code, a bar may make a type optional.
     r"|(?<=\s)\|(?!\|| (?:none|null|undefined)\b(?! \|))"
 )
+_BAR_WITHOUT_SPACE = lazy_pattern(r"(?<![\s\\])\|")
 _INLINE_TAG = lazy_pattern(r"(?i)</?(?:b|i|u|em|strong|span|code)(?:\s[^<>]*+)?>")
 _MAX_HEADER_WORDS = 4
 _PICTURE_OR_NEWSLETTER = lazy_pattern(
@@ -141,8 +142,9 @@ def _lines_with(text: str, markers: Sequence[str]) -> list[int]:
 def _in_line_and_cells(line: str) -> Iterable[tuple[str, str]]:
     """Read each line of each cell by itself too, since a plain word is a password only at a line's end."""
     cells = _CELL_OR_LINE_END.split(_INLINE_TAG.sub("", line))
-    if line.startswith("|") and not line.startswith("| "):
-        cells += line.split("|")
+    if line.lstrip(" \t>").startswith("|"):
+        # The cells also stay whole, since such a bar may belong to a password.
+        cells += [part for cell in cells for part in _BAR_WITHOUT_SPACE.split(cell)]
     parts = dict.fromkeys([without_table_marks(line), *cells])
     return dict.fromkeys(secret for part in parts for secret in _in_line(part))
 
