@@ -70,6 +70,7 @@ from pknd.library.publishing.attachments import is_note_name
 from pknd.library.publishing.consent import current_consent, publishing_consent
 from pknd.library.publishing.drafts import content_warnings, warn_of_unshown
 from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
@@ -320,6 +321,7 @@ class Items:
         *,
         is_suggested: bool = False,
         shared_edit: SharedEdit | None = None,
+        origin: ContentOrigin = ContentOrigin.TYPED,
     ) -> Published:
         """Publish an edit as the item's next version, or send the edit to the owner as a suggestion.
 
@@ -339,7 +341,12 @@ class Items:
         if not is_suggested:
             change = await self.attaching.attach_from_draft(ref, change)
         publish_reply = await self._edit(
-            ref, replace(change.request, files_in=None), request.path, shared_edit, is_suggested=is_suggested
+            ref,
+            replace(change.request, files_in=None),
+            request.path,
+            shared_edit,
+            origin,
+            is_suggested=is_suggested,
         )
         await change.publish_files()
         return replace(publish_reply, warnings=(*change.warnings, *publish_reply.warnings))
@@ -350,6 +357,7 @@ class Items:
         request: EditRequest,
         file: str | None,
         shared_edit: SharedEdit | None,
+        origin: ContentOrigin,
         *,
         is_suggested: bool,
     ) -> Published:
@@ -388,7 +396,7 @@ class Items:
 
         target, final_request, edit_plan_or_state = await store.read(plan)
         if isinstance(edit_plan_or_state, EditPlan):
-            return await self._write_edit(edit_plan_or_state, file, is_suggested=is_suggested)
+            return await self._write_edit(edit_plan_or_state, file, origin, is_suggested=is_suggested)
         if isinstance(edit_plan_or_state, UnsignedRecord):
             await self._publisher.commit([edit_plan_or_state])
             return await self.build_publish_reply(
@@ -401,7 +409,9 @@ class Items:
         )
         return replace(reply, warnings=(*reply.warnings, *filter(None, [self._get_clock_warning()])))
 
-    async def _write_edit(self, plan: EditPlan, file: str | None, *, is_suggested: bool) -> Published:
+    async def _write_edit(
+        self, plan: EditPlan, file: str | None, origin: ContentOrigin, *, is_suggested: bool
+    ) -> Published:
         base_version = plan.base_version
         item = plan.item
         request = plan.request
@@ -423,6 +433,7 @@ class Items:
                 plan.replaces,
                 has_new_text=has_new_text,
             ),
+            origin=origin,
             expires=None,  # An edit keeps a feed's entry for good.
             read_from=None if request.path is None else Path(request.path),
             link_base_path=None if file is None else Path(file),

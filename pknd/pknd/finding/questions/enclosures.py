@@ -36,8 +36,8 @@ from pknd.library.contents.findings import find_unrendered, findings_of_text
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.publishing.attachments import plan_attachments
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import Precondition
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
@@ -95,8 +95,7 @@ class Enclosures:
             lambda: findings_of_text(text, file_name) + find_unrendered(text, MARKDOWN)
         )
         self._publisher.sharing.require_consent("the note", findings, audience)
-        with unchecked():
-            return await self._sign_with_pictures(text, pictures, audience, fields)
+        return await self._sign_with_pictures(text, pictures, audience, fields, ContentOrigin.PLANNED)
 
     async def read_content(self, version: StoredRecord) -> tuple[str, bytes]:
         """Return the media type and the bytes of a version, without camera metadata."""
@@ -213,11 +212,15 @@ class Enclosures:
             speaker = public_name(self._publisher.people, writer)
             text += f"\n\n*Written by {speaker}.*"
         fields = Item("", derived_from=note, links=(note,), answers=question, speaker=speaker)
-        with unchecked():
-            return await self._sign_with_pictures(text, pictures, audience, fields)
+        return await self._sign_with_pictures(text, pictures, audience, fields, ContentOrigin.RELAYED)
 
     async def _sign_with_pictures(
-        self, text: str, pictures: Mapping[str, StoredRecord], audience: str, fields: Item
+        self,
+        text: str,
+        pictures: Mapping[str, StoredRecord],
+        audience: str,
+        fields: Item,
+        origin: ContentOrigin,
     ) -> list[SignedDraft]:
         """Sign a copy of each picture, and a note that links to the copies. Return the note first."""
         files: dict[str, SignedDraft] = {}
@@ -226,9 +229,10 @@ class Enclosures:
             # The file's own name may tell more than the picture does.
             name = f"picture-{number}{suffix_for(media_type)}"
             picture = ParsedContent(ItemKind.FILE, name, media_type, data=data, size=len(data), name=name)
-            [files[link]] = await self._publisher.sign([UnsignedVersion(picture, audience, is_attached=True)])
+            attachment = UnsignedVersion(picture, audience, origin=origin, is_attached=True)
+            [files[link]] = await self._publisher.sign([attachment])
         draft = await asyncio.to_thread(_draft_note, text, files, audience, fields)
-        signed_note = await self._publisher.sign([draft])
+        signed_note = await self._publisher.sign([draft.with_origin(origin)])
         return [*signed_note, *files.values()]
 
     async def _load_received_pictures(

@@ -40,7 +40,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.mentions import without_petnames
-from pknd.library.publishing.consent import unchecked
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
@@ -184,8 +184,7 @@ class Referrals:
         if body_of(record).payload is not None:
             await self._contents.require(question, _FETCH_TIMEOUT_SECONDS)
         draft = await asyncio.to_thread(self._draft_referral, question, audience, note)
-        with unchecked():
-            [referral] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
+        [referral] = await self._publisher.sign([replace(draft, preconditions=(same_heads(state),))])
         asker_to_notify = asker if self._disclosure_notice(asker) else None
         readers = circle_of_one(asker_to_notify) if asker_to_notify else PRIVATE
         report = ReportDuty(Side(record.item_id, record), REFERRED, readers, (referral.record.id, record.id))
@@ -212,7 +211,9 @@ class Referrals:
         markdown = f"{referral_opening(asker)}\n\n{quoted_question}\n{note}".strip()
         parsed = capture_markdown(markdown, fallback_title="")
         content = replace(parsed, kind=ItemKind.QUESTION, title=item.title, lang=item.lang)
-        return UnsignedVersion(content, audience, is_by_others=True).with_fields(
+        return UnsignedVersion(
+            content, audience, origin=ContentOrigin.RELAYED, is_by_others=True
+        ).with_fields(
             links=(record.item_id,),
             derived_from=record.id,
             referral=Referral(asker, audience_kind_of(record.audience)),

@@ -28,7 +28,6 @@ from pknd.library.deleting.kept_drafts import private_copy_title
 from pknd.library.deleting.missed_edits import MissedEdits, put_missed_drafts
 from pknd.library.deleting.plans import DeletionOutcome, Erasure
 from pknd.library.editing.copies import draft_copy
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.preconditions import WriteConflict, retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
@@ -103,8 +102,7 @@ class MissedNotices:
     async def _withdraw_missed_edits(self, notice: Cid) -> None:
         if (plan := await self._env.store.read(partial(self._plan_withdrawal, cid=notice))) is None:
             return
-        with unchecked():
-            signed_copies = await self._publisher.sign(plan.copies)
+        signed_copies = await self._publisher.sign(plan.copies)
         moving_author = plan.erasure.state.owner or self._env.keys.author
 
         def save_drafts(db: sqlite3.Connection) -> None:

@@ -53,8 +53,9 @@ from pknd.library.editing.copies import draft_copy, load_content, replace_item_i
 from pknd.library.editing.filing import save_folder_settings
 from pknd.library.editing.item_service import ItemService
 from pknd.library.links.targets import hrefs_of, item_id_in_link
-from pknd.library.publishing.consent import current_consent, unchecked
+from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.drafts import content_warnings
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import retry_on_conflict, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import excerpt_source_ids
@@ -292,10 +293,9 @@ class AudienceChanger:
         copies = dict[Cid, Record]()
 
         def sign_copy(replaced: ReplacedItem) -> Record:
-            draft = self._draft_copy(plan, replaced, new_ids)
+            draft = self._draft_copy(plan, replaced, new_ids).with_origin(ContentOrigin.PLANNED)
             notes.extend(f"{draft.parsed.title!r}: {note}" for note in self._items.warn_of_location(draft))
-            with unchecked():
-                records.append(signed_draft := publisher.sign_file(draft))
+            records.append(signed_draft := publisher.sign_file(draft))
             return signed_draft.record
 
         def close_originals(db: sqlite3.Connection) -> tuple[list[UnsignedVersion], list[Deletion]]:
@@ -313,8 +313,7 @@ class AudienceChanger:
             )
             new_ids[replaced_item.id] = copies[replaced_item.id].item_id
         drafts, planned_deletions = await store.read(close_originals)
-        with unchecked():
-            records += await publisher.sign(drafts)
+        records += await publisher.sign([draft.with_origin(ContentOrigin.PLANNED) for draft in drafts])
         records += await eraser.build_records(planned_deletions)
 
         def in_transaction(db: sqlite3.Connection) -> None:

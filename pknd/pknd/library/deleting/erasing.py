@@ -18,8 +18,8 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pknd.library.deleting.plans import DeletionOutcome, Erasure
 from pknd.library.editing.placing import draft_trashing
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import TransactionStep, UnsignedRecord
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
@@ -71,8 +71,7 @@ class ErasureService:
     ) -> Record:
         """Carry out a deletion plan and the deletions `files` in one commit. Return the last record."""
         records = await self.build_records([*files, plan])
-        with unchecked():
-            stored = await self._publisher.commit(records, in_transaction=in_transaction)
+        stored = await self._publisher.commit(records, in_transaction=in_transaction)
         return records[-1].record if isinstance(records[-1], SignedDraft) else stored[-1][0]
 
     async def build_records(self, deletions: Iterable[Deletion]) -> list[SignedDraft | UnsignedRecord]:
@@ -92,14 +91,13 @@ class ErasureService:
             draft = await self._store.read(
                 partial(self._draft_surviving_version, state=state, make_draft=plan.draft_survivor)
             )
-            with unchecked():
-                signed_drafts = await self._publisher.sign(
-                    [
-                        replace(draft, preconditions=preconditions).with_fields(
-                            cleaned=new_level, ended=plan.ended
-                        )
-                    ]
-                )
+            signed_drafts = await self._publisher.sign(
+                [
+                    replace(draft, origin=ContentOrigin.ERASED, preconditions=preconditions).with_fields(
+                        cleaned=new_level, ended=plan.ended
+                    )
+                ]
+            )
         new_version = signed_drafts[0].record if signed_drafts else None
         drafts = await self._store.read(
             partial(_draft_drops, plan=plan, new_version=new_version, new_level=new_level)

@@ -16,8 +16,8 @@ from pknd.library.editing.placing import draft_trashing
 from pknd.library.links.tables import choose_link_targets
 from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.attachments import AttachmentPlan
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
@@ -60,15 +60,15 @@ class AttachmentNarrower:
         Blocking. Raise DomainError if some content is not on this machine, or if the disk is full.
         """
         draft = draft_copy(self._store, attachment.stored, audience, self._publisher.people)
-        with unchecked():
-            copy = self._publisher.sign_file(
-                replace(draft, is_attached=True).with_fields(links=attachment.item.links)
+        copy = self._publisher.sign_file(
+            replace(draft, origin=ContentOrigin.REPEATED, is_attached=True).with_fields(
+                links=attachment.item.links
             )
+        )
         old_id = attachment.stored.record.item_id
-        with unchecked():
-            history_notes = self._publisher.sign_all(
-                self._store.read_blocking(partial(self._draft_history, item=old_id, copy=copy.record))
-            )
+        history_notes = self._publisher.sign_all(
+            self._store.read_blocking(partial(self._draft_history, item=old_id, copy=copy.record))
+        )
         new_ids = self.new_ids | {old_id: copy.record.id}
         self._records_by_note |= {
             note.record.item_id: self._relink_note(note.record.item_id, new_ids) for note in attachment.notes
@@ -87,10 +87,9 @@ class AttachmentNarrower:
 
     def _relink_note(self, item: Cid, new_ids: Mapping[Cid, Cid]) -> Sequence[SignedDraft | UnsignedRecord]:
         state = self._store.read_blocking(partial(state_of, item=item))
-        with unchecked():
-            signed_drafts = self._publisher.sign_all(
-                _draft_relinked_versions(self._store, state, new_ids, self._publisher.people)
-            )
+        signed_drafts = self._publisher.sign_all(
+            _draft_relinked_versions(self._store, state, new_ids, self._publisher.people)
+        )
         if not (signed_drafts and state.is_trashed):
             return signed_drafts
         # A new version would take it out of the trash.
@@ -126,6 +125,7 @@ def _draft_relinked_versions(
                 draft_next_version(
                     note, record, parsed, order_replaced_ids(all_versions, [record.id]), has_new_text=False
                 ),
+                origin=ContentOrigin.REPEATED,
                 source=next((source.file for source in sources if source.record == record.id), None),
                 targets={href: new_ids.get(Cid(target), target) for href, target in targets.items()},
                 preconditions=(same_heads(note),),

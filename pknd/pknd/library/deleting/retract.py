@@ -39,7 +39,6 @@ from pknd.library.deleting.narrowing import AttachmentNarrower
 from pknd.library.deleting.plans import has_other_authors
 from pknd.library.editing.copies import draft_restoration
 from pknd.library.publishing.attachments import AttachmentPlan, plan_attachments
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import TransactionStep, UnsignedRecord, retraction_draft
 from pknd.library.publishing.preconditions import Precondition, same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
@@ -207,8 +206,7 @@ class Retractor:
             return history_drafts(db, store.files, item, successor.record, view, now) + annexes
 
         if drafts := await store.read(draft_history):
-            with unchecked():
-                await self._publisher.publish(drafts)
+            await self._publisher.publish(drafts)
 
     async def _undo_audience_change(self, item: Cid) -> None:
         """Undo an import's change to an item's audience, by restoring the original for its old readers."""
@@ -219,8 +217,7 @@ class Retractor:
         for notice in notices:
             if notice.record.item_id in earlier_ids[:1]:
                 draft = await asyncio.to_thread(draft_restoration, store, notice, self._people.view)
-                with unchecked():
-                    [signed_draft] = await self._publisher.sign([draft])
+                [signed_draft] = await self._publisher.sign([draft])
                 await self._publisher.commit(
                     [signed_draft],
                     in_transaction=partial(restore_source_files, item=item, version=signed_draft.record),

@@ -56,7 +56,6 @@ from pknd.library.deleting.retract import (
 from pknd.library.deleting.word_search import WordSearch
 from pknd.library.links.companion_files import companions_left_behind, is_transcript
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import TransactionStep
 from pknd.library.publishing.preconditions import WriteConflict, no_new_links, retry_on_conflict, same_heads
 from pknd.library.publishing.publisher import Publisher
@@ -215,8 +214,7 @@ class DeletionService:
                 annex for annex in annexes if annex[0].id not in retracted_ids
             )
         ):
-            with unchecked():
-                await self._publisher.commit(await self.eraser.build_records(annex_deletions))
+            await self._publisher.commit(await self.eraser.build_records(annex_deletions))
         erased = [] if search is None else list(search.drafts.values())
         if search is not None and not request.dry_run:
             search.remember_words(self.erased_words)

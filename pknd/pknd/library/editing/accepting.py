@@ -24,8 +24,8 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.editing.item_service import ItemService
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import exact_ref, find_record
 from pknd.library.versions.editors import accepting_device, controls_item
@@ -250,13 +250,16 @@ class SuggestionDecider:
             lambda db: with_earlier_comments(db, store.files, current.versions, text, me)
         )
         change = EditRequest(text=full_text, title=title, tags=tags, shown=tuple(map(cid_text, current.ids)))
-        with unchecked(when=is_automatic):
-            edit_with_files = await self._items.attaching.attach_from_friend(
-                suggestion, current, change, is_automatic=is_automatic
-            )
-            publish_reply = await self._items.edit(
-                cid_text(current.versions[0].record.item_id), edit_with_files.request, is_suggested=True
-            )
+        origin = ContentOrigin.RELAYED if is_automatic else ContentOrigin.TYPED
+        edit_with_files = await self._items.attaching.attach_from_friend(
+            suggestion, current, change, is_automatic=is_automatic
+        )
+        publish_reply = await self._items.edit(
+            cid_text(current.versions[0].record.item_id),
+            edit_with_files.request,
+            is_suggested=True,
+            origin=origin,
+        )
         await edit_with_files.publish_files()
         return replace(publish_reply, warnings=(*edit_with_files.warnings, *publish_reply.warnings))
 

@@ -34,6 +34,7 @@ from pknd.library.editing.stranded_files import (
 from pknd.library.links.targets import item_id_in_link, local_hrefs
 from pknd.library.publishing.attachments import MARKUP_SUFFIXES
 from pknd.library.publishing.consent import current_consent
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.uploads import (
@@ -92,7 +93,9 @@ class AttachmentService:
         self._publisher = publisher
         self._contents = contents
 
-    async def prepare_upload(self, request: PublishRequest, item: str | None = None) -> Upload:
+    async def prepare_upload(
+        self, request: PublishRequest, item: str | None = None, *, origin: ContentOrigin = ContentOrigin.TYPED
+    ) -> Upload:
         """Prepare a file as a signed attachment, without storing it yet."""
         publisher = self._publisher
         view = self._publisher.people
@@ -115,6 +118,7 @@ class AttachmentService:
             WebPage(),
             default_audience=PRIVATE,
             is_attached=True,
+            origin=origin,
         )
         if isinstance(prepared_publication, UnchangedItem):
             raise TypeError("a copy always begins its own history")
@@ -203,7 +207,7 @@ class AttachmentService:
         text = await _markdown_of(request)
         linked_files = await asyncio.to_thread(lambda: linked_ids_in(without_comments(text, "text/markdown")))
         uploads = {
-            file: await self._copy_attachment(cid_text(files[file].item), ref)
+            file: await self._copy_attachment(cid_text(files[file].item), ref, ContentOrigin.TYPED)
             for file in files.keys() & linked_files
         }
         if not (copies := {file: parse_cid(upload.item) for file, upload in uploads.items()}):
@@ -263,7 +267,9 @@ class AttachmentService:
                 "the files of this change are too large together",
                 "ask for fewer at once",
             )
-        uploads = {cid: await self._copy_attachment(cid_text(cid), cid_text(before.ids[0])) for cid in sizes}
+        origin = ContentOrigin.RELAYED if is_automatic else ContentOrigin.TYPED
+        page = cid_text(before.ids[0])
+        uploads = {cid: await self._copy_attachment(cid_text(cid), page, origin) for cid in sizes}
         text = await asyncio.to_thread(
             replace_names_with_ids,
             text,
@@ -271,12 +277,12 @@ class AttachmentService:
         )
         return EditWithFiles(replace(request, text=text), tuple(uploads.values()), notes)
 
-    async def _copy_attachment(self, file: str, item: str) -> Upload:
+    async def _copy_attachment(self, file: str, item: str, origin: ContentOrigin) -> Upload:
         content = await self._contents.payload(file, timeout_s=_FETCH_SECONDS)
         with TemporaryDirectory(prefix="pkn-upload-") as folder:
             path = Path(folder, safe_file_name(content.name or ""))
             await asyncio.to_thread(path.write_bytes, b"".join([chunk async for chunk in content.chunks]))
-            return await self.prepare_upload(PublishRequest(path=str(path), widen=True), item)
+            return await self.prepare_upload(PublishRequest(path=str(path), widen=True), item, origin=origin)
 
     def _linked_file_names(self, db: sqlite3.Connection, version: StoredRecord) -> set[str] | None:
         """Collect the names of the files that any version of an item links to."""

@@ -27,6 +27,7 @@ from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.editing.edit import apply_edit
 from pknd.library.links.tables import handle_of
 from pknd.library.links.targets import hrefs_of
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.version_drafts import UnsignedVersion
@@ -141,6 +142,7 @@ def draft_moved_notice(db: sqlite3.Connection, heads: list[StoredRecord], new_it
     parsed = replace(capture_markdown(text, fallback_title=title), kind=kind, title=title)
     replaced_ids = order_replaced_ids(stored_versions(db, record.item_id), [head.record.id for head in heads])
     draft = draft_next_version(state := state_of(db, record.item_id), record, parsed, replaced_ids)
+    draft = draft.with_origin(ContentOrigin.REPEATED)  # It has only the old title.
     return replace(draft, is_move_notice=True, preconditions=(same_heads(state),)).with_fields(
         links=(), derived_from=None
     )
@@ -166,6 +168,7 @@ def draft_restoration(store: Store, notice: StoredRecord, people: PeopleView) ->
             order_replaced_ids(item_versions, [notice.record.id]),
             has_new_text=False,
         ),
+        origin=ContentOrigin.REPEATED,
         # Use the old link targets, because the current targets are about to be deleted.
         targets={
             href: old_targets[key] for href in hrefs_of(parsed) if (key := link_key(href)) in old_targets

@@ -42,7 +42,7 @@ from pknd.library.editing.attaching import AttachmentService
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.links.resolved import Links, links_in
 from pknd.library.links.targets import aliases_of, hrefs_of
-from pknd.library.publishing.consent import unchecked
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.stated_circles import with_stated_audience
@@ -223,12 +223,14 @@ class DocumentConverter:
         title = page.parsed.title if item.title == item.name else item.title
         parsed = replace(page.parsed, kind=ItemKind.PAGE, title=title, tags=item.tags)
         draft = UnsignedVersion(
-            parsed, record.audience or PUBLIC, preconditions=(same_heads(state),)
+            parsed,
+            record.audience or PUBLIC,
+            origin=ContentOrigin.REPEATED,
+            preconditions=(same_heads(state),),
         ).with_fields(path=state.path)
         known_items = {href: parse_cid(item_id) for href, item_id in link_targets.items()}
         known_items[quote(page.original or "")] = record.item_id
-        with unchecked():  # Its readers have the file.
-            return ConversionResult(*await self._publish(draft, page, path, known_items))
+        return ConversionResult(*await self._publish(draft, page, path, known_items))
 
     def _convert_file(self, path: Path) -> ConvertedPage | None:
         syntax = detect_syntax(path)
@@ -255,9 +257,12 @@ class DocumentConverter:
                     continue
                 if name in files:
                     await asyncio.to_thread(path.write_bytes, page.pictures[name])
-                request = PublishRequest(path=str(path), audience=draft.audience, widen=True, secret=True)
+                request = PublishRequest(path=str(path), audience=draft.audience, widen=True)
                 try:
-                    uploads[quote(name)] = await self._attachment_service.prepare_upload(request)
+                    # The check of the page covers the file that it was made from.
+                    uploads[quote(name)] = await self._attachment_service.prepare_upload(
+                        request, origin=ContentOrigin.PLANNED
+                    )
                 except DomainError as error:
                     if error.code != ErrorCode.TOO_LARGE:
                         raise

@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.text.merge import merge_cleanly, merge_values
 from pknd.base.errors import DomainError
 from pknd.library.editing.merge import draft_merge, plan_merge
-from pknd.library.publishing.consent import unchecked
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import exact_ref
@@ -62,8 +62,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
     try:
         if not isinstance(draft_or_message := await env.store.read(plan), UnsignedVersion):
             return draft_or_message
-        with unchecked():
-            await publisher.publish([replace(draft_or_message, is_by_others=True)])
+        await publisher.publish([replace(draft_or_message, origin=ContentOrigin.MERGED, is_by_others=True)])
     except DomainError as error:
         return f"its merge with an edit was not published: {error.message}"
     return _MERGED_MESSAGE

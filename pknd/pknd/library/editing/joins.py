@@ -19,7 +19,7 @@ from pkn_protocol.text.ancestry import versions_in_plan
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.editing.restating import draft_current_text
-from pknd.library.publishing.consent import unchecked
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import WriteConflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.versions.editors import may_edit
@@ -169,8 +169,7 @@ class JoinPublisher:
         if (draft := await store.read(lambda db: draft_current_text(db, store.files, state, me))) is None:
             return False
         try:
-            with unchecked():
-                await self._publisher.publish([draft.with_fields(joined=True)])
+            await self._publisher.publish([draft.with_origin(ContentOrigin.MERGED).with_fields(joined=True)])
         except WriteConflict:
             pass  # The change of the item causes another turn.
         except DomainError as error:

@@ -28,8 +28,8 @@ from pknd.library.editing.cut import capture_cutting, draft_cutting
 from pknd.library.editing.item_service import ItemService
 from pknd.library.editing.merge import PlannedMerge, draft_merge, find_discarded_versions, plan_merge
 from pknd.library.editing.restating import draft_current_text
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.drafts import content_warnings
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.stated_circles import with_stated_audience
@@ -132,8 +132,9 @@ class EditingService:
         draft, notes = await store.read(
             lambda db: draft_merge(db, planned_merge, full_text, request.title, texts.loaded.get)
         )
-        with unchecked(when=request.text is None and not request.title):
-            [signed_draft] = await self._publisher.publish([draft])
+        if request.text is None and not request.title:
+            draft = draft.with_origin(ContentOrigin.MERGED)
+        [signed_draft] = await self._publisher.publish([draft])
         return Merged(
             item,
             merged_refs,

@@ -31,6 +31,7 @@ from pknd.library.editing.plan import SharedEdit
 from pknd.library.editing.restating import draft_current_text
 from pknd.library.live.page import Page
 from pknd.library.live.stored import StoredDraft
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.item_text import (
     load_versions,
@@ -134,6 +135,7 @@ def plan_merge(
             return replace(
                 draft,
                 parsed=replace(draft.parsed, text=full_text, data=data, size=len(data), links=links_of(text)),
+                origin=ContentOrigin.MERGED,
                 is_by_others=True,
             ).with_fields(
                 joined=True, draft=write_draft_field(draft_field, merge_clocks((clock, other_clock)))

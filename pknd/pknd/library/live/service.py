@@ -28,7 +28,6 @@ from pknd.library.live.publishing import plan_merge, plan_version
 from pknd.library.live.room import Room
 from pknd.library.live.stored import load_drafts
 from pknd.library.live.tab import Tab, from_hex
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
 from pknd.network.channel.connection import Connection
@@ -231,8 +230,7 @@ class LiveEditing:
         # Without the merge, readers see both wordings and can choose.
         with suppress(DomainError):
             if draft is not None:
-                with unchecked():
-                    [signed_draft] = await self._publisher.publish([draft])
+                [signed_draft] = await self._publisher.publish([draft])
                 self._last_publication_by_item[item] = signed_draft.record.id, self._env.now()
 
     async def run(self) -> None:

@@ -7,7 +7,7 @@ without a request is treated as a script's.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import field
 
@@ -60,20 +60,11 @@ def with_consent(consent: Consent) -> Iterator[Consent]:
         _CONSENT.reset(previous)
 
 
-def unchecked(*, when: bool = True) -> AbstractContextManager[object]:
-    """Let the writes in a block pass the check.
-
-    This is for erasures, automatic merges and other people's words, which nothing may hold up, and for
-    content that a plan has checked already.
-    """
-    return with_consent(Consent(covers_all=True)) if when else nullcontext()
-
-
 @contextmanager
 def publishing_consent(*, is_given: bool, has_option: bool = True) -> Iterator[None]:
     """Apply the field `secret` of a request to publish, and let a refusal name the option that sets it."""
     try:
-        with unchecked(when=is_given):
+        with with_consent(Consent(covers_all=True)) if is_given else nullcontext():
             yield
     except ConsentMissing as refusal:
         if not has_option:

@@ -29,6 +29,7 @@ from pkn_protocol.records.saved_pages import SavedPage, encode_saved_page
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.publishing.next_version import time_after
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import Precondition
 from pknd.library.versions.editors import check_may_edit
 from pknd.social.circles.control.section_checks import check_section_writable, stale_members_message
@@ -83,6 +84,7 @@ class UnsignedRecord:
     In a team with a newcomer, the record is then sealed with that version's key.
     """
     needs_admin: bool = False
+    origin: ContentOrigin = ContentOrigin.TYPED
     in_transaction: TransactionStep | None = None
     preconditions: Sequence[Precondition] = field(kw_only=True)
 

@@ -23,6 +23,7 @@ from pknd.library.contents.findings import (
 from pknd.library.contents.stored_findings import agreed_keys, findings_of_version, words_of_remark
 from pknd.library.publishing.consent import ConsentMissing, current_consent
 from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
@@ -37,7 +38,7 @@ def has_own_words(draft: UnsignedRecord) -> bool:
     body = draft.body
     is_relayed = isinstance(body, Comment) and (body.speaker is not None or body.status is not None)
     is_exempt = is_relayed or draft.readers_of is not None or _is_free(draft.audience)
-    return not is_exempt and bool(words_of_remark(body))
+    return draft.origin is ContentOrigin.TYPED and not is_exempt and bool(words_of_remark(body))
 
 
 class SharingCheck:
@@ -49,7 +50,7 @@ class SharingCheck:
 
     def check_version(self, draft: UnsignedVersion, content: ParsedContent) -> None:
         """Check a new item or version. `content` is what its readers get, with a document's text."""
-        if _is_free(draft.audience):
+        if draft.origin is not ContentOrigin.TYPED or _is_free(draft.audience):
             return
         path = draft.read_from
         findings = (

@@ -21,6 +21,7 @@ from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.hidden_comments import strip_hidden_comments
 from pknd.library.contents.payloads import PlannedPayload
 from pknd.library.links.tables import Targets
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import Precondition
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.sources.source_files import SourceFile
@@ -49,6 +50,7 @@ class UnsignedVersion:
 
     An existing item keeps its folder, rank, `was`, editors and level unless they are set here.
     """
+    origin: ContentOrigin = ContentOrigin.TYPED
     source: SourceFile | None = None
     """The source file on disk that the draft was read from."""
     read_from: Path | None = None
@@ -86,6 +88,9 @@ class UnsignedVersion:
 
     with_fields = _make_field_setter(Item)
     """Return a copy in which the given `fields` are set, as in `draft.with_fields(path="recipes")`."""
+
+    def with_origin(self, origin: ContentOrigin) -> UnsignedVersion:
+        return replace(self, origin=origin)
 
     @property
     def extra(self) -> dict[str, Value]:

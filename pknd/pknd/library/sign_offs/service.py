@@ -46,8 +46,8 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.restating import draft_current_text
 from pknd.library.links.mentions import without_petnames
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.reading.read_marks import ReadMarks
@@ -478,8 +478,8 @@ class SignOffService:
         )
         if draft is None:
             return None
-        with unchecked():
-            [signed_draft] = await self._publisher.publish([draft.with_fields(joined=True)])
+        draft = draft.with_origin(ContentOrigin.MERGED).with_fields(joined=True)
+        [signed_draft] = await self._publisher.publish([draft])
         return signed_draft.record.id
 
     def _require_no_conflicts(self, ledger: SignOffLedger, base: tuple[Cid, ...]) -> tuple[Cid, ...]:

@@ -35,7 +35,7 @@ from pknd.library.publishing.bookmarks import (
     read_bookmark_note,
     title_from_url,
 )
-from pknd.library.publishing.consent import unchecked
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.stated_circles import with_stated_audience
@@ -155,6 +155,7 @@ def prepare_publication(
     *,
     default_audience: str,
     is_attached: bool = False,
+    origin: ContentOrigin = ContentOrigin.TYPED,
 ) -> UnchangedItem | tuple[PlannedWrite, SignedDraft]:
     """Turn a publish request into (planned write, signed version), without storing anything.
 
@@ -191,8 +192,7 @@ def prepare_publication(
     warnings = (*planned.warnings, *dropped_property_notices(publish_input.parsed))
     planned = PlannedWrite(with_source_hash(planned.draft), warnings)
     read_from = None if request.path is None else Path(request.path)
-    with unchecked(when=request.secret):
-        [signed_draft] = publisher.sign_all([replace(planned.draft, read_from=read_from)])
+    [signed_draft] = publisher.sign_all([replace(planned.draft, read_from=read_from, origin=origin)])
     return planned, signed_draft
 
 

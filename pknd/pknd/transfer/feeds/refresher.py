@@ -21,7 +21,7 @@ from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import parse_web_address, with_login
 from pknd.formats.media.feed_facts import FeedFacts
 from pknd.formats.media.feed_reader import FeedReader
-from pknd.library.publishing.consent import unchecked
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.publisher import Publisher
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -193,8 +193,8 @@ class FeedRefresher:
         plan = await self._env.store.read(
             lambda db: plan_entries(db, feed, facts, now=now, retention_ms=retention_ms)
         )
-        with unchecked():
-            signed_drafts = await self._publisher.sign([planned.draft for planned in plan.to_write])
+        drafts = [planned.draft.with_origin(ContentOrigin.RELAYED) for planned in plan.to_write]
+        signed_drafts = await self._publisher.sign(drafts)
         await self._publisher.commit(
             signed_drafts, in_transaction=prepare_entry_updates(plan, signed_drafts, feed.number, now=now)
         )

@@ -17,7 +17,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.library.editing.copies import load_content
-from pknd.library.publishing.consent import unchecked
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
@@ -57,8 +57,8 @@ async def _extend_expiry(store: Store, publisher: Publisher, item: Cid, expires:
     """Write a new version of an item that changes only its expiry time. None for `expires` means never."""
     try:
         if draft := await store.read(lambda db: _draft_unchanged_version(db, store, item, publisher.people)):
-            with unchecked():
-                [signed_draft] = await publisher.sign([replace(draft, expires=expires)])
+            draft = replace(draft, origin=ContentOrigin.REPEATED, expires=expires)
+            [signed_draft] = await publisher.sign([draft])
             await publisher.commit(
                 [signed_draft], in_transaction=lambda db: record_prolonged_entry(db, signed_draft.record)
             )

@@ -27,8 +27,8 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.editing.copies import draft_moved_notice, draft_restoration, load_content
 from pknd.library.editing.edit import apply_edit
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import same_heads, same_remarks
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
@@ -59,18 +59,15 @@ async def merge_twins(
                 await wait_for_sync()
                 plan = partial(_draft_merge, store=store, people=publisher.people, kept=kept, twin=twin)
                 if drafts := await store.read(plan):
-                    with unchecked():
-                        await publisher.publish(drafts)
+                    await publisher.publish(drafts)
             elif await store.read(partial(_find_stranded_notice, kept=kept, twin=twin)):
                 # A device that knew of the merge has deleted `twin` too, and that may be on its way.
                 await wait_for_sync()
                 plan = partial(_draft_return, store=store, people=publisher.people, kept=kept, twin=twin)
                 if drafts := await store.read(plan):
-                    with unchecked():
-                        await publisher.publish(drafts)
+                    await publisher.publish(drafts)
             # A third device may bring remarks long after the merge.
-            with unchecked():
-                await publisher.commit_plan(partial(_draft_moved_remarks, kept=kept, twin=twin))
+            await publisher.commit_plan(partial(_draft_moved_remarks, kept=kept, twin=twin))
         except DomainError as error:
             # The next turn tries again, and the feeds must not wait for that.
             log.event("feeds.not_merged", LogLevel.WARNING, error=error.line())
@@ -113,6 +110,7 @@ def _draft_merge(
             was=tuple(dict.fromkeys((*twin_state.lineage, *state.earlier_items)))[: limits.EARLIER_ITEMS],
             path=state.position.path or twin_state.position.path,
         ),
+        origin=ContentOrigin.MERGED,
         expires=None,
         feed_entry=feed_entry,
         web_page=None if saved_page(db, head) else saved_page(db, twin_heads[0].record),

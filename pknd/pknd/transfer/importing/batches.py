@@ -27,8 +27,8 @@ from pknd.formats.capture.notes.titles import is_generic_title
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.publishing.analysis import TextAnalysis
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.drafts import analysis_input_of
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.sources.file_versions import with_source_hash
@@ -238,10 +238,9 @@ class BatchWriter:
         signed_drafts: dict[int, SignedDraft] = {}
         for (number, (draft, notice)), analysis in zip(batch.drafts.items(), batch.analyses, strict=True):
             draft = self._with_import_fields(number, draft)
-            draft = self._with_kind_and_attachment(number, draft)
+            draft = self._with_kind_and_attachment(number, draft).with_origin(ContentOrigin.PLANNED)
             try:
-                with unchecked():
-                    signed_draft = self._publisher.sign_analysed(draft, analysis)
+                signed_draft = self._publisher.sign_analysed(draft, analysis)
             except DomainError as error:
                 self._fail_file(number, error)
                 continue

@@ -19,7 +19,6 @@ from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import format_path
 from pknd.library.editing.copies import draft_moved_notice, loses_readers, require_item_body
 from pknd.library.publishing.attachments import is_note_name
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
@@ -76,10 +75,9 @@ async def publish_redirects(
     """Close each old item with a redirect to its file's new item. The new items must be stored already."""
 
     async def write_batch(offset: int) -> None:
-        with unchecked():
-            await publisher.publish(
-                await store.read(partial(_draft_redirects, replaced=replaced[offset : offset + BATCH_FILES]))
-            )
+        await publisher.publish(
+            await store.read(partial(_draft_redirects, replaced=replaced[offset : offset + BATCH_FILES]))
+        )
 
     for offset in range(0, len(replaced), BATCH_FILES):
         await retry_on_conflict(partial(write_batch, offset))

@@ -26,8 +26,8 @@ from pknd.formats.capture.exports.conversion import make_import_key
 from pknd.formats.capture.exports.team_index import TeamComment, TeamFile, TeamIndex
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.editing.filing import FolderChanges
-from pknd.library.publishing.consent import unchecked
 from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.reading.shelf import PINS_FOLDER, TEMPLATES_FOLDER
@@ -128,7 +128,12 @@ async def _write_comments(
         if isinstance(body := stored.record.body, Comment)
     }
     draft = partial(
-        UnsignedRecord, "comment", state.audience, state.item, preconditions=[not_ended_or_erased(state)]
+        UnsignedRecord,
+        "comment",
+        state.audience,
+        state.item,
+        origin=ContentOrigin.PLANNED,
+        preconditions=[not_ended_or_erased(state)],
     )
     problems = []
     resolved_thread_ids = []
@@ -139,10 +144,9 @@ async def _write_comments(
             if comment.id in record_ids or body.text in ids_by_text:
                 record_ids[comment.id] = record_ids.get(comment.id) or ids_by_text[body.text]
             elif await env.store.read(key.get) is None:  # Otherwise it was deleted.
-                with unchecked():
-                    [(record, _)] = await publisher.commit(
-                        [draft(body=body, in_transaction=partial(key.put, value=True))]
-                    )
+                [(record, _)] = await publisher.commit(
+                    [draft(body=body, in_transaction=partial(key.put, value=True))]
+                )
                 record_ids[comment.id] = record.id
                 resolved_thread_ids += [record.id] * comment.resolved
                 await asyncio.sleep(0.001)  # Comments sort by their milliseconds.

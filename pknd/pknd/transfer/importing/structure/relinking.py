@@ -24,7 +24,7 @@ from pknd.library.links.tables import (
 )
 from pknd.library.links.titles import LinkOrigin, TitleResolver, is_file_link
 from pknd.library.links.warnings import link_warnings
-from pknd.library.publishing.consent import unchecked
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.sources.planning import FilePlan, draft_with_links, lacks_links, plan_file
@@ -148,15 +148,14 @@ async def _publish_drafts(
     """Publish drafts all at once, or one by one if that fails. Return (file number, error) for failures."""
     if not drafts:
         return []
+    drafts = [(number, draft.with_origin(ContentOrigin.PLANNED)) for number, draft in drafts]
     try:
-        with unchecked():
-            await publisher.publish([draft for _, draft in drafts])
+        await publisher.publish([draft for _, draft in drafts])
     except DomainError:
         failed_files = []
         for number, draft in drafts:
             try:
-                with unchecked():
-                    await publisher.publish([draft])
+                await publisher.publish([draft])
             except DomainError as error:
                 failed_files.append((number, error))
         return failed_files
