@@ -8,6 +8,7 @@ import sqlite3
 import subprocess
 import sys
 import tarfile
+from contextlib import closing
 from pathlib import Path
 
 from pknd.storage.backup.create import make_backup
@@ -17,6 +18,7 @@ from pknd.storage.store.engine.migration import MIGRATIONS
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.discussion.remarks import IS_REMARK
 from pknd.storage.store.records.recomputation import RECOMPUTATIONS, recompute
+from pknd.storage.store.sources.kept_back import hash_path
 from tests.support.empty_store import new_store
 from tests.support.harness import Node
 from tests.support.inside import Inside
@@ -48,6 +50,18 @@ def unpack(name: str, folder: Path) -> None:
         # Debian 12's Python 3.11.2 has no filters.
         archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(folder)
+
+
+def relocate_notes(home: Path, notes: Path) -> None:
+    """Point an unpacked home at the new place of the folder that it follows."""
+    old_folder = "/tmp/pkn-homes/notes"
+    moves = {old_folder: notes} | {f"{old_folder}/{file.name}": file for file in notes.iterdir()}
+    with closing(sqlite3.connect(home / "pkn.db")) as db, db:
+        for old, new in moves.items():
+            for table in ("source", "followed_folder"):
+                db.execute(f"UPDATE {table} SET path = ? WHERE path = ?", (os.fsencode(new), old.encode()))
+            hashes = (hash_path(old).hex(), hash_path(new).hex())
+            db.execute("UPDATE setting SET key = replace(key, ?, ?)", hashes)
 
 
 def anna_and_bruno(tmp_path: Path, schema: int) -> tuple[Node, Node]:

@@ -7,22 +7,17 @@ written a note about it since they last met. The keys belong to nobody.
 
 from __future__ import annotations
 
-import os
-import sqlite3
-from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from pknd.storage.store.sources.kept_back import hash_path
 from tests.support.folders import write
 from tests.support.harness import running, wait_for
-from tests.support.homes import unpack
+from tests.support.homes import relocate_notes, unpack
 from tests.support.inside_node import InsideNode, settle
 from tests.support.keep_looking import news, state
 
 WRITTEN_MS = 1_798_880_991_000
-OLD_FOLDER = "/tmp/pkn-homes/notes"
 
 pytestmark = pytest.mark.slow
 
@@ -34,17 +29,8 @@ def people(tmp_path: Path) -> list[InsideNode]:
     for node in nodes:
         node.home.chmod(0o700)
         node.inside.offset = WRITTEN_MS - node.inside.now()
-    with closing(sqlite3.connect(nodes[0].home / "pkn.db")) as db, db:
-        relocate(db, OLD_FOLDER, tmp_path / "notes")
-        for file in (tmp_path / "notes").iterdir():
-            relocate(db, f"{OLD_FOLDER}/{file.name}", file)
+    relocate_notes(nodes[0].home, tmp_path / "notes")
     return nodes
-
-
-def relocate(db: sqlite3.Connection, old: str, new: Path) -> None:
-    for table in ("source", "followed_folder"):
-        db.execute(f"UPDATE {table} SET path = ? WHERE path = ?", (os.fsencode(new), old.encode()))
-    db.execute("UPDATE setting SET key = replace(key, ?, ?)", (hash_path(old).hex(), hash_path(new).hex()))
 
 
 def test_a_search_keeps_looking(people: list[InsideNode]) -> None:
