@@ -26,7 +26,7 @@ from bench.dealt import NOW, dealt
 from bench.report import Figure, Skipped
 from bench.sizes import sized
 from pkn_protocol.records.ids import Cid
-from pknd.finding.search.matching.answer_candidates import AnswerSearch
+from pknd.finding.search.experts.answer_candidates import AnswerSearch
 from pknd.finding.search.meaning.indexer import first_passage, split_sentences
 from pknd.finding.search.meaning.ranking import Calibration, QueryEmbedding
 from pknd.finding.search.meaning.vectors import Floats, VectorIndex, pack_vector

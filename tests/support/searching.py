@@ -9,7 +9,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.matcher import SPARE_MATCHES, MatcherFactory
 from pknd.finding.search.matching.query_filters import build_filter, parse_words, read_request
-from pknd.finding.search.matching.texts import TextLoader, no_text
+from pknd.finding.search.matching.reading.texts import TextLoader, no_text
 from pknd.finding.search.passages.item_passages import PassageSelector
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile

@@ -24,7 +24,7 @@ from pknd.finding.questions.overview import QuestionList
 from pknd.finding.questions.relay import Relay
 from pknd.finding.questions.service import Referrals
 from pknd.finding.search.expert_search import ExpertSearch
-from pknd.finding.search.matching.background_indexing import TextIndexer
+from pknd.finding.search.indexing.background_indexing import TextIndexer
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.meaning.offer import ModelOffers
 from pknd.finding.search.meaning.service import MeaningSearch

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pknd.finding.search.matching.answer_candidates import AnswerSearch
+from pknd.finding.search.experts.answer_candidates import AnswerSearch
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 

@@ -16,9 +16,9 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.finding.looking.judging import build_request, judge_first_results
 from pknd.finding.looking.results import LateResults
-from pknd.finding.search.matching.local import filter_documents
 from pknd.finding.search.matching.matcher import MatcherFactory
-from pknd.finding.search.matching.texts import ItemTextReader
+from pknd.finding.search.matching.reading.texts import ItemTextReader
+from pknd.finding.search.matching.views.filtering import filter_documents
 from pknd.finding.search.service import Queries
 from pknd.library.reading.filters import saved_filters
 from pknd.network.sync.service import Sync

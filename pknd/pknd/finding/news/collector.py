@@ -42,9 +42,9 @@ from pknd.finding.news.far_comments import is_by_author_of_copy, is_readers_word
 from pknd.finding.news.kept_notes import detect_note_event
 from pknd.finding.news.saved_searches import NewItems
 from pknd.finding.news.watched_changes import WatchedChanges, WatchEffect
-from pknd.finding.search.matching.answering import is_enclosed
+from pknd.finding.search.matching.judging.answering import is_enclosed
 from pknd.finding.search.matching.matcher import MatcherFactory
-from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader
+from pknd.finding.search.matching.reading.texts import ItemTextReader, cached_text_loader
 from pknd.library.reading.summaries import SourceDevices, summary_fields, summary_of
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment

@@ -23,9 +23,9 @@ from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.query import BadQuery, EmptyQuery, parse_query
 from pkn_protocol.search.typed_query import read_query
 from pknd.base.errors import DomainError
-from pknd.finding.search.matching.local import filter_documents
 from pknd.finding.search.matching.matcher import MatcherFactory
-from pknd.finding.search.matching.texts import TextLoader
+from pknd.finding.search.matching.reading.texts import TextLoader
+from pknd.finding.search.matching.views.filtering import filter_documents
 from pknd.library.reading.filters import resolve_filters, with_sections
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.restricted import subset_of

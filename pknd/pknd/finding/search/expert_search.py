@@ -24,17 +24,17 @@ from pkn_protocol.search.related import query_of_stems, telling_stems
 from pkn_protocol.search.typed_query import TypedQuery, read_query
 from pkn_protocol.text.languages import guess_language
 from pknd.base.memo import Memo, Slot
+from pknd.finding.search.experts.answer_candidates import AnswerSearch
+from pknd.finding.search.experts.evidence import weigh_as_evidence, weigh_for_question
+from pknd.finding.search.experts.solutions import Solution, solution_behind, solution_documents
 from pknd.finding.search.far_experts import FarMatch, FarWriter, describe_far_experts, lead_matches
 from pknd.finding.search.guess_cache import GuessCache
-from pknd.finding.search.matching.answer_candidates import AnswerSearch
-from pknd.finding.search.matching.answering import shows_knowledge
-from pknd.finding.search.matching.evidence import weigh_as_evidence, weigh_for_question
-from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.judging.answering import shows_knowledge
 from pknd.finding.search.matching.matcher import Matcher, MatcherFactory, MatchResult
+from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.finding.search.matching.query_filters import build_filter, may_find_leads, parse_words
-from pknd.finding.search.matching.query_parsing import ParsedQuery
-from pknd.finding.search.matching.solutions import Solution, solution_behind, solution_documents
-from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader
+from pknd.finding.search.matching.reading.texts import ItemTextReader, cached_text_loader
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.recent_hits import RecentHits
 from pknd.library.reading.summaries import SourceDevices, summary_of

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from pkn_protocol.control.discovering import FarExpert
 from pkn_protocol.records.ids import AuthorId, Cid, did_key
 from pkn_protocol.search.experts import MAX_ITEMS_PER_EXPERT, expert_score
-from pknd.finding.search.matching.answering import shows_knowledge
-from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.judging.answering import shows_knowledge
 from pknd.library.reading.summaries import SourceDevices, summary_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord

@@ -14,8 +14,8 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.search.meaning import MAX_EMBEDDED_REMOTE_HITS
 from pkn_protocol.search.rank import DAY_MS
 from pknd.base.memo import Memo, Slot
-from pknd.finding.search.matching.local import LocalHit
-from pknd.finding.search.matching.signals import Meaning, compare_hits
+from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.scoring.signals import Meaning, compare_hits
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView

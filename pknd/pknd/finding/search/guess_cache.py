@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import MIN_SHARED_WORDS
 from pknd.base.memo import Memo, Slot
-from pknd.finding.search.matching.solutions import solution_documents
+from pknd.finding.search.experts.solutions import solution_documents
 from pknd.storage.store.index.changes import index_change_count, index_outline
 from pknd.storage.store.index.term_vectors import vector_of
 from pknd.storage.store.records.lookup import get_by_rowid

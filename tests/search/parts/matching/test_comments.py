@@ -11,9 +11,10 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.search.comments import MAX_ITEMS_FROM_COMMENTS
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.matching.background_indexing import analyse_pending_comments, index_comments
-from pknd.finding.search.matching.comments import merge_comment_matches
-from pknd.finding.search.matching.local import search_index, statistics_of
+from pknd.finding.search.indexing.background_indexing import analyse_pending_comments, index_comments
+from pknd.finding.search.matching.judging.comments import merge_comment_matches
+from pknd.finding.search.matching.sources.local import search_index
+from pknd.finding.search.matching.views.statistics import statistics_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_one_step
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest

@@ -12,8 +12,13 @@ from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.finding.search.matching.full_texts import MAX_RESCORED_HITS, MAX_TEXT_BYTES, rescore_by_full_texts
-from pknd.finding.search.matching.local import search_index, statistics_of
+from pknd.finding.search.matching.reading.full_texts import (
+    MAX_RESCORED_HITS,
+    MAX_TEXT_BYTES,
+    rescore_by_full_texts,
+)
+from pknd.finding.search.matching.sources.local import search_index
+from pknd.finding.search.matching.views.statistics import statistics_of
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.people import NOW, Person

@@ -13,10 +13,11 @@ from pkn_protocol.search.documents import text_stems
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.term_vector import term_vector
 from pkn_protocol.text.whole import read_stems, tokens_with, whole_stems
-from pknd.finding.search.matching.full_texts import rescore_by_full_texts
-from pknd.finding.search.matching.local import search_index, statistics_of
-from pknd.finding.search.matching.texts import TextLoader
-from pknd.finding.search.matching.unread_documents import PendingDocument, apply_changes, compute_changes
+from pknd.finding.search.indexing.unread_documents import PendingDocument, apply_changes, compute_changes
+from pknd.finding.search.matching.reading.full_texts import rescore_by_full_texts
+from pknd.finding.search.matching.reading.texts import TextLoader
+from pknd.finding.search.matching.sources.local import search_index
+from pknd.finding.search.matching.views.statistics import statistics_of
 from pknd.formats.capture.syntax.markdown_stripping import visible_words
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.index.index import add_document

@@ -6,8 +6,8 @@ import sqlite3
 
 import pytest
 
-from pknd.finding.search.matching import texts
-from pknd.finding.search.matching.texts import cached_text_loader
+from pknd.finding.search.matching.reading import texts
+from pknd.finding.search.matching.reading.texts import cached_text_loader
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from tests.support.people import NOW, Person

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.search.documents import text_stems
-from pknd.finding.search.matching.unread_documents import (
+from pknd.finding.search.indexing.unread_documents import (
     PendingDocument,
     apply_changes,
     compute_changes,

@@ -11,9 +11,9 @@ from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
-from pknd.finding.search.matching.query_parsing import ParsedQuery
-from pknd.finding.search.matching.ranking_context import Scoring
-from pknd.finding.search.matching.texts import no_text
+from pknd.finding.search.matching.judging.ranking_context import Scoring
+from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
+from pknd.finding.search.matching.reading.texts import no_text
 from pknd.finding.search.presenting.arrangement import arrange
 from pknd.finding.search.presenting.results import Presenter
 from pknd.finding.search.query_state import QueryState

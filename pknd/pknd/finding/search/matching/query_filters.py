@@ -17,7 +17,7 @@ from pkn_protocol.search.query import BadQuery, EmptyQuery, has_phrase
 from pkn_protocol.search.typed_query import TypedQuery, read_query
 from pknd.base.errors import DomainError
 from pknd.finding.search.matching.matcher import Matcher
-from pknd.finding.search.matching.query_parsing import ParsedQuery
+from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.library.reading.filters import checked_conditions, resolve_filters
 from pknd.library.reading.periods import format_moment
 from pknd.social.trust.own_circles import PUBLIC

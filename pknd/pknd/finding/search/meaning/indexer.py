@@ -16,7 +16,7 @@ from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.passages import READ_CHARS
 from pkn_protocol.text.titles import without_title_heading
 from pkn_protocol.values import dataclass, value_class
-from pknd.finding.search.matching.texts import ItemTextReader
+from pknd.finding.search.matching.reading.texts import ItemTextReader
 from pknd.finding.search.meaning.model import Model
 from pknd.finding.search.meaning.unchanged import PassageEmbedding, find_unchanged_passages
 from pknd.finding.search.meaning.vectors import pack_vector, sentence_dtype

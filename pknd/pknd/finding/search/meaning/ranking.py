@@ -23,8 +23,9 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
-from pknd.finding.search.matching.local import LocalHit, filter_documents
-from pknd.finding.search.matching.texts import TextLoader
+from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.reading.texts import TextLoader
+from pknd.finding.search.matching.views.filtering import filter_documents
 from pknd.finding.search.meaning.vectors import Floats, VectorIndex, sentence_dtype
 from pknd.finding.search.passages.item_passages import add_section_name, with_further
 from pknd.finding.search.passages.plain_passages import passage_at

@@ -13,7 +13,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.ids import cid_text
 from pknd.base.memo import Memo
-from pknd.finding.search.matching.texts import ItemTextReader, load_full_text
+from pknd.finding.search.matching.reading.texts import ItemTextReader, load_full_text
 from pknd.finding.search.passages.listings import Listings
 from pknd.finding.search.passages.plain_text import syntax_of
 from pknd.finding.search.passages.sentences import split_sentences

@@ -21,17 +21,18 @@ from pkn_protocol.search.few_texts import corrected_relevance
 from pkn_protocol.search.rank import WORDS_SIGNAL, Rank, Weights
 from pkn_protocol.search.scoring import Statistics, relevance_to_score
 from pkn_protocol.text.sketch import Sketch
-from pknd.finding.search.matching.coverage import HolderReport
-from pknd.finding.search.matching.exact_matches import check_phrases
-from pknd.finding.search.matching.full_texts import load_term_vector
-from pknd.finding.search.matching.hash_collisions import CollisionCheck
-from pknd.finding.search.matching.local import LocalHit, is_withheld
-from pknd.finding.search.matching.outsiders import OutsiderRanker
+from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.judging.coverage import HolderReport
+from pknd.finding.search.matching.judging.outsiders import OutsiderRanker
+from pknd.finding.search.matching.judging.ranking_context import Receipt
+from pknd.finding.search.matching.judging.ratings import Ratings
 from pknd.finding.search.matching.query_filters import find_obsolete_ids
-from pknd.finding.search.matching.ranking_context import Receipt
-from pknd.finding.search.matching.ratings import Ratings
-from pknd.finding.search.matching.signals import OwnStatistics, compare_hits, rank_received_hit
-from pknd.finding.search.matching.texts import FIRST_READ_BYTES, TextLoader, is_searchable, no_text
+from pknd.finding.search.matching.reading.exact_matches import check_phrases
+from pknd.finding.search.matching.reading.full_texts import load_term_vector
+from pknd.finding.search.matching.reading.hash_collisions import CollisionCheck
+from pknd.finding.search.matching.reading.texts import FIRST_READ_BYTES, TextLoader, is_searchable, no_text
+from pknd.finding.search.matching.scoring.signals import OwnStatistics, compare_hits, rank_received_hit
+from pknd.finding.search.matching.sources.local import is_withheld
 from pknd.finding.search.peers.peer_query import PeerHit
 from pknd.finding.search.query_state import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts

@@ -18,11 +18,11 @@ from pkn_protocol.search.few_texts import FEW_TEXTS
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import BadQuery, has_phrase, rebuild_query_text
 from pkn_protocol.search.scoring import Statistics, relevance_to_score, score_to_relevance
-from pknd.finding.search.matching.local import LocalHit
+from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.judging.ranking_context import Scoring
 from pknd.finding.search.matching.matcher import Matcher, MatcherFactory, MatchResult
-from pknd.finding.search.matching.query_parsing import ParsedQuery
-from pknd.finding.search.matching.ranking_context import Scoring
-from pknd.finding.search.matching.texts import ItemTextReader, cached_text_loader, is_searchable
+from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
+from pknd.finding.search.matching.reading.texts import ItemTextReader, cached_text_loader, is_searchable
 from pknd.finding.search.peers.forwarding import Forwarder
 from pknd.finding.search.peers.peer_query import (
     MAX_ANSWER_HITS,

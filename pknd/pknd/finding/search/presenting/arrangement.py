@@ -11,8 +11,8 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.search.repetition import Match, Spread, count_terms, has_repeats, spread_repeats
 from pkn_protocol.search.strong_hits import are_strong
 from pkn_protocol.search.variants import Ranked
-from pknd.finding.search.matching.listing import Listing
-from pknd.finding.search.matching.signals import arrange_hits
+from pknd.finding.search.matching.arranging.listing import Listing
+from pknd.finding.search.matching.scoring.signals import arrange_hits
 from pknd.finding.search.passages.item_passages import has_sentences
 from pknd.finding.search.query_state import Arrangement, QueryState
 from pknd.social.trust.view import PeopleView

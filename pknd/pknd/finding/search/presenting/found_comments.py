@@ -12,8 +12,8 @@ from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.comments import language_of_comments
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
-from pknd.finding.search.matching.command_options import add_option_terms
-from pknd.finding.search.matching.comments import ScoredComment, load_if_matching
+from pknd.finding.search.matching.judging.command_options import add_option_terms
+from pknd.finding.search.matching.judging.comments import ScoredComment, load_if_matching
 from pknd.finding.search.passages.plain_passages import TextPart, plain_passage
 from pknd.finding.search.presenting.passage_fields import text_fields
 from pknd.formats.capture.syntax.excerpts import MARKDOWN

@@ -10,8 +10,12 @@ from pkn_protocol.search.query import Query, Term, excluded_parts, stop_language
 from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.whole import whole_stems
-from pknd.finding.search.matching.exact_matches import code_patterns
-from pknd.finding.search.matching.query_parsing import MAX_PEER_PREFIXES, MAX_PREFIXES, MIN_PEER_PREFIX_CHARS
+from pknd.finding.search.matching.parsing.query_parsing import (
+    MAX_PEER_PREFIXES,
+    MAX_PREFIXES,
+    MIN_PEER_PREFIX_CHARS,
+)
+from pknd.finding.search.matching.reading.exact_matches import code_patterns
 
 _LETTER_PATTERN = r"[^\W\d_]"
 # Within a word of letters: no `A*` or `C*-algebra`, no `*args`, no `**bold**`.

@@ -22,8 +22,8 @@ from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.normal import normal_form
 from pkn_protocol.text.sketch import MAX_STEMS, BadSketch, decode_sketch
 from pkn_protocol.text.whole import whole_stems
-from pknd.finding.search.matching.full_texts import ScannedText
-from pknd.finding.search.matching.texts import PartialText, TextPrefix
+from pknd.finding.search.matching.reading.full_texts import ScannedText
+from pknd.finding.search.matching.reading.texts import PartialText, TextPrefix
 from pknd.finding.search.query_state import QueryState
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.storage.store.index.term_vectors import vector_of

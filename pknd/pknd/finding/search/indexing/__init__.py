@@ -1,0 +1,1 @@
+"""Background work that brings texts and comments into the index."""

@@ -1,0 +1,318 @@
+"""Judging which words of a query each hit has together (SPEC, Search, Long texts).
+
+The evidence is the text if it is here, or else a holder's report, or else what the summary shows.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Container, Iterable, Mapping, Sequence
+from dataclasses import replace
+from enum import IntEnum, auto
+from functools import partial
+from types import MappingProxyType
+from typing import NamedTuple
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.recognised import recognition_kind_of
+from pkn_protocol.search.believed import analysed_as
+from pkn_protocol.search.best_part import (
+    MAX_TERMS,
+    Coverage,
+    Part,
+    find_best_parts,
+    judge_coverage,
+    outsized_length,
+    terms_among,
+)
+from pkn_protocol.search.bookmarks import has_page, page_words
+from pkn_protocol.search.documents import (
+    item_stems,
+    length_of,
+    terms_of,
+    title_and_tag_bonus,
+    without_sketch,
+)
+from pkn_protocol.search.folders import folder_stems
+from pkn_protocol.search.names import Name, names_of
+from pkn_protocol.search.occurrences import Occurrences, find_occurrences
+from pkn_protocol.search.query import Query
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.sketch import stated_length
+from pkn_protocol.text.term_vector import TermVector, term_vector
+from pkn_protocol.text.whole import whole_stems
+from pknd.base.memo import Memo, Slot
+from pknd.finding.search.matching.parsing.compound_parts import IN_COMPOUND_SCORE_FACTOR
+from pknd.finding.search.matching.parsing.compounds import SplitCompound
+from pknd.finding.search.matching.reading.full_texts import (
+    MAX_ANALYSED_TEXT_BYTES,
+    MAX_SCANNED_STEMS,
+    ScannedText,
+    indexed_vector,
+)
+from pknd.finding.search.matching.reading.texts import PartialText, TextLoader
+from pknd.storage.store.index.folder_words import folder_of
+from pknd.storage.store.records.lookup import StoredRecord
+
+_SHEET_TYPE_ENDINGS = ("/csv", "/tab-separated-values", ".sheet", ".spreadsheet")
+_MAX_HEADER_CHARS = 400
+_COMPUTED_VECTORS = Memo(8 * MAX_ANALYSED_TEXT_BYTES)
+
+
+class Seen(IntEnum):
+    """How much of an item this computer or a holder has seen, from least to most."""
+
+    SUMMARY = auto()
+    PASSAGE = auto()
+    TEXT = auto()
+    """The text, its best part, or any passage of a short text."""
+
+
+class Finding(NamedTuple):
+    """An item's coverage of a query. An outsized text also has its best part, and the text score by that."""
+
+    coverage: Coverage
+    part: Part | None = None
+    part_score: float = 0.0
+    is_in_compound: bool = False
+    """Whether the part has a word only inside a longer one."""
+    visible: Coverage | None = None
+    """For the summary of an outsized text, the coverage that its names, excerpt or passage show."""
+    seen: Seen = Seen.TEXT
+
+
+class HolderReport(NamedTuple):
+    """A known peer's word on a text that it holds. Releases up to 0.10 give only the passage."""
+
+    part: Part | None
+    passage: str
+
+
+class _Text(NamedTuple):
+    id: Cid
+    found: Occurrences
+    names: Mapping[int, int]
+    everywhere: set[int]
+    """The terms that count in each part."""
+    length: int
+    has_parts: bool
+
+
+class CoverageCheck:
+    """Judge of the hits of one query. It reads each text once, and a bounded amount in all."""
+
+    def __init__(
+        self,
+        query: Query,
+        statistics: Statistics,
+        text_of: TextLoader,
+        *,
+        doubted: Container[AuthorId] = (),
+        widened_query: Query | None = None,
+        split_compounds: Sequence[SplitCompound] = (),
+        scanned: Mapping[Cid, ScannedText] = MappingProxyType({}),
+    ) -> None:
+        self._scanned = scanned
+        self._query = query
+        self._statistics = statistics
+        self._text_of = text_of
+        self._doubted = doubted
+        self._widened_query = widened_query
+        self._split_compounds = split_compounds
+        self._outsized_length = outsized_length(statistics)
+        self._findings: dict[Cid, Finding] = {}
+        self._reports: dict[Cid, HolderReport] = {}
+        self._stems_left = MAX_SCANNED_STEMS
+        self._chars_left = MAX_ANALYSED_TEXT_BYTES
+        self.received_query = query
+        """The query for hits that are not stored here, which may be in further languages."""
+
+    def swap_report(self, cid: Cid, report: HolderReport | None) -> HolderReport | None:
+        """Replace or remove the report on an item, and return the earlier one."""
+        earlier = self._reports.pop(cid, None)
+        if report is not None:
+            self._reports[cid] = report
+        if report != earlier:
+            self._findings.pop(cid, None)
+        return earlier
+
+    def may_be_outsized(self, stored: StoredRecord) -> bool:
+        """Rule out a short text by its record, which spares most notes all further work."""
+        if len(self._query.terms) > MAX_TERMS:
+            return False
+        item = body_of(stored.record)
+        if has_page(stored.record):
+            return True
+        if item.sketch is None or recognition_kind_of(stored.record):
+            return item.payload is not None
+        return stated_length(item.sketch) > self._outsized_length
+
+    def is_scattered(self, db: sqlite3.Connection, stored: StoredRecord) -> bool | None:
+        """Tell whether an item is long, and no part has all the words. None if that is unknown."""
+        if not self.may_be_outsized(stored):
+            return False
+        coverage = self.of(db, stored)
+        if coverage.has_all or not coverage.is_long:
+            return False
+        return coverage.is_known or None
+
+    def of(self, db: sqlite3.Connection, stored: StoredRecord) -> Coverage:
+        return self.examine(db, stored).coverage
+
+    def examine(self, db: sqlite3.Connection, stored: StoredRecord) -> Finding:
+        if stored.record.id not in self._findings:
+            self.examine_all(db, [stored])
+        return self._findings[stored.record.id]
+
+    def examine_all(self, db: sqlite3.Connection, items: Iterable[StoredRecord]) -> None:
+        """Examine several items ahead of their use, which is much quicker than one by one."""
+        texts = []
+        for stored in items:
+            cid = stored.record.id
+            if cid in self._findings:
+                continue
+            query = self._query_for(stored)
+            has_compounds = query is not self._query or self._widened_query is not None
+            if cid in self._scanned and not has_compounds and self._stems_left > 0:
+                texts.append(self._prepare(db, stored, *self._scanned[cid]))
+                continue
+            item = body_of(stored.record)
+            names = _names_and_folders(item, folder_of(db, stored.rowid) if stored.rowid else item.path or "")
+            vector = self._load_vector(db, stored)
+            if vector is None:
+                self._findings[cid] = self._examine_summary(stored, names)
+            elif has_compounds:
+                self._findings[cid] = self._examine_with_compounds(db, stored, vector, names, query)
+            else:
+                texts.append(self._prepare(db, stored, find_occurrences([vector], query)[0], names))
+        self._findings.update(self._judge(texts, self._query))
+
+    def _load_vector(self, db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
+        if not stored.rowid or self._stems_left <= 0:
+            return None
+        vector = indexed_vector(db, stored)
+        if vector is not None or self._chars_left <= 0:
+            return vector
+        # A saved web page has no vector, nor has a text that waits for the index.
+        text = self._text_of(db, stored)
+        if text is None or isinstance(text, PartialText):
+            return None
+        self._chars_left -= len(text)
+        slot: Slot[TermVector] = _COMPUTED_VECTORS.slot(stored.record.id, stamp=hash(text))
+        return slot.value or slot.store(term_vector(item_stems(body_of(stored.record), text)), len(text))
+
+    def _query_for(self, stored: StoredRecord) -> Query:
+        # Where a text writes a word as two, the first marks its place.
+        first_halves = {
+            word.word: frozenset(word.stems[:1])
+            for word in self._split_compounds
+            if stored.rowid in word.docs
+        }
+        return self._query.also_matching(first_halves) if first_halves else self._query
+
+    def _examine_with_compounds(
+        self,
+        db: sqlite3.Connection,
+        stored: StoredRecord,
+        vector: TermVector,
+        names: Mapping[int, int],
+        query: Query,
+    ) -> Finding:
+        def judge_by(query: Query) -> Finding:
+            text = self._prepare(db, stored, find_occurrences([vector], query)[0], names)
+            return self._judge([text], query)[text.id]
+
+        finding = judge_by(query)
+        if self._widened_query is None or finding.coverage.has_all:
+            return finding
+        widened = judge_by(self._widened_query)
+        if widened.coverage.share <= finding.coverage.share:
+            return finding
+        part_score = max(finding.part_score, IN_COMPOUND_SCORE_FACTOR * widened.part_score)
+        return widened._replace(part_score=part_score, is_in_compound=True)
+
+    def _prepare(
+        self, db: sqlite3.Connection, stored: StoredRecord, found: Occurrences, names: Mapping[int, int]
+    ) -> _Text:
+        """Gather what `_judge` needs of a text, and charge its work to the budget."""
+        length = length_of(found.length, ())
+        term_count = len(self._query.terms)
+        has_parts = length > self._outsized_length and term_count <= MAX_TERMS
+        self._stems_left -= found.length + has_parts * len(found.stems) * term_count
+        # The column names belong to each row, as the title does to each part.
+        everywhere = terms_among(self._query, (*names, *self._column_names(db, stored)))
+        return _Text(stored.record.id, found, names, everywhere, length, has_parts)
+
+    def _judge(self, texts: Sequence[_Text], query: Query) -> dict[Cid, Finding]:
+        outsized = [(text.found, text.everywhere) for text in texts if text.has_parts]
+        parts = iter(find_best_parts(outsized, query, self._statistics))
+        findings = {}
+        for text in texts:
+            part = next(parts) if text.has_parts else None
+            coverage = judge_coverage(
+                query,
+                self._statistics,
+                length=text.length,
+                anywhere=terms_among(query, text.found.counts),
+                in_part=part.terms if part else text.everywhere,
+                is_best_part=True,
+            )
+            findings[text.id] = self._with_part(coverage, part, text.names)
+        return findings
+
+    def _examine_summary(self, stored: StoredRecord, names: Mapping[int, int]) -> Finding:
+        record = stored.record
+        item = body_of(record)
+        query = self._query if stored.rowid else self.received_query
+        is_doubted = record.author in self._doubted
+        terms = terms_of(without_sketch(record)) if is_doubted else terms_of(record, page=page_words(record))
+        part, passage = self._reports.get(record.id, HolderReport(None, ""))
+        visible_parts = (
+            terms_among(query, (*names, *whole_stems(text, analysed_as(item))))
+            for text in (passage, "" if is_doubted else item.excerpt)
+        )
+        in_part = part.terms if part else max(visible_parts, key=len)
+        anywhere = terms_among(query, terms.classes)
+        judge = partial(
+            judge_coverage, query, self._statistics, in_part=in_part, is_best_part=part is not None
+        )
+        coverage = judge(length=terms.length, anywhere=anywhere)
+        if part is not None:
+            return self._with_part(coverage, part, names)
+        seen = Seen.SUMMARY
+        if passage:
+            seen = Seen.TEXT if coverage.is_known else Seen.PASSAGE
+        if terms.length <= self._outsized_length:
+            return Finding(coverage, seen=seen)
+        # Among very short items, even a list of a few hundred words must not rank as if it were one part.
+        # So only the words in sight count as together, whatever the length or the number of terms.
+        visible = replace(
+            judge(length=terms.length, anywhere=()), share_anywhere=coverage.share_anywhere, is_known=False
+        )
+        return Finding(coverage, visible=visible, seen=seen)
+
+    def _with_part(self, coverage: Coverage, part: Part | None, names: Mapping[int, int]) -> Finding:
+        if part is None:
+            return Finding(coverage)
+        name_bonus = title_and_tag_bonus(names, self._query, self._statistics)
+        return Finding(coverage, part, part.score(self._statistics) + name_bonus)
+
+    def _column_names(self, db: sqlite3.Connection, stored: StoredRecord) -> Sequence[int]:
+        item = body_of(stored.record)
+        if not _is_sheet(item):
+            return ()
+        lines = (self._text_of(db, stored) or "")[:_MAX_HEADER_CHARS].splitlines()
+        # A sheet's name or caption may stand above its first row.
+        header = next((line for line in lines if any(separator in line for separator in ",;|\t")), "")
+        return whole_stems(header, analysed_as(item))
+
+
+def _is_sheet(item: Item) -> bool:
+    return item.payload is not None and item.payload.type.partition(";")[0].endswith(_SHEET_TYPE_ENDINGS)
+
+
+def _names_and_folders(item: Item, path: str) -> Mapping[int, int]:
+    """Map the stems of an item's title, tags and folders to their roles."""
+    return dict.fromkeys(folder_stems(path, analysed_as(item)), int(Name.TAG)) | names_of(item)

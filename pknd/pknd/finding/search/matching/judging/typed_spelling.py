@@ -1,0 +1,239 @@
+"""Ranking of the typed spelling first, as of "zählen" before "zahlen" (SPEC, Search, The typed spelling).
+
+The index has stems without accents, so only an item's text tells the two apart. An item loses score if its
+text has a word only in another spelling. An item whose text is missing loses nothing.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache, lru_cache
+from itertools import chain, compress
+from unicodedata import normalize
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.patterns import lazy_pattern
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import analysed_as
+from pkn_protocol.search.query import Query, Term
+from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.affixes import HEBREW_WORD
+from pkn_protocol.text.forms import without_points
+from pkn_protocol.text.languages import primary
+from pkn_protocol.text.normal import without_accents
+from pkn_protocol.text.whole import tokens_with
+from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.reading.exact_matches import is_indexed_text
+from pknd.finding.search.matching.reading.full_texts import ScannedText
+from pknd.finding.search.matching.reading.texts import PartialText, TextLoader, indexed_item
+from pknd.finding.search.matching.sources.local import Ranker
+from pknd.formats.capture.syntax.excerpts import MARKDOWN
+from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
+from pknd.storage.store.records.lookup import StoredRecord
+
+MAX_EXAMINED_MATCHES = 200
+"""Number of matches that are searched for the typed spelling, if the first ones have another."""
+_FULL_PENALTY = 0.9
+"""Loss for the typed letters with other accents. It outweighs a match in the title."""
+_MILD_PENALTY = 0.5
+"""Loss for a spelling that may well be the same word, as "Haus" for `Häuser` or "café" for `cafe`."""
+_MAX_TERMS = 4
+"""In a longer query, the other words tell which word is meant."""
+_MAX_SCANNED_CHARS = 1024 * 1024
+"""Total length of the texts that one query scans, which takes some tens of milliseconds."""
+_MAX_WHOLLY_SCANNED_CHARS = 2000
+_ACCENTED_BLOCKS = (range(0xC0, 0x530), range(0x1E00, 0x2000))
+"""The code points of the Latin, Greek and Cyrillic letters beyond ASCII."""
+_LATIN_ACCENTED_LETTER = lazy_pattern("[\u00c0-\u024f\u0300-\u036f\u1e00-\u1eff]")
+
+
+class SpellingCheck:
+    """Comparison of one query's words with their spellings in the texts of its hits.
+
+    It serves the local search and then the peers' answers, each with the connection of its own thread.
+    """
+
+    def __init__(
+        self, query: Query, statistics: Statistics, text_of: TextLoader, scanned: Mapping[Cid, ScannedText]
+    ) -> None:
+        self._scanned = scanned
+        self._query = query
+        self._text_of = text_of
+        self._shares = _weight_shares(query, statistics)
+        self._intended = {term for term in self._shares if _has_accents(term.word)}
+        """The terms whose spelling counts. People omit accents, so a plain word counts once a text has it."""
+        self._penalties_by_doc: dict[int, dict[Term, float]] = {}
+        self._chars_left = _MAX_SCANNED_CHARS
+
+    def add_displaced_hits(
+        self, db: sqlite3.Connection, hits: list[LocalHit], wide_ranker: Ranker, limit: int
+    ) -> list[LocalHit]:
+        """Add the matches with the typed spelling that other spellings have kept out of the best `limit`."""
+        free_places = sum(factor < 1 for factor in self._factors(db, hits))
+        if not free_places or not limit <= len(hits) < MAX_EXAMINED_MATCHES:
+            return hits
+        known_docs = {hit.stored.rowid for hit in hits}
+        displaced_hits: list[LocalHit] = []
+        for hit in wide_ranker(self._query):
+            if len(displaced_hits) == free_places or self._chars_left <= 0:
+                break
+            if hit.stored.rowid not in known_docs and self.factor_for(db, hit.stored) == 1:
+                displaced_hits.append(hit)
+        return hits + displaced_hits
+
+    def demote_other_spellings(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[LocalHit]:
+        return [
+            hit.with_score(hit.rank.text * factor) if factor < 1 else hit
+            for hit, factor in zip(hits, self._factors(db, hits), strict=True)
+        ]
+
+    def factor_for(self, db: sqlite3.Connection, stored: StoredRecord) -> float:
+        """Return the factor of an item's text score, which is 1 unless the item has another spelling."""
+        penalties = self._penalties(db, stored).items()
+        return 1 - sum(self._shares[term] * penalty for term, penalty in penalties if term in self._intended)
+
+    def _factors(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[float]:
+        could_differ = any(_may_have_other_spellings(body_of(hit.stored.record)) for hit in hits)
+        if self._query.text.isascii() and not could_differ:
+            return [1.0] * len(hits)
+        for hit in hits:
+            self._intended.update(
+                term for term, penalty in self._penalties(db, hit.stored).items() if not penalty
+            )
+        return [self.factor_for(db, hit.stored) for hit in hits]
+
+    def _penalties(self, db: sqlite3.Connection, stored: StoredRecord) -> dict[Term, float]:
+        if stored.rowid not in self._penalties_by_doc:
+            self._penalties_by_doc[stored.rowid] = self._compare_spellings(db, stored)
+        return self._penalties_by_doc[stored.rowid]
+
+    def _compare_spellings(self, db: sqlite3.Connection, stored: StoredRecord) -> dict[Term, float]:
+        """Map each term that an item's text has to the penalty of its best spelling there."""
+        if not (self._shares and stored.rowid) or self._chars_left <= 0:
+            return {}
+        item = indexed_item(db, stored)
+        names = " ".join((item.title, *item.tags, item.name or ""))
+        is_settled = self._query.text.isascii() and len(self._intended) == len(self._shares)
+        if is_settled and names.isascii() and _is_ascii_note(db, stored):
+            return {}
+        text = self._text_of(db, stored)
+        self._chars_left -= len(text or "")
+        if text is None or isinstance(text, PartialText):
+            return {}
+        penalties: dict[Term, float] = {}
+        # A text without accents can only show that a plain word is intended, which may be known already.
+        is_plain = text.isascii() and names.isascii()
+        terms = [
+            term for term in self._shares if not (is_plain and term.word.isascii() and term in self._intended)
+        ]
+        if scanned := self._scanned.get(stored.record.id):
+            stems = scanned.keys
+            terms = [term for term in terms if not term.stems.isdisjoint(stems)]
+            # Most texts have the word just as it was typed.
+            penalties = {term: 0.0 for term in terms if f" {term.word} " in text}
+            terms = [term for term in terms if term not in penalties]
+        for term, parts in _parts_by_term(db, stored, text, terms):
+            for part in chain(parts, [names]):
+                penalty = _least_penalty(term, normalize("NFC", part.casefold()), analysed_as(item))
+                if penalty is not None:
+                    penalties[term] = min(penalty, penalties.get(term, penalty))
+                if penalty == 0:
+                    break
+        return penalties
+
+
+def _is_ascii_note(db: sqlite3.Connection, stored: StoredRecord) -> bool:
+    """Tell without reading a Markdown text whether it has as many characters as bytes."""
+    item = body_of(stored.record)
+    if item.payload is None or item.payload.type != MARKDOWN:
+        return False
+    passages = passages_of(db, stored, with_words=False)
+    return passages is not None and passages.text_length == item.payload.size
+
+
+def _parts_by_term(
+    db: sqlite3.Connection, stored: StoredRecord, text: str, terms: Sequence[Term]
+) -> Iterator[tuple[Term, Iterable[str]]]:
+    """Yield each term with the parts of a text that may have it. Of a long text, the index names them."""
+    index_data = vector_and_passages(db, stored) if terms and len(text) > _MAX_WHOLLY_SCANNED_CHARS else None
+    if index_data is None or not is_indexed_text(text, starts := index_data[1].unpack()):
+        yield from ((term, [text]) for term in terms)
+        return
+    wanted = frozenset(stem for term in terms for stem in term.stems)
+    positions, stems = index_data[0].find(wanted, starts.stems.item(0), starts.stems.item(-1))
+    all_ends = starts.stems.searchsorted(positions, "right").tolist()
+    for term in terms:
+        ends = dict.fromkeys(compress(all_ends, map(term.stems.__contains__, stems)))
+        yield term, (text[starts.chars.item(end - 1) : starts.chars.item(end)] for end in ends)
+
+
+def _weight_shares(query: Query, statistics: Statistics) -> dict[Term, float]:
+    """Map each term that may match another spelling to its share of the query's weight."""
+    terms = set(query.content_terms or query.terms)
+    if len(terms) > _MAX_TERMS:
+        return {}
+    weights = dict(zip(query.terms, statistics.weights(), strict=True))
+    total_weight = sum(weights.values())
+    return {
+        term: weight / total_weight
+        for term, weight in weights.items()
+        if term in terms
+        and term.word.isalpha()
+        and (term.word.isascii() or _has_accents(term.word) or HEBREW_WORD.fullmatch(term.word))
+    }
+
+
+def _has_accents(word: str) -> bool:
+    return without_accents(word) != word
+
+
+def _may_have_other_spellings(item: Item) -> bool:
+    """Guess by its summary whether a text has accents, so that a search of English notes reads no texts."""
+    if primary(item.lang or "en") != "en":
+        return True
+    beginning = item.title + item.excerpt.removesuffix("…")
+    return not beginning.isascii() and _LATIN_ACCENTED_LETTER.search(beginning) is not None
+
+
+def _least_penalty(term: Term, text: str, lang: str) -> float | None:
+    """Return the penalty of a term's best spelling in a case-folded text, or None if the text has none."""
+    if HEBREW_WORD.fullmatch(term.word):
+        words = {word for word in HEBREW_WORD.findall(without_points(text)) if word.endswith(term.word)}
+    else:
+        words = set(_words_beginning_with(without_accents(term.word)[0]).findall(text))
+    if term.word in words:
+        return 0.0
+    return min((_penalty(term.word, word) for word in tokens_with(words, lang, term.stems)), default=None)
+
+
+def _penalty(typed: str, written: str) -> float:
+    """Judge a written word that matches a typed one but differs from it."""
+    if HEBREW_WORD.fullmatch(typed):
+        return _MILD_PENALTY
+    if without_accents(typed) == without_accents(written):
+        return _FULL_PENALTY if _has_accents(typed) else _MILD_PENALTY
+    # Another form of the word: "zählt" leaves `zählen` at its ending, and "zahlt" at an accent.
+    for typed_letter, written_letter in zip(typed, written, strict=False):
+        if typed_letter != written_letter:
+            return _MILD_PENALTY if without_accents(typed_letter) == without_accents(written_letter) else 0.0
+    return 0.0
+
+
+@lru_cache(maxsize=64)
+def _words_beginning_with(plain_letter: str) -> re.Pattern[str]:
+    letters = plain_letter + _accented_letters().get(plain_letter, "")
+    # With the letter before the check of the word's start, the scan can skip all other letters.
+    return re.compile(rf"[{letters}](?<![^\W_].)[^\W_]*")
+
+
+@cache
+def _accented_letters() -> dict[str, str]:
+    """Map each plain letter to its variants with accents."""
+    variants: dict[str, str] = {}
+    for letter in filter(str.isalpha, map(chr, chain(*_ACCENTED_BLOCKS))):
+        plain_letter = without_accents(letter)[0]
+        variants[plain_letter] = variants.get(plain_letter, "") + letter
+    return variants

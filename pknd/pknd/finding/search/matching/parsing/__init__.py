@@ -1,0 +1,1 @@
+"""First step: the typed words become terms, with the other forms that the index has."""

@@ -1,0 +1,119 @@
+"""A name, code, number or date that a text writes as several words (SPEC, Search, Other forms)."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Collection, Iterator, Sequence
+from itertools import islice
+
+import numpy as np
+
+from pkn_protocol.search.other_forms import MAX_EXPANDED_TERMS, MIN_LONG_NUMBER_DIGITS, grouped_numbers
+from pkn_protocol.search.query import Query, wanted_text
+from pkn_protocol.text.analysis import stem_hash
+from pkn_protocol.text.asked import asked_words, plain_words
+from pkn_protocol.text.dates import dates_in_digits, spell_date
+from pkn_protocol.text.forms import in_camel_case
+from pkn_protocol.text.inflection import read_as
+from pkn_protocol.text.whole import whole_stems
+from pknd.finding.search.matching.parsing.compounds import SplitCompound, documents_with_sequence
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.postings import Uint32Array
+from pknd.storage.store.records.lookup import ItemFilter
+
+_MAX_FORMS = 12
+"""Limit on the wordings that one query looks for. A date has about ten."""
+_MAX_LONG_NUMBERS = 2
+_MAX_GROUP_CHARS = 9
+_MAX_GROUPING_STEPS = 200
+"""Limit on the partial groupings of one number. A table of figures has every short group."""
+_LONG_NUMBER = re.compile(rf"(?:[a-z]{{2}}\d\d[a-z]{{4}}|[a-z]{{0,4}})\d{{{MIN_LONG_NUMBER_DIGITS},30}}")
+_NAME = re.compile("[A-Za-z0-9]+")
+_LETTERS_OR_DIGITS = re.compile("[a-z]+|[0-9]+")
+_MAX_CODE_CHARS = 16
+_MIN_GROUPED_DIGITS = 4
+
+_Form = tuple[tuple[str, ...], tuple[int, ...]]
+"""Words of a query, and the stems in a row that say the same."""
+
+
+def find_spaced_forms(
+    db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str], filters: ItemFilter
+) -> list[SplitCompound]:
+    """Find the texts that have "ISO 27001" for `ISO27001`, or "14 March 2024" for `2024-03-14`."""
+    if len(query.terms) > MAX_EXPANDED_TERMS:
+        return []
+    unquoted = {term.word for term in query.unquoted}
+    forms = _list_forms(index, wanted_text(query.text), sorted({"en", *map(read_as, langs)}))
+    indexed_forms = (
+        (words, stems)
+        for words, stems in dict.fromkeys(forms)
+        if len(stems) > 1 and unquoted.issuperset(words) and all(map(index.posting_list, stems))
+    )
+    compounds = []
+    for words, stems in islice(indexed_forms, _MAX_FORMS):
+        if docs := documents_with_sequence(db, index, stems, filters):
+            compounds += [SplitCompound(word, stems, docs, is_variant=True) for word in words]
+    return compounds
+
+
+def _list_forms(index: IndexReader, text: str, langs: Sequence[str]) -> Iterator[_Form]:
+    for token in dict.fromkeys(text.split()):
+        dates = list(dates_in_digits(token))
+        for date in dates[:2]:
+            words = tuple(word.word for word in asked_words(token))
+            for lang, wording in spell_date(*date):
+                if lang in langs:
+                    yield words, tuple(whole_stems(wording, lang))
+    for name in dict.fromkeys(_NAME.findall(text)):
+        for wording in _spaced_wordings(name):
+            yield from (((name.lower(),), tuple(whole_stems(wording, lang))) for lang in langs)
+    other_words = plain_words(" ".join(token for token in text.split() if not any(dates_in_digits(token))))
+    runs = [*grouped_numbers(other_words), *([word] for word in other_words)]
+    for run in [run for run in runs if _LONG_NUMBER.fullmatch("".join(run))][:_MAX_LONG_NUMBERS]:
+        typed_stems = tuple(map(stem_hash, run))
+        yield from ((tuple(run), stems) for stems in _groupings(index, "".join(run)) if stems != typed_stems)
+
+
+def _spaced_wordings(name: str) -> Iterator[str]:
+    if name.isalpha():
+        if parts := list(in_camel_case(name)):
+            yield " ".join(parts)
+    elif len(name) > _MAX_CODE_CHARS:
+        return
+    elif not name.isdecimal():
+        parts = _LETTERS_OR_DIGITS.findall(name.lower())
+        yield " ".join(parts)
+        yield from (f"{''.join(parts[:cut])} {''.join(parts[cut:])}" for cut in range(1, len(parts)))
+    elif len(name) >= _MIN_GROUPED_DIGITS and not name.startswith("0"):
+        yield f"{int(name):,}".replace(",", " ")
+
+
+def _groupings(index: IndexReader, number: str) -> Iterator[tuple[int, ...]]:
+    """Yield the divisions of a number whose groups some document has all, those with long groups first."""
+    stems_by_start = [
+        [
+            (end, stem_hash(number[start:end]))
+            # Only a country's code stands alone as one digit.
+            for end in range(start + 1 + (start > 2), min(start + _MAX_GROUP_CHARS, len(number)) + 1)
+        ]
+        for start in range(len(number))
+    ]
+    indexed_stems = index.indexed_stems(stem for groups in stems_by_start for _, stem in groups)
+    docs_by_stem = {stem: index.documents_with_any([stem]) for stem in indexed_stems}
+    pending: list[tuple[int, tuple[int, ...], Uint32Array | None]] = [(0, (), None)]
+    for _ in range(_MAX_GROUPING_STEPS):
+        if not pending:
+            return
+        start, stems, docs = pending.pop()
+        if start == len(number):
+            yield stems
+            continue
+        for end, stem in stems_by_start[start]:
+            if (remaining := docs_by_stem.get(stem)) is None:
+                continue
+            if docs is not None:
+                remaining = np.intersect1d(docs, remaining, assume_unique=True)
+            if len(remaining):
+                pending.append((end, (*stems, stem), remaining))

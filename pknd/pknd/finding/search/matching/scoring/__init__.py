@@ -1,0 +1,1 @@
+"""Third step: signals score local and received hits alike."""

@@ -1,0 +1,1 @@
+"""Second step: sources find candidates in the local index."""

@@ -1,0 +1,1 @@
+"""The parts of the index that a query sees, and their statistics."""

@@ -1,0 +1,29 @@
+"""The documents that pass the filters of a query."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Collection
+
+from pknd.storage.store.records.lookup import (
+    COLUMNS,
+    ITEM_KIND_LIST,
+    ItemFilter,
+    RecordRow,
+    filter_clauses,
+)
+
+
+def filter_documents(
+    db: sqlite3.Connection, docs: Collection[int], filters: ItemFilter
+) -> dict[int, RecordRow]:
+    """Return the undecoded rows of the `docs` that may be shown and pass the `filters`."""
+    clause, values = filter_clauses(filters)
+    rows = db.execute(
+        # With an index SQLite would go through all records of a kind or author instead of the few rows.
+        f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE rowid IN (SELECT value FROM json_each(?))"  # noqa: S608
+        f" AND kind IN ({ITEM_KIND_LIST}) AND {clause}",
+        (json.dumps([*docs]), *values),
+    )
+    return {row[0]: row for row in rows}
