@@ -19,16 +19,22 @@ _CHOICES = (
     ("trusted", "The people I trust", "They find and read it, also those whom you trust later."),
     ("public", "Everybody", "Anyone can find it, read it and keep a copy."),
 )
+_NOBODY_TRUSTED = "You trust nobody yet. Those whom you trust later find and read it."
 _INDENT = " " * 5
 
 
-def ask_for_readers(folders: Sequence[str]) -> str:
-    """Ask who may read these folders. Return an audience, or the name that the user typed for one."""
+def ask_for_readers(folders: Sequence[str], teams: Sequence[str]) -> str:
+    """Ask who may read these folders. Return an audience, or the name that the user typed for one.
+
+    `teams` are offered too, since the user trusts nobody.
+    """
+    choices = [*_CHOICES, *((team, f"The team {team}", "Its members find and read it.") for team in teams)]
     click.echo(sanitized(f"Who may read {', '.join(map(short_path, folders))}?"), err=True)
-    for number, (_, label, meaning) in enumerate(_CHOICES, 1):
-        lines = wrap(f"{label}. {meaning}", prose_width() - len(_INDENT))
+    for number, (audience, label, meaning) in enumerate(choices, 1):
+        explanation = _NOBODY_TRUSTED if teams and audience == "trusted" else meaning
+        lines = wrap(sanitized(f"{label}. {explanation}"), prose_width() - len(_INDENT))
         click.echo(f"  {number}  " + f"\n{_INDENT}".join(lines), err=True)
-    audiences = {str(number): audience for number, (audience, _, _) in enumerate(_CHOICES, 1)}
+    audiences = {str(number): audience for number, (audience, _, _) in enumerate(choices, 1)}
     answer = str(click.prompt("A number, or a team's name", default="1", err=True)).strip()
     return audiences.get(answer, answer)
 

@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 
 import click
 
 from pkn_cli import options
-from pkn_cli.client import read
+from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.meaning import offer_model_for_question
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.output.published import print_published
+from pkn_cli.output.published import print_published, warn_of_no_readers
 from pkn_cli.output.references import item_ref, name_of, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
+from pkn_cli.team_offer import TeamOffer
 from pkn_cli.text_input import text_from_arguments
 from pkn_protocol.control.discovering import (
     SOLVED_LIKE,
@@ -90,8 +92,9 @@ def ask(
         onward=bool(onward),
         relays=bool(onward),
     )
-    with StatusLine("publishing", enabled=not app.json):
-        reply = app.client.json(PUBLISH, request)
+    reply = TeamOffer(should_ask=can_ask() and not app.json).publish(partial(_send, app), request)
+    if app.json:
+        warn_of_no_readers(app, read(Published, reply).offered_teams)
     published_question = app.read_result(Published, reply)
     print_published(app, published_question)
     if onward:
@@ -102,6 +105,11 @@ def ask(
     with suppress(Failure):
         _print_experts(app, published_question.title, published_question.audience)
     offer_model_for_question(app, published_question.id)
+
+
+def _send(app: App, request: PublishRequest) -> JsonObject:
+    with StatusLine("publishing", enabled=not app.json):
+        return app.client.json(PUBLISH, request)
 
 
 def _print_solved_questions(app: App, question: str) -> None:

@@ -29,6 +29,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.folder_names import folder_names_option, target_folder_option
 from pkn_cli.output.amounts import count, format_duration
 from pkn_cli.output.command_hints import typed
+from pkn_cli.output.published import warn_of_no_readers
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.output.terminal import can_ask, is_piped
@@ -187,6 +188,8 @@ def follow(
             f"{count(round(followed.rest_s), 'second')} of rest"
         )
         _print_share_hint(app, followed)
+        if followed.audience == "trusted":
+            warn_of_no_readers(app, read(ImportSummary, reply).offered_teams)
     report_import(app, reply, "imported", confirmed_plan=shown_plan, should_ask=should_ask)
 
 

@@ -28,6 +28,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.deliveries import note_deletions, note_undelivered
 from pkn_cli.output.failed_files import failed_rows
 from pkn_cli.output.paths import short_path
+from pkn_cli.output.published import warn_of_no_readers
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
@@ -226,6 +227,7 @@ def ask_questions(
 ) -> tuple[ImportRequest, dict[str, object]]:
     """Plan an import, and ask what the plan leaves open. Return the completed request, and its plan."""
     from pkn_cli.import_questions import ask_about_unshown, ask_for_readers
+    from pkn_cli.team_offer import ask_for_team
 
     reply = _plan_import(app, request)
     plan = read(ImportSummary, reply)
@@ -237,7 +239,9 @@ def ask_questions(
         plan = read(ImportSummary, reply)
 
     if plan.unchosen:
-        plan_again(choice=ask_for_readers(plan.unchosen))
+        plan_again(choice=ask_for_readers(plan.unchosen, plan.offered_teams))
+    elif _are_new_files_for_nobody(request, plan) and (team := ask_for_team(plan.offered_teams)):
+        plan_again(audience=team)
     if plan.unasked:
         plan_again(folder_names=ask_to_show_folder_names(", ".join(plan.unasked)))
     unshown_paths = {file.path for file in plan.unshown}
@@ -255,6 +259,21 @@ def ask_questions(
     return request, reply
 
 
+def _are_new_files_for_nobody(request: ImportRequest, plan: ImportSummary) -> bool:
+    """Tell whether single files would go to trusted people by default, and a team could be offered.
+
+    A folder has had its own question.
+    """
+    if request.audience is not None or not plan.offered_teams or "trusted" not in plan.by_audience:
+        return False
+    return not any(map(os.path.isdir, request.paths))
+
+
+def _warn_of_no_readers(app: App, summary: ImportSummary) -> None:
+    if "trusted" in summary.by_audience:
+        warn_of_no_readers(app, summary.offered_teams)
+
+
 def _plan_import(app: App, request: ImportRequest) -> dict[str, object]:
     return run_import(app, replace(request, dry_run=True, widen=True), "counting")
 
@@ -264,6 +283,7 @@ def confirm_plan(app: App, plan: ImportSummary, request: ImportRequest, question
     show_plan(app, plan, request.paths, pages=request.pages, is_unshown_named=True)
     _print_notes(app, _with_dead_links_counted(plan))
     _print_import_report(app, plan, pages=request.pages)
+    _warn_of_no_readers(app, plan)
     confirm_import(plan, question)
 
 
@@ -498,6 +518,7 @@ def report_import(
         note_undelivered(app, [group for group in summary.undelivered if not group.online])
         if should_ask:
             _offer_retraction(app, summary.left)
+    _warn_of_no_readers(app, summary)
     if damaged_bundles := [bundle for bundle in summary.bundles if bundle.damage is not None]:
         raise ReportedFailure(
             f"{short_path(damaged_bundles[0].path)} is damaged", "get the file again, and import it again"

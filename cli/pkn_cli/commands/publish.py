@@ -20,9 +20,10 @@ from pkn_cli.error_reporting import print_failure
 from pkn_cli.failures import Exit, Failure, ReportedFailure, missing_file_failure
 from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.output.published import print_published
+from pkn_cli.output.published import print_published, warn_of_no_readers
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask
+from pkn_cli.team_offer import TeamOffer
 from pkn_cli.text_input import text_from_arguments, text_from_stdin, text_from_stream
 from pkn_protocol.amounts import count
 from pkn_protocol.control.audiences import on_one_line
@@ -129,18 +130,20 @@ def publish(
         secret=yes,
         keep_metadata=keep_metadata,
     )
+    team_offer = TeamOffer(should_ask=can_ask() and not (yes or app.json))
     if len(what) <= 1:
         _publish_source(
             app,
             base_request,
             _parse_source(what[0], what) if what else {"text": text or text_from_arguments((), "text")},
+            team_offer,
             pictures=pictures,
         )
         return
     failed_count = 0
     for name in what:
         try:
-            _publish_source(app, base_request, _parse_source(name, what), pictures=pictures)
+            _publish_source(app, base_request, _parse_source(name, what), team_offer, pictures=pictures)
         except Failure as failure:
             # Wrong usage is wrong for all of them.
             if failure.code in _FATAL_ERROR_CODES or failure.status is Exit.WRONG_USAGE:
@@ -195,15 +198,21 @@ def _is_audience(app: App, word: str) -> bool:
 
 
 def _publish_source(
-    app: App, request: PublishRequest, source: dict[str, str], *, pictures: bool | None
+    app: App, request: PublishRequest, source: dict[str, str], team_offer: TeamOffer, *, pictures: bool | None
 ) -> None:
     if source.get("text") == "-":
         source["text"] = text_from_stdin()
-    reply = send_confirming_readers(
-        lambda widen: _send_with_confirmation(app, replace(request, widen=widen or None), source),
-        yes=request.secret,
-    )
+
+    def send(request: PublishRequest) -> JsonObject:
+        return send_confirming_readers(
+            lambda widen: _send_with_confirmation(app, replace(request, widen=widen or None), source),
+            yes=request.secret,
+        )
+
+    reply = team_offer.publish(send, request)
     published = read(Published, reply)
+    if app.json:
+        warn_of_no_readers(app, published.offered_teams)
     should_ask = pictures is None and can_ask() and not (request.secret or app.json)
     if published.pictures and (pictures or should_ask):
         _finish_with_pictures(app, request, source["path"], published, should_ask=should_ask)

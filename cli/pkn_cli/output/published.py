@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from pkn_cli.context import App
 from pkn_cli.output.amounts import count, size
-from pkn_cli.output.command_hints import typed
+from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.deliveries import note_delivery_state
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
@@ -58,11 +60,20 @@ def _print_outcome(app: App, published: Published | Remark, reference: str, part
     for warning in published.warnings:
         app.note(f"pkn: {warning}")
     note_delivery_state(app, published.undelivered)
-    if published.audience == "trusted" and published.readers == 0:
+    if isinstance(published, Published) and published.offered_teams:
+        warn_of_no_readers(app, published.offered_teams)
+    elif published.audience == "trusted" and published.readers == 0:
         app.note(
             "you trust nobody yet; each person whom you trust or invite later can read it; "
             f"to keep it to yourself: {typed('move {} --to private', item_ref(published.item))}"
         )
+
+
+def warn_of_no_readers(app: App, teams: Sequence[str]) -> None:
+    """Say, once for each command, that `trusted` has no reader, and name the option for each team."""
+    if teams:
+        options = " or ".join(shell_command("--to {}", team) for team in teams)
+        app.warn(f"only people whom you trust later can read this; to reach your colleagues, use {options}")
 
 
 def _describe_readers(item: Published | Remark) -> str:

@@ -119,6 +119,7 @@ from pknd.library.versions.shown_text import (
 from pknd.library.versions.successors import warn_of_concurrent_versions, warn_of_kind_change
 from pknd.library.versions.suggestion_views import with_edit_rights
 from pknd.network.contents.fetcher import Fetcher
+from pknd.social.circles.members.offered_teams import check_team_offer, list_offered_teams
 from pknd.social.people.petnames import warn_of_lost_key
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
@@ -252,6 +253,8 @@ class Items:
     async def _publish(self, request: PublishRequest) -> Published:
         default_audience = self._config.config.default_audience
         publisher = self._publisher
+        if self._config.is_set("default_audience"):
+            request = replace(request, offer_teams=False)
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
         if has_mentions(request):
@@ -281,6 +284,8 @@ class Items:
             await self._mark_file_not_attachment(request, prepared.record)
             return await self.build_publish_reply(prepared.record, prepared.warnings, unchanged=True)
         publication_plan, signed_draft = prepared
+        if signed_draft.draft.item is None:
+            check_team_offer(self._people.view, request, signed_draft.draft.audience)
         await publisher.commit([signed_draft])
         await self._mark_file_not_attachment(request, signed_draft.record)
         extra_warnings = await asyncio.to_thread(self.warn_of_location, signed_draft.draft)
@@ -812,6 +817,7 @@ class Items:
         if audience != PRIVATE and not unchanged and (warning := self._get_clock_warning()) is not None:
             warnings = (*warnings, warning)
         view = self._people.view
+        is_new_for_trusted = audience == TRUSTED and record.item is None and not unchanged
         return Published(
             id=cid_text(record.id),
             kind=record.kind,
@@ -823,6 +829,7 @@ class Items:
             readers=None if audience == PUBLIC else len(view.readers(audience)),
             warnings=warnings,
             unchanged=unchanged,
+            offered_teams=list_offered_teams(view) if is_new_for_trusted else (),
         )
 
 

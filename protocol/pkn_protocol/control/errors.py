@@ -25,6 +25,7 @@ class ErrorCode(StrEnum):
     CONFIDENTIAL = "confidential"  # it holds keys or passwords, and others would get it
     UNCONFIRMED = "unconfirmed"  # the act has a consequence that the message names; ask again with `yes`
     WIDENS = "widens"  # something would get more readers than it had; ask again with `widen`
+    NO_READERS = "no-readers"  # only with `offer_teams`: nobody would get it; the candidates are teams
     NOT_YOURS = "not-yours"  # editing or retracting what another person wrote
     OTHER_USER = "other-user"  # the socket's other end is another user of this machine
     NO_SUCH_ROUTE = "no-such-route"
@@ -100,6 +101,7 @@ HTTP_STATUS: Mapping[str, int] = {
     ErrorCode.CONFIDENTIAL: HTTPStatus.CONFLICT,
     ErrorCode.UNCONFIRMED: HTTPStatus.CONFLICT,
     ErrorCode.WIDENS: HTTPStatus.CONFLICT,
+    ErrorCode.NO_READERS: HTTPStatus.CONFLICT,
     ErrorCode.WORDS_NEEDED: HTTPStatus.CONFLICT,
     ErrorCode.TOO_MANY: HTTPStatus.CONFLICT,
     ErrorCode.MOVED: HTTPStatus.CONFLICT,

@@ -90,6 +90,12 @@ class PublishRequest:
 
     A client sets this only if the user's consent has mentioned teams.
     """
+    offer_teams: bool = False
+    """Whether the client can offer the user's teams as readers.
+
+    If so, a new item is refused as `no-readers` if it would go to `trusted` only because nothing names other
+    readers, while the user trusts nobody and has a team.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,6 +175,8 @@ class Published:
     undelivered: Undelivered | None = None
     pictures: tuple[str, ...] = ()
     """The paths of a note's pictures that its readers lack. An import of the note with them attaches them."""
+    offered_teams: tuple[str, ...] = ()
+    """The teams to which the user could publish, if this new item is for `trusted`, which has no reader."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -355,6 +355,8 @@ class ImportSummary:
     """In a dry run, the new folders for which neither the request nor a setting says who may read them."""
     places: Mapping[str, str] = field(default_factory=dict)
     """The folder of the tree that pkn has chosen for each newly imported folder, unless that is the top."""
+    offered_teams: tuple[str, ...] = ()
+    """The teams to which the user could publish, if the audience `trusted` has no reader."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -124,7 +124,7 @@ def test_a_phone_shows_results_first_and_folds_the_filters(four, chromium):
     visit.close()
 
 
-def test_enter_publishes_only_in_the_field_that_was_opened_for_it(four, chromium):
+def test_enter_publishes_nothing_to_a_team(four, chromium):
     page = (visit := Visit(chromium, four[0])).page
     page.goto(urljoin(page.url, "/write?to=works&kind=note&title=Unfinished&text=Half"))
     page.get_by_label("Tags", exact=True).press("Enter")
@@ -133,9 +133,12 @@ def test_enter_publishes_only_in_the_field_that_was_opened_for_it(four, chromium
         expect(page.locator("main input:visible")).to_have_count(0)
     press(page, "Ask people")
     page.keyboard.press("Enter")
+    page.get_by_label("Your question").fill("Who approves sick leave?")
+    press(page, "Ask works")
     page.wait_for_url("**/items/*")
     settle()
-    assert [item["title"] for item in four[2].pkn("list", "--team", "works")["items"]] == ["sick leave"]
+    titles = [item["title"] for item in four[2].pkn("list", "--team", "works")["items"]]
+    assert titles == ["Who approves sick leave?"]
     visit.close()
 
 

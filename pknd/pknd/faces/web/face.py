@@ -70,6 +70,7 @@ from pknd.faces.web.notices.board import SHARING_PAUSED
 from pknd.faces.web.phone.access import PhoneAccess
 from pknd.faces.web.routing import ROUTES
 from pknd.formats.html.renderer import Renderer, renderer_fingerprint
+from pknd.social.circles.members.offered_teams import list_offered_teams
 from pknd.social.trust.audiences import audience_label
 from pknd.storage.store.changes import ChangeNotifier, Topic
 
@@ -373,6 +374,7 @@ class Face:
             "left_teams": self.left_teams,
             "may_remark": self.may_remark,
             "team_names": self.team_names,
+            "offered_teams": lambda: list_offered_teams(self.social.people.view),
             "pairs": self.teams_of_two,
             "reader_choices": lambda chosen: list_reader_choices(self.social.people.view, chosen),
             "max_named_readers": MAX_NAMED_READERS,

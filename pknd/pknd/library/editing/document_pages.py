@@ -55,6 +55,7 @@ from pknd.library.sources.converted_files import is_converted
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.files import snapshot_file
 from pknd.library.sources.publish import PublishInput, UnchangedItem, apply_request_fields, plan_publication
+from pknd.social.circles.members.offered_teams import check_team_offer
 from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
@@ -164,6 +165,8 @@ class DocumentConverter:
             )
         )
         draft = replace(draft, read_from=Path(request.path))
+        if draft.item is None:
+            check_team_offer(people, request, draft.audience)
         warnings = covered_picture_warnings(page.losses.covered_pictures)
         if warnings and request.can_ask and not request.secret and draft.audience != PRIVATE:
             # The yes to this question covers everything, so the other findings are named first.

@@ -23,6 +23,7 @@ from pknd.faces.web.imports.sources import ticked_consents
 from pknd.faces.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive_upload
 from pknd.faces.web.routing import WebRoute, get, post
 from pknd.library.publishing.typed_folders import checked_optional_folder
+from pknd.social.circles.members.offered_teams import list_offered_teams
 from pknd.social.trust.audiences import AUDIENCES, find_audience
 from pknd.social.trust.own_circles import PRIVATE
 
@@ -190,7 +191,8 @@ async def _handle_upload_button(request: web.Request) -> web.StreamResponse:
             former_addresses=former_addresses,
         )
         audience = form_field(fields, "to")
-        if upload.circle is None and (audience in AUDIENCES or "to_person" in fields):
+        offered_audiences = (*AUDIENCES, *list_offered_teams(face.social.people.view))
+        if upload.circle is None and (audience in offered_audiences or "to_person" in fields):
             import_request = replace(import_request, audience=audience)
         # Other names may clash in another folder, so it needs its own plan.
         if (

@@ -22,6 +22,7 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.formats.hidden_content import hidden_content_warning
 from pknd.library.sources.erased_words import ERASED_NOTICE
 from pknd.library.sources.planning import FilePlan
+from pknd.social.circles.members.offered_teams import list_offered_teams
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -131,6 +132,7 @@ def report(
         places={format_path(folder): place for folder, place in folder_plan.places.items()},
         credentials=credentials,
         unchosen=_find_unchosen_folders(job, scan, plan) if job.request.dry_run else (),
+        offered_teams=list_offered_teams(people),
     )
 
 
