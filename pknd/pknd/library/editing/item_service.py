@@ -10,6 +10,7 @@ from pkn_protocol.control.items import Comment, EditRequest, Published
 from pkn_protocol.records.model import Record
 from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.attaching import AttachmentService
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.version_drafts import UnsignedVersion
 
 
@@ -19,7 +20,14 @@ class ItemService(Protocol):
     contents: ContentReader
     attaching: AttachmentService
 
-    async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published: ...
+    async def edit(
+        self,
+        ref: str,
+        request: EditRequest,
+        *,
+        is_suggested: bool = False,
+        origin: ContentOrigin = ContentOrigin.TYPED,
+    ) -> Published: ...
     async def show_comment(self, ref: str) -> Comment: ...
     async def build_publish_reply(
         self,
