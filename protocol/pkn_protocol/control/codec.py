@@ -79,16 +79,16 @@ def _encode_value(value: object) -> Json:
     if type(value) in _SCALARS:
         return cast(Json, value)
     if type(value) is tuple:
-        return [_encode_value(entry) for entry in value]
+        return [*map(_encode_value, value)]
+    if (names := _field_names(type(value))) is not None:
+        return {
+            name: entry if type(entry := getattr(value, name)) in _SCALARS else _encode_value(entry)
+            for name in names
+        }
     if isinstance(value, Enum):
         return _encode_value(value.value)
     if isinstance(value, str | int | float):
         return value
-    if is_dataclass(value) and not isinstance(value, type):
-        return {
-            name: entry if type(entry := getattr(value, name)) in _SCALARS else _encode_value(entry)
-            for name in _field_names(type(value))
-        }
     if isinstance(value, Mapping):
         return {str(key): _encode_value(entry) for key, entry in value.items()}
     if isinstance(value, Sequence) and not isinstance(value, bytes | bytearray):
@@ -97,8 +97,8 @@ def _encode_value(value: object) -> Json:
 
 
 @cache
-def _field_names(shape: type) -> tuple[str, ...]:
-    return tuple(field.name for field in fields(shape))
+def _field_names(shape: type) -> tuple[str, ...] | None:
+    return tuple(field.name for field in fields(shape)) if is_dataclass(shape) else None
 
 
 @cache

@@ -48,7 +48,7 @@ Such an error can occur even after a check, since a file may change between the 
 
 def json_reply(shape: object, status: int = 200) -> web.Response:
     """Build a JSON response from `shape`, which is one of the control API's reply objects."""
-    return web.Response(body=_encode_line(to_json(shape)), status=status, content_type=_JSON, charset="utf-8")
+    return web.Response(body=encode_line(to_json(shape)), status=status, content_type=_JSON, charset="utf-8")
 
 
 class Streams:
@@ -61,11 +61,11 @@ class Streams:
     async def respond(
         self,
         request: web.Request,
-        events: AsyncGenerator[dict[str, Json], None],
+        events: AsyncGenerator[bytes, None],
         *,
         headers_first: bool = False,
     ) -> web.StreamResponse:
-        """Send `events` as JSON lines, until the generator ends or the client disconnects.
+        """Send `events`, each of which is a line of JSON, until the generator ends or the client disconnects.
 
         In both cases the generator is closed, which ends its work.
 
@@ -106,7 +106,7 @@ class Streams:
     async def _send_events(
         request: web.Request,
         response: web.StreamResponse,
-        events: AsyncGenerator[dict[str, Json], None],
+        events: AsyncGenerator[bytes, None],
     ) -> None:
         while True:
             try:
@@ -115,7 +115,7 @@ class Streams:
                 if not response.prepared:
                     raise
                 body = to_json(explain_error(error, request))
-                await _write_event(response, {"event": StreamEvent.ERROR.value, "error": body})
+                await _write_event(response, encode_line({"event": StreamEvent.ERROR.value, "error": body}))
                 break
             if not response.prepared:
                 await response.prepare(request)
@@ -129,9 +129,9 @@ class _ClientDisconnected(Exception):
     """Signal that the client closed the connection between two lines of a stream."""
 
 
-async def _write_event(response: web.StreamResponse, event: dict[str, Json]) -> None:
+async def _write_event(response: web.StreamResponse, event: bytes) -> None:
     try:
-        await response.write(_encode_line(event))
+        await response.write(event)
     except ConnectionResetError:
         raise _ClientDisconnected from None
 
@@ -213,7 +213,10 @@ def _describe_http_error(error: web.HTTPException, request: web.Request) -> Erro
     return ErrorBody(ErrorCode.BAD_REQUEST, error.reason or "the request cannot be read")
 
 
-def _encode_line(value: Json) -> bytes:
-    value = with_advice_in_json(value)
+def encode_line(value: Json) -> bytes:
+    return encode_json(with_advice_in_json(value)) + b"\n"
+
+
+def encode_json(value: Json) -> bytes:
     # Escapes of everything beyond ASCII: file names that are not UTF-8 survive as lone surrogates.
-    return json.dumps(value, separators=(",", ":")).encode("ascii") + b"\n"
+    return json.dumps(value, separators=(",", ":")).encode("ascii")

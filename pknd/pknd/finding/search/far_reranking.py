@@ -4,16 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Awaitable, Callable
-from dataclasses import replace
-from enum import Enum, auto
 from typing import TYPE_CHECKING
 
-from pkn_protocol.control.query import DEFAULT_TIMEOUT_MS, QueryRequest, QueryResult
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.meaning import MAX_EMBEDDED_REMOTE_HITS
-from pkn_protocol.search.rank import DAY_MS
-from pknd.base.memo import Memo, Slot
 from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.scoring.signals import Meaning, compare_hits
 from pknd.finding.search.meaning.service import MeaningSearch
@@ -23,51 +17,6 @@ from pknd.storage.store.store import Store
 
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import QueryEmbedding
-
-_ResumeQueryCallback = Callable[[], Awaitable[QueryResult]]
-_MAX_PAUSED_QUERIES = 8
-_MAX_PAUSE_SECONDS = 60.0
-
-
-class RerankTiming(Enum):
-    """The moment at which a query embeds its remote results, to rerank them by meaning."""
-
-    NOW = auto()
-    """Rerank before the query returns its final result."""
-    LATER = auto()
-    """Do not rerank in this request.
-
-    The web page first shows the results in keyword order, and then repeats the request with `RESUME`.
-    """
-    RESUME = auto()
-    """Rerank now. If the same request has just run with `LATER`, reuse the peers' answers to it."""
-
-
-class PausedQueries:
-    """Cache of recent queries whose results are ranked by keywords, and await reranking by meaning."""
-
-    def __init__(self, monotonic: Callable[[], float]) -> None:
-        self._monotonic = monotonic
-        self._queries = Memo(_MAX_PAUSED_QUERIES)
-
-    def add(self, request: QueryRequest, resume: _ResumeQueryCallback) -> None:
-        self._slot(request).store((self._monotonic(), resume))
-
-    def get(self, request: QueryRequest) -> _ResumeQueryCallback | None:
-        """Return the function that resumes the query for `request`.
-
-        Return None if no such query is cached, or if it was paused too long ago.
-        """
-        paused = self._slot(request).value
-        if paused is None:
-            return None
-        paused_at, resume = paused
-        return resume if self._monotonic() - paused_at < _MAX_PAUSE_SECONDS else None
-
-    def _slot(self, request: QueryRequest) -> Slot[tuple[float, _ResumeQueryCallback]]:
-        # A retry has only the remaining time, and "this week" begins later with each request.
-        day = request.since and request.since // DAY_MS
-        return self._queries.slot(replace(request, timeout_ms=DEFAULT_TIMEOUT_MS, since=day))
 
 
 def hits_to_collect(question: QueryEmbedding | None, limit: int) -> int:

@@ -6,7 +6,7 @@ See SPEC, Records, Verdicts.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import closing
 from itertools import islice
 
@@ -33,6 +33,7 @@ from pknd.storage.store.records.lookup import (
     stored_from_row,
 )
 from pknd.storage.store.records.quotas.supplied import copy_of
+from pknd.storage.store.rows import select_from_values
 
 YEAR_MS = 365 * 24 * 3600 * 1000
 _VERDICT_SQL = f"{MARKED_COMMENT_SQL} AND shown AND +mark NOT IN ('resolved', 'reopened')"
@@ -40,6 +41,13 @@ _VERDICT_SQL = f"{MARKED_COMMENT_SQL} AND shown AND +mark NOT IN ('resolved', 'r
 
 The condition excludes replies that resolve or reopen a thread, because a page can have hundreds of those.
 """
+
+
+def items_with_verdicts(db: sqlite3.Connection, items: Iterable[Cid]) -> set[Cid]:
+    """Return those of the `items` for which `verdicts_on` may find any."""
+    verdicts = f"SELECT 1 FROM record INDEXED BY record_marked WHERE item = column1 AND {_VERDICT_SQL}"  # noqa: S608
+    query = f"SELECT column1 FROM found WHERE EXISTS ({verdicts})"  # noqa: S608
+    return {item for (item,) in select_from_values(db, query, [(item,) for item in items])}
 
 
 def verdicts_on(

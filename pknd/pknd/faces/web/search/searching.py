@@ -39,7 +39,7 @@ from pknd.faces.web.search.filter_form import filter_lists, further_filters
 from pknd.faces.web.search.page import SearchPage
 from pknd.faces.web.search.rows import result_rows, usual_audience
 from pknd.faces.web.search.typing_help import may_end_mid_word
-from pknd.finding.search.far_reranking import RerankTiming
+from pknd.finding.search.stages import Stage
 from pknd.finding.search.unquoted_retry import final_result
 
 _LIVE_SEARCH_HIT_LIMIT = 8
@@ -93,7 +93,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         query_request = QueryRequest(
             params.words,
             limit=_LIVE_SEARCH_HIT_LIMIT if is_live else params.limit,
-            scope=Scope.LOCAL if is_live or asks_peers_later else scope,
+            scope=Scope.LOCAL if is_live else scope,
             explain=params.explains,
             words_only=is_live,
             leads=not is_live,
@@ -102,7 +102,8 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
             newest_first=params.is_sorted_by_date,
         )
         query_request = filters.applied_to(query_request)
-        run_query = partial(_run_query, face, _choose_ordering(request, is_browser=is_browser))
+        stage = Stage.LOCAL if asks_peers_later else _choose_stage(request, is_browser=is_browser)
+        run_query = partial(_run_query, face, stage)
         search = partial(_search_with_prefix, face, run_query, typed=request.query["q"], is_live=is_live)
         result = await (
             _search_text_kinds(search, query_request)
@@ -209,14 +210,14 @@ async def _remove_saved_search(request: web.Request) -> web.StreamResponse:
     return redirect_to("/watched")
 
 
-def _choose_ordering(request: web.Request, *, is_browser: bool) -> RerankTiming:
+def _choose_stage(request: web.Request, *, is_browser: bool) -> Stage:
     """Choose when to rerank the hits by meaning (semantic similarity).
 
     A browser first gets the hits ranked by their words. Its script then asks for the ranking by meaning.
     """
     if "order" in request.query:
-        return RerankTiming.RESUME
-    return RerankTiming.LATER if is_browser or "wait" in request.query else RerankTiming.NOW
+        return Stage.MEANING
+    return Stage.PEERS if is_browser or "wait" in request.query else Stage.WHOLE
 
 
 async def _search_with_prefix(
@@ -317,8 +318,8 @@ def _longer_wait_seconds(wait_ms: int, result: QueryResult | None) -> int:
     return 2 * wait_ms // 1000
 
 
-async def _run_query(face: Face, ordering: RerankTiming, query_request: QueryRequest) -> QueryResult:
-    return await final_result(face.finding.queries.query(query_request, ordering))
+async def _run_query(face: Face, stage: Stage, query_request: QueryRequest) -> QueryResult:
+    return await final_result(face.finding.queries.query(query_request, stage))
 
 
 async def _show_tags(request: web.Request) -> web.StreamResponse:

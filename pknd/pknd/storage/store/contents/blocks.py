@@ -27,6 +27,7 @@ from pknd.storage.store.contents.originals import (
     OriginalChanged,
     bytes_in_lost_originals,
     drop_lost_block_references,
+    has_own_files,
     lost_original_error,
     own_file_row,
 )
@@ -247,6 +248,15 @@ def is_complete(db: sqlite3.Connection, record: int) -> bool:
     """
     row = db.execute("SELECT complete FROM payload WHERE record = ?", (record,)).fetchone()
     return row is not None and bool(row[0]) and lost_original_error(db, record) is None
+
+
+def complete_records(db: sqlite3.Connection, records: Sequence[int]) -> set[int]:
+    """Return those of the `records` that pass `is_complete`."""
+    query = "SELECT record FROM found CROSS JOIN payload WHERE record = column1 AND complete"
+    complete = {record for (record,) in select_from_values(db, query, [(record,) for record in records])}
+    if not (complete and has_own_files(db)):
+        return complete
+    return {record for record in complete if lost_original_error(db, record) is None}
 
 
 def has_block(db: sqlite3.Connection, cid: Cid) -> bool:

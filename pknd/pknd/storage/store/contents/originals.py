@@ -72,7 +72,7 @@ def drop_lost_block_references(db: sqlite3.Connection, cids: Sequence[Cid]) -> N
     Call this for blocks that were received again. The references of other blocks to such a file stay, since
     the file may come back.
     """
-    if db.execute("SELECT 1 FROM own_file LIMIT 1").fetchone() is None:
+    if not has_own_files(db):
         return
     for cid in cids_of_lost_originals(db, cids):
         [own_file] = db.execute("SELECT own_file FROM block WHERE cid = ?", (cid,)).fetchone()
@@ -98,9 +98,13 @@ def cids_of_lost_originals(db: sqlite3.Connection, cids: Iterable[Cid]) -> set[C
     return lost_cids
 
 
+def has_own_files(db: sqlite3.Connection) -> bool:
+    return db.execute("SELECT 1 FROM own_file LIMIT 1").fetchone() is not None
+
+
 def lost_own_files(db: sqlite3.Connection, record: int) -> Iterator[tuple[int, OriginalChanged]]:
     """Yield (rowid in `own_file`, error) for each changed or missing file that holds a record's blocks."""
-    if db.execute("SELECT 1 FROM own_file LIMIT 1").fetchone() is None:
+    if not has_own_files(db):
         return
     rows = db.execute(
         "SELECT rowid, path, size, mtime_ns FROM own_file WHERE rowid IN (SELECT block.own_file"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.caches import word_cache
@@ -88,6 +88,13 @@ def stored_from_row(row: RecordRow) -> StoredRecord:
 def get_record(db: sqlite3.Connection, cid: Cid) -> StoredRecord | None:
     row = db.execute(f"SELECT {COLUMNS} FROM record WHERE id = ?", (cid,)).fetchone()  # noqa: S608
     return None if row is None else stored_from_row(row)
+
+
+def get_records(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, StoredRecord]:
+    """Read those of the records that are stored."""
+    query = f"SELECT {COLUMNS} FROM found CROSS JOIN record WHERE id = column1"  # noqa: S608
+    versions = map(stored_from_row, select_from_values(db, query, [(cid,) for cid in ids]))
+    return {stored.record.id: stored for stored in versions}
 
 
 def get_by_rowid(db: sqlite3.Connection, rowid: int) -> StoredRecord | None:

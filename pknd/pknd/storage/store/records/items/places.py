@@ -74,15 +74,21 @@ def place_of(db: sqlite3.Connection, item: Cid) -> Place | None:
 
     Bookmarks, questions and podcast episodes have no place until they are put into a folder.
     """
-    row = db.execute(
-        "SELECT owner, circle, folder, filed, attached FROM item_state WHERE item = ? AND folder NOT NULL",
-        (item,),
-    ).fetchone()
-    return (
-        None
-        if row is None
-        else Place(row[0], row[1], path_of_folder_key(row[2]) if row[3] else None, bool(row[4]))
+    return places_of(db, [item]).get(item)
+
+
+def places_of(db: sqlite3.Connection, items: Sequence[Cid]) -> dict[Cid, Place]:
+    """Read the places of those items that have one."""
+    rows = select_from_values(
+        db,
+        "SELECT item, owner, circle, folder, filed, attached FROM found CROSS JOIN item_state"
+        " WHERE item = column1 AND folder NOT NULL",
+        [(item,) for item in items],
     )
+    return {
+        item: Place(owner, circle, path_of_folder_key(folder) if is_filed else None, bool(is_attached))
+        for item, owner, circle, folder, is_filed, is_attached in rows
+    }
 
 
 def folder_moves(db: sqlite3.Connection, version: Cid) -> list[StoredRecord]:
