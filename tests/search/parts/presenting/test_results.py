@@ -14,7 +14,6 @@ from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.judging.ranking_context import Scoring
 from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.finding.search.matching.reading.texts import no_text
-from pknd.finding.search.presenting.arrangement import arrange
 from pknd.finding.search.presenting.results import Presenter
 from pknd.finding.search.query_state import QueryState
 from pknd.library.reading.summaries import SourceDevices
@@ -62,8 +61,6 @@ def test_texts_are_read_only_for_the_passages_that_are_shown(
 
     found = replace(found, text_of=text_of)
     request, view = QueryRequest("wing", limit=2, each=True), PeopleView(anna.author, {}, {}, {}, {}, {}, {})
-    shown = Presenter(request, found, view, SourceDevices("", {}), {}).build_results(
-        db, arrange(db, found, view, request), final=True
-    )
+    shown = Presenter(request, found, view, SourceDevices("", {}), {}).build_results(db)
     assert [hit.passage for hit in shown.hits] == ["A wing lifts."] * 2
     assert read == [anna.author, bruno.author]
