@@ -76,11 +76,12 @@ def from_json(shape: type[_Shape], value: object, *, strict: bool = False) -> _S
 
 def _encode_value(value: object) -> Json:
     # Most values are of exactly these types, and the test of the type is the quickest one.
-    if type(value) in _SCALARS:
+    kind: type = type(value)
+    if kind in _SCALARS:
         return cast(Json, value)
     if type(value) is tuple:
         return [*map(_encode_value, value)]
-    if (names := _field_names(type(value))) is not None:
+    if (names := _field_names(kind)) is not None:
         return {
             name: entry if type(entry := getattr(value, name)) in _SCALARS else _encode_value(entry)
             for name in names
