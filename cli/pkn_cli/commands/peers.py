@@ -119,14 +119,20 @@ def _print_peers(app: App, listing: Peers) -> None:
     reach = listing.reach
     if reach is None or listing.alerts or listing.unreached:
         return
-    is_anyone_missing = any(peer.state is not PeerState.ONLINE for peer in listing.peers)
-    if is_piped() or (reach.advice and is_anyone_missing):
+    if is_piped() or (reach.advice and any(map(_may_be_cut_off, listing.peers))):
         summary, advice = describe_reach(reach)
         app.say_wrapped(f"From the internet: {summary}" + (f"; {advice}" if advice else ""))
 
 
+def _may_be_cut_off(peer: Peer) -> bool:
+    """Tell whether the router may explain a peer's absence. A colleague who was here has only gone home."""
+    has_gone_home = bool(peer.circles) and peer.last_seen is not None
+    return peer.state is not PeerState.ONLINE and not has_gone_home
+
+
 def _print_terminal_tables(peers: Sequence[Peer]) -> None:
     """Print the user's own people first. The others get a table of their own, where the id matters most."""
+    peers = sorted(peers, key=lambda peer: (not known_name(peer), known_name(peer).lstrip('“"').casefold()))
     near = [peer for peer in peers if peer.trust in (Trust.SELF, Trust.TRUSTED) or peer.circles]
     others = [peer for peer in peers if peer not in near]
     if near:

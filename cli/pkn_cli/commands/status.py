@@ -122,7 +122,8 @@ def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:
         ("news", f"{count(state.news, 'new or changed item')}; {see_news}" if state.news else ""),
         ("to read", f"{count(state.to_read, 'page')}, as a team asks; {see_news}" if state.to_read else ""),
         ("data folder", sanitized(state.home)),
-        ("disk space", f"{size(state.own_bytes)} for your items"),
+        ("disk space", _describe_home_size(state)),
+        ("of that" if state.home_parts else "disk space", f"{size(state.own_bytes)} for your items"),
         (
             "",
             f"{size(state.held_bytes)} for others' items and the search index "
@@ -176,7 +177,16 @@ def _piped_fields(app: App, state: Status) -> list[tuple[str, str]]:
         ("meaning", meaning_state_line(state.meaning)),
         ("recognise", recognition_line(state.recognition)),
         ("backup", _describe_backup(state.backup)),
+        ("whole home", _describe_home_size(state)),
     ]
+
+
+def _describe_home_size(state: Status) -> str:
+    """Give the size of the whole home with its parts. An older daemon does not tell it."""
+    if state.home_parts is None:
+        return ""
+    parts = ", ".join(f"{name} {size(part_bytes)}" for name, part_bytes in state.home_parts.in_words())
+    return f"{size(state.home_bytes)}: {parts}"
 
 
 def _describe_device_removal() -> str:

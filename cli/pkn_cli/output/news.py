@@ -21,6 +21,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
 from pkn_cli.output.wrapping import print_below, wrap
 from pkn_protocol import news_words
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import NewsLine, NewsReason
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
@@ -144,7 +145,10 @@ def _print_line(item: ItemSummary, title: str, action: str, details: list[str], 
         return
     room = width - display_width(f"{number}{reference}  {action} ")
     room_beside_details = room - display_width(f"  {details_text}")
-    least_width = min(display_width(title), _MIN_TITLE_WIDTH)
+    # A question's words are the news, so its labels give way.
+    least_width = display_width(title)
+    if item.kind != Kind.QUESTION:
+        least_width = min(least_width, _MIN_TITLE_WIDTH)
     if room_beside_details >= least_width:
         click.echo(f"{headline} {bold(clip(title, room_beside_details))}  {dim(details_text)}")
         return

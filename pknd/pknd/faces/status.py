@@ -22,9 +22,10 @@ from pknd.network.wiring import NetworkWing
 from pknd.social.circles.teams.disputes import dispute_alerts
 from pknd.social.trust.leads import gives_leads
 from pknd.social.wiring import SocialWing
+from pknd.storage.home_size import measure_home
 from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.records.lookup import lead_counts, store_counts
-from pknd.storage.store.records.quotas.retention import disk_usage, index_bytes
+from pknd.storage.store.records.quotas.retention import block_file_bytes, disk_usage, index_bytes
 from pknd.storage.store.settings import DEFAULTS_NOTICE_READ, LEADS_NOTICE_READ
 from pknd.storage.wiring import StorageWing
 
@@ -131,9 +132,10 @@ class StatusReport(AlertList):
         alerts = await self.alerts()
         me = self._env.keys.author
         clock_offset_ms = self._network.clocks.offset_ms()
-        totals, used_bytes, index_size = await self._env.store.read(
-            lambda db: (store_counts(db), disk_usage(db, me), index_bytes(db))
+        totals, used_bytes, index_size, file_bytes = await self._env.store.read(
+            lambda db: (store_counts(db), disk_usage(db, me), index_bytes(db), block_file_bytes(db))
         )
+        home_parts = await asyncio.to_thread(measure_home, self._env.home, file_bytes)
         unseen_news = await self._finding.news.count_unseen()
         read_requests = (
             () if self._env.store.is_damaged else (await self._library.sign_offs.inbox_requests()).requests
@@ -180,6 +182,8 @@ class StatusReport(AlertList):
             open_descriptors=await asyncio.to_thread(descriptors.count_open),
             max_descriptors=system.descriptor_limit(),
             errors=log.error_count(),
+            home_bytes=home_parts.total,
+            home_parts=home_parts,
         )
 
 

@@ -128,6 +128,36 @@ class Alerts:
 
 
 @dataclass(frozen=True, slots=True)
+class HomeParts:
+    """The bytes of the files in the home, by their purpose.
+
+    `log` is the database's write-ahead log. `files` are the contents that lie beside the database. `copies`
+    are the automatic copies of the database.
+    """
+
+    database: int = 0
+    log: int = 0
+    files: int = 0
+    copies: int = 0
+    other: int = 0
+
+    @property
+    def total(self) -> int:
+        return self.database + self.log + self.files + self.copies + self.other
+
+    def in_words(self) -> list[tuple[str, int]]:
+        """List the parts that take any space, each with its name for a screen."""
+        parts = {
+            "database": self.database,
+            "large files": self.files,
+            "automatic copies": self.copies,
+            "write-ahead log": self.log,
+            "other": self.other,
+        }
+        return [(name, size) for name, size in parts.items() if size]
+
+
+@dataclass(frozen=True, slots=True)
 class Status:
     """The state of the daemon, of its store and of its connections.
 
@@ -201,6 +231,9 @@ class Status:
     """The limit of `open_descriptors`, if the system has one."""
     errors: int = 0
     """The number of errors that were logged since the daemon started, including repeated ones."""
+    home_bytes: int = 0
+    """The size of all files in the home. Only `held_bytes` counts against `max_disk_bytes`."""
+    home_parts: HomeParts | None = None
 
 
 @dataclass(frozen=True, slots=True)

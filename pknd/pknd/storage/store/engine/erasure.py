@@ -21,6 +21,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.corruption import CorruptionState
+from pknd.storage.store.engine.database import checkpoint
 from pknd.storage.store.engine.maintenance import Maintenance
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.pages import PageDamaged
@@ -269,16 +270,10 @@ class Eraser:
         return None
 
     def _checkpoint(self, mode: str) -> bool:
-        """Checkpoint the write-ahead log without waiting for readers. Return whether all of it was copied."""
-        timeout = self._read_pragma("busy_timeout")
-        self._connection.execute("PRAGMA busy_timeout = 0")
-        try:
-            busy, frames, checkpointed = self._connection.execute(f"PRAGMA wal_checkpoint({mode})").fetchone()
-        finally:
-            self._connection.execute(f"PRAGMA busy_timeout = {timeout}")
+        is_complete = checkpoint(self._connection, mode)
         # The log may be filled again within this turn, and then have another inode.
         self._corruption.record_write()
-        return not busy and frames == checkpointed
+        return is_complete
 
     def _read_pragma(self, name: str) -> int:
         return int(self._connection.execute(f"PRAGMA {name}").fetchone()[0])

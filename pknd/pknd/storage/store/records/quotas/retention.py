@@ -55,8 +55,13 @@ def index_bytes(db: sqlite3.Connection) -> int:
 
 
 def _disk_bytes(db: sqlite3.Connection) -> int:
+    return database_bytes(db) + block_file_bytes(db)
+
+
+def block_file_bytes(db: sqlite3.Connection) -> int:
+    """Sum the sizes of the blocks that are files beside the database."""
     [file_bytes] = db.execute("SELECT coalesce(sum(size), 0) FROM block WHERE place = 1").fetchone()
-    return database_bytes(db) + int(file_bytes)
+    return int(file_bytes)
 
 
 def database_bytes(db: sqlite3.Connection) -> int:
