@@ -140,7 +140,8 @@ const readers = {
     ...{ type: 'ask', query_id: hex(binary(x.id, 16)), text: x.text, terms: list(x.terms, 512), phrases: list(x.phrases, 64), excluded: list(x.excluded, 512) },
     ...{ documents: x.documents, mean_length: x.mean_length, limit: integer(x.limit, 1, 200), nodes: x.nodes, most_bytes: x.bytes, hops: x.hops, timeout_ms: x.timeout_ms },
     ...{ tags: list(x.tags, 32), author: x.author ?? null, kind: x.kind ?? null, since: x.since ?? null, excluded_phrases: list(x.excluded_phrases, 64), seen: list(x.seen, 512) },
-    ...{ as_typed: flag(x.as_typed), dated_from: x.from ?? null, dated_until: x.until ?? null, public: flag(x.public), elastic: flag(x.elastic), filters: x.filters ?? [] }
+    ...{ as_typed: flag(x.as_typed), dated_from: x.from ?? null, dated_until: x.until ?? null, public: flag(x.public), elastic: flag(x.elastic), filters: x.filters ?? [] },
+    indexed: x.indexed === undefined ? null : integer(x.indexed, 1, Number.MAX_SAFE_INTEGER)
   }),
   answers: x => ({ type: 'answers', hits: readHits(x), asked: integer(x.asked, 0, 1024), more: flag(x.more), partial: flag(x.partial), cut: flag(x.cut), slack_ms: integer(x.slack ?? 0, 0, 10000) }),
   leads: ({ a }) => ({ type: 'leads', authors: list(a, 1024).map(author => hex(binary(author, 32))) }),
@@ -202,7 +203,7 @@ const writers = {
   ask: x => ({
     ...{ t: 'query', q: 1, id: bytes(x.query_id), text: x.text, terms: x.terms, phrases: x.phrases, excluded: x.excluded, documents: x.documents, mean_length: x.mean_length },
     ...{ limit: x.limit, nodes: x.nodes, bytes: x.most_bytes, hops: x.hops, timeout_ms: x.timeout_ms },
-    ...present({ as_typed: x.as_typed, from: x.dated_from, until: x.dated_until, public: x.public, elastic: x.elastic, filters: x.filters })
+    ...present({ as_typed: x.as_typed, from: x.dated_from, until: x.dated_until, public: x.public, elastic: x.elastic, filters: x.filters, indexed: x.indexed })
   }),
   answers: x => ({ t: 'answers', r: 1, ...writeHits(x.hits), asked: x.asked, more: x.more, ...(x.partial && { partial: true }), ...(x.cut && { cut: true }), ...(x.slack_ms && { slack: x.slack_ms }) }),
   leads: x => ({ t: 'leads', a: x.authors.map(bytes) }),

@@ -123,6 +123,10 @@ def _messages() -> list[tuple[str, m.Message]]:
             ),
         ),
         ("an elastic query", m.Ask(bytes(16), "wing", (), (), (), 0, 1, 10, 8, 4096, 2, 2000, elastic=True)),
+        (
+            "a query whose asker has indexed the common texts",
+            m.Ask(bytes(16), "wing", (), (), (), 0, 1, 10, 8, 4096, 2, 2000, indexed=7),
+        ),
         ("a first part before a slow line", m.Answers((), 1, more=True, slack_ms=6000)),
         (
             "a forwarded query as typed, with dates",

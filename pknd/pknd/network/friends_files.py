@@ -7,20 +7,13 @@ import sqlite3
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.reader_sets import SET_PREFIX, is_addressed_to
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.search.believed import document_of, is_text
+from pkn_protocol.sync.common_texts import has_text
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import decode_stored
 
 FILES_DISK_FRACTION = 0.25
 """Share of `max_disk` that such files may take. The quota of documents does not count them."""
-
-
-def has_text(record: Record) -> bool:
-    item = record.body
-    if not isinstance(item, Item) or item.payload is None:
-        return False
-    return document_of(record) is not None or is_text(item.payload)
 
 
 def is_friends_file(db: sqlite3.Connection, view: PeopleView, record: Record) -> bool:

@@ -595,6 +595,8 @@ class Ask:
     """The asker waits beyond `timeout_ms` if the answer's first part names a `slack_ms`."""
     filters: tuple[str, ...] = ()
     """Further filters as they are typed, such as `-tag:sold`. None of them names a person, team or folder."""
+    indexed: int | None = None
+    """The number of a comparison that ended with `same`. The asker has indexed its common texts."""
 
 
 @value_class

@@ -76,8 +76,8 @@ class _ActiveComparison:
 
     machine: Initiator | Responder
     query: RowsQuery
-    own_serial: int
-    """The root that began the comparison includes all the user's records up to this serial."""
+    serial: int
+    """The root that began the comparison includes all records up to this serial."""
     last_activity: int
     busy: bool = False
     queued_messages: list[m.Message] = field(default_factory=list)
@@ -92,7 +92,7 @@ class _RootJob:
     """
 
     query: RowsQuery
-    own_serial: int
+    serial: int
     compare: m.Compare | None = None
     reads_all_rows: bool = True
 
@@ -141,8 +141,12 @@ class Comparisons:
         """
         self.results: list[Lacking | Ended] = []
         """The results of finished comparisons, which `Download` collects."""
+        self.last_serial = 0
+        """The serial of the newest record. The session raises it together with `rows_changed`."""
         self.own_serial = 0
-        """The serial of the user's newest record. The session raises it together with `rows_changed`."""
+        """The same as of the user's newest record."""
+        self.current_matches: dict[int, Match] = {}
+        """The last match that each side began, by its number's parity, until the compared rows change."""
         self.last_match: Match | None = None
         self.has_matched_last = False
         """Whether the last finished comparison found no difference."""
@@ -169,6 +173,7 @@ class Comparisons:
     def wants_changed(self) -> None:
         """Discard the cached root hash, because the set of rows to compare has changed."""
         self._root_cache.forget()
+        self.current_matches.clear()
 
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
         self._root_cache.change(changes, version)
@@ -217,7 +222,7 @@ class Comparisons:
             self._comparison_start_awaits_root = True
             self._read_root(now)
         else:
-            self._start_comparison(root, self.own_serial, now)
+            self._start_comparison(root, self.last_serial, now)
 
     def receive(self, message: ComparisonMessage, now: int) -> None:
         """Handle a comparison message. Raises ChannelError."""
@@ -262,7 +267,7 @@ class Comparisons:
                         comparison, comparison.machine.receive(comparison.queued_messages.pop(0)), now
                     )
 
-    def _start_comparison(self, root: ConnectionRoot, own_serial: int, now: int) -> None:
+    def _start_comparison(self, root: ConnectionRoot, serial: int, now: int) -> None:
         agreement = self._agreement
         initiator = Initiator(
             self._next_number,
@@ -274,7 +279,7 @@ class Comparisons:
         )
         self._next_number += 2
         self._earliest_start_time = now + MIN_INTERVAL_MS
-        self._outgoing = _ActiveComparison(initiator, agreement.query(root.at), own_serial, now)
+        self._outgoing = _ActiveComparison(initiator, agreement.query(root.at), serial, now)
         self._outbox.send(initiator.start())
 
     def _on_compare(self, compare: m.Compare, now: int) -> None:
@@ -297,13 +302,13 @@ class Comparisons:
         instant = comparison_instant(now)
         root = self._root_cache.at(compare.at)
         if root is not None:
-            self._answer_compare(compare, self._agreement.query(compare.at), root, self.own_serial, now)
+            self._answer_compare(compare, self._agreement.query(compare.at), root, self.last_serial, now)
         elif compare.at == instant:
             self._compare_awaiting_root = compare
             self._read_root(now)
         else:
             # The clocks disagree on the hour, so read a root for this comparison alone.
-            self._read_rows(_RootJob(self._agreement.query(compare.at), self.own_serial, compare))
+            self._read_rows(_RootJob(self._agreement.query(compare.at), self.last_serial, compare))
 
     def _uses_outdated_wants(self, compare: m.Compare) -> bool:
         """Tell whether a `compare` message is based on outdated lists of wanted authors.
@@ -319,13 +324,13 @@ class Comparisons:
         )
 
     def _answer_compare(
-        self, compare: m.Compare, query: RowsQuery, root: ConnectionRoot, own_serial: int, now: int
+        self, compare: m.Compare, query: RowsQuery, root: ConnectionRoot, serial: int, now: int
     ) -> None:
         if self._uses_outdated_wants(compare):
             self._outbox.send(m.Stale(compare.number))
             return
         responder = Responder(compare, session=self._connection.transcript, root=root)
-        self._incoming = comparison = _ActiveComparison(responder, query, own_serial, now)
+        self._incoming = comparison = _ActiveComparison(responder, query, serial, now)
         self._apply_effects(comparison, responder.start(), now)
 
     def _read_root(self, now: int) -> None:
@@ -333,14 +338,14 @@ class Comparisons:
             self._is_reading_root = True
             full_query = self._agreement.query(comparison_instant(now))
             query = self._root_cache.ask(full_query)
-            self._read_rows(_RootJob(query, self.own_serial, reads_all_rows=query is full_query))
+            self._read_rows(_RootJob(query, self.last_serial, reads_all_rows=query is full_query))
 
     def _on_roots_computed(self, job: _RootJob, roots: RootsRead, now: int) -> None:
         if job.compare is not None:
             combined_root = roots.even
             for part in roots.odd.values():
                 combined_root.add(part)
-            self._answer_compare(job.compare, job.query, combined_root, job.own_serial, now)
+            self._answer_compare(job.compare, job.query, combined_root, job.serial, now)
             return
         self._is_reading_root = False
         root = self._root_cache.read(job.query, roots)
@@ -350,17 +355,17 @@ class Comparisons:
         if root is None:
             self._read_root(now)
         else:
-            self._on_root_ready(root, job.own_serial, now)
+            self._on_root_ready(root, job.serial, now)
 
-    def _on_root_ready(self, root: ConnectionRoot, own_serial: int, now: int) -> None:
+    def _on_root_ready(self, root: ConnectionRoot, serial: int, now: int) -> None:
         if self._comparison_start_awaits_root:
             self._comparison_start_awaits_root = False
-            self._start_comparison(root, own_serial, now)
+            self._start_comparison(root, serial, now)
         compare = self._compare_awaiting_root
         self._compare_awaiting_root = None
         if compare is not None:
             if compare.at == root.at:
-                self._answer_compare(compare, self._agreement.query(root.at), root, own_serial, now)
+                self._answer_compare(compare, self._agreement.query(root.at), root, serial, now)
             else:
                 self._try_answer_compare(compare, now)
 
@@ -403,8 +408,17 @@ class Comparisons:
         )
         self.has_matched_last = result is Ended.SAME
         if self.has_matched_last:
-            self.last_match = Match(now, comparison.query, comparison.own_serial)
+            self._remember_match(comparison, now)
         self.results.append(result)
+
+    def _remember_match(self, comparison: _ActiveComparison, now: int) -> None:
+        number = comparison.machine.number
+        query = comparison.query
+        # Records of others must not change the mark, which would be stored again each time.
+        own_serial = min(comparison.serial, self.own_serial)
+        self.last_match = Match(now, query, own_serial, number, comparison.serial)
+        if query == self._agreement.query(query.at):
+            self.current_matches[number % 2] = self.last_match
 
     def _request_computation(
         self, job: _RootJob | _ComparisonJob, work: Callable[[], Effects | RootsRead]

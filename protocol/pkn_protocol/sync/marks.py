@@ -54,6 +54,10 @@ class Match:
     query: RowsQuery
     serial: int
     """The compared root included all the user's records up to this serial."""
+    number: int = 0
+    """The comparison's number, which both sides know."""
+    last_serial: int = 0
+    """The compared root included the records of all its authors up to this serial."""
 
     def mark_for(self, me: AuthorId) -> Mark:
         query = self.query

@@ -48,6 +48,8 @@ class Shared:
     """The cached result of `wanted_from` for peers within the horizon, and the horizon it is for."""
     own_serial: int = 0
     """The serial of the user's newest record whose change of rows was reported."""
+    last_serial: int = 0
+    """The same for the records of any author."""
 
     def wanted_from(self, author: AuthorId) -> Wanted:
         """Return the authors whose records are wanted from a peer, each with their floor.

@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Sequence
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId
+from pkn_protocol.sync.common_texts import CommonTexts
 from pkn_protocol.sync.deadlines import Deadlines
 from pkn_protocol.sync.download import PASSED_OVER_MS
 from pkn_protocol.sync.effects import Answer, Effect, LookedUp, LookUpShorts, Send, WakeAt
@@ -117,6 +118,7 @@ class SyncNode:
 
         `version` counts these commits. `last_serial` is the highest serial of a record after the commit.
         """
+        self._shared.last_serial = max(self._shared.last_serial, last_serial)
         if any(change.name.author == self._shared.horizon.me for change in changes):
             self.own_records_stored(last_serial)
         for session in self._sessions.values():
@@ -125,6 +127,7 @@ class SyncNode:
     def own_records_stored(self, last_serial: int) -> None:
         """Note that the user's records up to a serial are in the store, as when the node starts."""
         self._shared.own_serial = max(self._shared.own_serial, last_serial)
+        self._shared.last_serial = max(self._shared.last_serial, last_serial)
 
     def check(self, conn: ConnectionId, now: int) -> list[Effect]:
         """Compare with a peer, to learn whether it is in step by now."""
@@ -199,6 +202,10 @@ class SyncNode:
     def step_state(self, conn: ConnectionId) -> StepState:
         session = self._sessions.get(conn)
         return StepState() if session is None else session.step_state
+
+    def common_texts(self, conn: ConnectionId, number: int | None = None) -> CommonTexts | None:
+        session = self._sessions.get(conn)
+        return None if session is None else session.common_texts(number)
 
     def progress(self, conn: ConnectionId | None = None) -> Progress:
         """Return the fetch progress of one connection, or of all."""

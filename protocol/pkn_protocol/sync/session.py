@@ -33,6 +33,7 @@ from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.records.ids import AuthorId, ShortId
 from pkn_protocol.sync import effects as e
 from pkn_protocol.sync.agreement import Agreement
+from pkn_protocol.sync.common_texts import CommonTexts
 from pkn_protocol.sync.comparisons import COMPARISON_MESSAGES, Comparisons
 from pkn_protocol.sync.download import Download
 from pkn_protocol.sync.facts import (
@@ -72,6 +73,8 @@ class Session:
         self._agreement = Agreement(meeting)
         self._comparisons = Comparisons(meeting, self._agreement, self.outbox)
         self._comparisons.own_serial = shared.own_serial
+        self._comparisons.last_serial = shared.last_serial
+        self._common_texts: CommonTexts | None = None
         self._serial_for_peer = 0
         """The serial of the newest record that the user has written for the peer during this session."""
         self._negotiation = Negotiation(meeting, shared, self._agreement, self._comparisons, self.outbox)
@@ -119,6 +122,18 @@ class Session:
     def counts(self) -> tuple[int, int]:
         """Numbers of records received and sent."""
         return self._download.received_count, self._upload.sent_count
+
+    def common_texts(self, number: int | None) -> CommonTexts | None:
+        """Return what the comparison with this number has shown, or else the last one, if it still holds."""
+        matches = self._comparisons.current_matches.values()
+        fitting_matches = (match for match in matches if number in (None, match.number))
+        match = max(fitting_matches, key=lambda match: match.last_serial, default=None)
+        if match is None:
+            return None
+        if self._common_texts is None or self._common_texts.match is not match:
+            sides = (self._shared.horizon.me, self.meeting.author)
+            self._common_texts = CommonTexts.of(match, self._shared.circles, sides)
+        return self._common_texts
 
     def start(self, now: int) -> None:
         """Store the peer's device and start negotiating."""
@@ -212,6 +227,7 @@ class Session:
     def rows_changed(self, changes: Sequence[RowChange], version: int) -> None:
         """Note a commit that changed rows. `version` counts these commits."""
         self._comparisons.rows_changed(changes, version)
+        self._comparisons.last_serial = self._shared.last_serial
         own_serial = self._shared.own_serial
         if own_serial == self._comparisons.own_serial:
             return

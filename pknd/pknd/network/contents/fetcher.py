@@ -32,6 +32,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.limits import PAYLOAD_BYTES
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.payload import BadManifest
+from pkn_protocol.sync.common_texts import DOCUMENT_BYTES, has_text
 from pkn_protocol.values import dataclass
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -47,7 +48,7 @@ from pknd.network.contents.small_contents import (
     find_unavailable_blocks,
 )
 from pknd.network.contents.withheld_texts import WithheldTexts, find_resolved_records
-from pknd.network.friends_files import has_text, is_friends_file
+from pknd.network.friends_files import is_friends_file
 from pknd.network.retention import Retention
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -74,14 +75,6 @@ of data, and a friend may have the last copy.
 """
 MAX_BACKGROUND_TRUST_DISTANCE = 2
 """Greatest distance in the web of trust at which an author's short texts are fetched in the background."""
-DOCUMENT_BYTES = 32 * 1024 * 1024
-"""Largest document or long text that is fetched in the background.
-
-This applies to authors whom the user trusts, and to members of the user's circles.
-
-Search needs the full text of such items. The sketch (a compact word list in the item's record) lacks most of
-their words, and earlier releases published documents without any sketch.
-"""
 BACKGROUND_INTERVAL_S = 60.0
 """Interval between checks of the free disk space.
 
@@ -211,6 +204,8 @@ class Fetcher:
         self._waiting_files: dict[int, MissingContent] = {}
         """Friends' pictures and files, by row. They are fetched while no round is looking for texts."""
         self._friends = frozenset[AuthorId]()
+        self.fully_fetched_authors = frozenset[AuthorId]()
+        """The authors whose long texts and documents are fetched in the background too, as there is room."""
         self._tasks = Tasks(on_error=None)
         self._wake = env.store.changes.wakeup(*_WAKE_TOPICS)
         self._has_new_work = False
@@ -472,7 +467,11 @@ class Fetcher:
                     author for author, distance in view.distances.items() if distance <= max_distance
                 )
                 size_limits |= dict.fromkeys((*near_authors, *view.all_time_colleagues), size)
-        return size_limits | {view.me: PAYLOAD_BYTES}
+        size_limits[view.me] = PAYLOAD_BYTES
+        self.fully_fetched_authors = frozenset(
+            author for author, size in size_limits.items() if size >= DOCUMENT_BYTES
+        )
+        return size_limits
 
     async def _find_new_rows(self, size_limits: dict[AuthorId, int]) -> set[int]:
         """Update `size_limits` in place, and return the rows of the records whose content to fetch next.

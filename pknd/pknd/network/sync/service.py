@@ -23,6 +23,7 @@ from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Sealed
 from pkn_protocol.records.reader_sets import is_addressed_to
 from pkn_protocol.records.rosters import ROSTER_FIELD, name_in
 from pkn_protocol.sync import effects as e
+from pkn_protocol.sync.common_texts import CommonTexts
 from pkn_protocol.sync.facts import Circles, Horizon, Progress, Stored
 from pkn_protocol.sync.marks import StepState
 from pkn_protocol.sync.node import SyncNode
@@ -236,6 +237,16 @@ class Sync:
         """Return the outcome of the comparisons on a connection so far."""
         peer = self._driver.find_peer(connection)
         return StepState() if peer is None else self._node.step_state(peer.connection_id)
+
+    def common_texts(self, connection: Connection, comparison: int) -> CommonTexts | None:
+        """Return what a comparison that the peer names has shown, unless it is unknown or outdated."""
+        peer = self._driver.find_peer(connection)
+        return None if peer is None else self._node.common_texts(peer.connection_id, comparison)
+
+    def latest_common_texts(self) -> dict[DeviceId, CommonTexts]:
+        """Return what the last comparison with each connected device has shown."""
+        found = {device: self._node.common_texts(peer.connection_id) for device, peer in self.peers().items()}
+        return {device: common for device, common in found.items() if common}
 
     def check_step(self, connection: Connection) -> None:
         """Compare with a peer now, to learn whether it is in step."""

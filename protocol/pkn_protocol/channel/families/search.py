@@ -94,6 +94,7 @@ def _read_query_message(fields: Fields) -> m.Ask:
         dated_from=_read_period(fields, "from"),
         dated_until=_read_period(fields, "until"),
         public=flag(fields, "public"),
+        indexed=fields.optional_integer("indexed", 1, COUNT),
         elastic=flag(fields, "elastic"),
         filters=fields.texts("filters", MAX_FILTER_VALUES, MAX_FILTER_VALUE_BYTES),
         seen=tuple(
@@ -127,7 +128,7 @@ def _write_query_message(ask: m.Ask) -> dict[str, Value]:
     if ask.seen:
         fields["seen"] = list(ask.seen)
     fields |= _omit_none({"author": ask.author, "kind": ask.kind, "since": ask.since})
-    fields |= _omit_none({"from": ask.dated_from, "until": ask.dated_until})
+    fields |= _omit_none({"from": ask.dated_from, "until": ask.dated_until, "indexed": ask.indexed})
     flags = {"as_typed": ask.as_typed, "public": ask.public, "elastic": ask.elastic}
     return fields | {name: True for name, is_set in flags.items() if is_set}
 

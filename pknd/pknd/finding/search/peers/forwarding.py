@@ -75,6 +75,7 @@ class Forwarder:
             # Otherwise the answer would depend on what the user may read, and the asker may not.
             public=True,
             elastic=False,
+            indexed=None,
             seen=tuple(seen_device_hashes[: m.MAX_SEEN_DEVICES]),
             timeout_ms=max(1, int(ask.timeout_ms * _FORWARDED_TIMEOUT_FRACTION)) + slack_ms,
         )

@@ -1,6 +1,7 @@
 """Answering of peers' queries, from the local index and from peers that the asker cannot reach.
 
-`Responder` decides which documents the asker may read. `answer_query` searches them.
+`Responder` decides which documents the asker may read, and which of these she may lack. `answer_query`
+searches the latter, with the statistics and corrections of the former.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from pkn_protocol.search.few_texts import FEW_TEXTS
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import BadQuery, has_phrase, rebuild_query_text
 from pkn_protocol.search.scoring import Statistics, relevance_to_score, score_to_relevance
+from pkn_protocol.sync.common_texts import CommonTexts
 from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.judging.ranking_context import Scoring
 from pknd.finding.search.matching.matcher import Matcher, MatcherFactory, MatchResult
@@ -37,6 +39,8 @@ from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.catalogue import DocumentGroup
+from pknd.storage.store.index.restricted import DocumentSubset, NarrowedIndex
+from pknd.storage.store.records.lookup import get_records
 
 _DocsByCorrection = Mapping[tuple[str, str], Container[int]]
 """For each (typed word, correction), the documents that have the corrected word."""
@@ -71,7 +75,8 @@ class Responder:
     async def answer(self, connection: Connection, ask: m.Ask) -> AsyncIterator[m.Answers]:
         """Yield the local hits that the asking peer may see, and then the new hits of other peers."""
         recipients = self._forwarder.choose_peers(connection, ask)
-        answer_locally = partial(self._answer_locally, connection=connection, ask=ask)
+        common = self._sync.common_texts(connection, ask.indexed) if ask.indexed else None
+        answer_locally = partial(self._answer_locally, connection=connection, ask=ask, common=common)
         if not recipients or ask.nodes <= 0:
             local = await self._env.store.read(answer_locally)
             yield m.Answers(tuple(local.hits), asked=1, cut=bool(recipients))
@@ -84,12 +89,28 @@ class Responder:
             first_hits = (hit for hit in local.hits if hit.id not in local.lead_summary_ids)
             yield m.Answers(tuple(first_hits), asked=1, more=True, slack_ms=slack_ms)
             forwarded = await forwarding_task
-            yield replace(forwarded, hits=tuple(_merge_second_reply_hits(local, forwarded.hits, ask)))
+            new_hits = forwarded.hits
+            if common and new_hits:
+                new_hits = await self._env.store.read(
+                    lambda db: self._drop_common(db, forwarded.hits, common)
+                )
+            yield replace(forwarded, hits=tuple(_merge_second_reply_hits(local, new_hits, ask)))
         finally:
             forwarding_task.cancel()
 
-    def _answer_locally(self, db: sqlite3.Connection, connection: Connection, ask: m.Ask) -> LocalAnswer:
-        """Search the documents that the asker may read. This runs in a database reader thread."""
+    def _drop_common(
+        self, db: sqlite3.Connection, hits: Sequence[m.AnswerHit], common: CommonTexts
+    ) -> tuple[m.AnswerHit, ...]:
+        """Leave out the texts that the asker has, which would take the places of leads' summaries."""
+        is_common = self._matcher_factory.catalogue.common_documents(db, common)
+        stored = get_records(db, (hit.id for hit in hits))
+        common_ids = {cid for cid, version in stored.items() if is_common.take(version.rowid, mode="clip")}
+        return tuple(hit for hit in hits if hit.id not in common_ids)
+
+    def _answer_locally(
+        self, db: sqlite3.Connection, connection: Connection, ask: m.Ask, common: CommonTexts | None
+    ) -> LocalAnswer:
+        """Search the documents that the asker may read and lack. This runs in a database reader thread."""
         view = self._people.view
         asker = connection.peer.author
         asker_may_see_scope = cache(partial(self._sync.may_see, connection))
@@ -105,14 +126,31 @@ class Responder:
                 return False
             return asker_may_see_scope(group.scope) and _may_read(view, asker, group)
 
-        readable_docs = self._matcher_factory.catalogue.readable_subset(db, is_readable)
+        catalogue = self._matcher_factory.catalogue
+        readable_docs = catalogue.readable_subset(db, is_readable)
+        lacked_docs = None
+        if common:
+            lacked_docs = readable_docs._replace(
+                mask=readable_docs.mask & ~catalogue.common_documents(db, common)
+            )
+            if not lacked_docs.mask.any():
+                return LocalAnswer()
         text_of = cached_text_loader(self._texts.read_text)
         matcher = self._matcher_factory.for_subset(db, readable_docs, text_of, leads=bool(leads))
-        return answer_query(matcher, ask, self._env.now(), leads)
+        return answer_query(matcher, ask, self._env.now(), leads, lacked_docs)
 
 
-def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[AuthorId] = ()) -> LocalAnswer:
-    """Find the hits for a peer's query. `leads` are the authors whose summaries may answer without a text."""
+def answer_query(
+    matcher: Matcher,
+    ask: m.Ask,
+    now: int,
+    leads: Collection[AuthorId] = (),
+    among: DocumentSubset | None = None,
+) -> LocalAnswer:
+    """Find the hits for a peer's query, `among` some of the matcher's documents or in all of them.
+
+    `leads` are the authors whose summaries may answer without a text.
+    """
     filters = filters_of(ask, now)
     limit = min(ask.limit, MAX_ANSWER_HITS)
     query_text = _text_of_query(ask)
@@ -120,6 +158,8 @@ def answer_query(matcher: Matcher, ask: m.Ask, now: int, leads: Collection[Autho
         parsed_query = matcher.parse_query(query_text, filters, limit, as_typed=ask.as_typed, is_remote=True)
     except BadQuery:
         return LocalAnswer()
+    if among is not None:
+        matcher = replace(matcher, index=NarrowedIndex(matcher.db, among, matcher.index))
     result, passages = find_quoted_matches(matcher, parsed_query, filters, limit, leads)
     items = [hit.stored for hit in result.hits]
     ids_with_text = {

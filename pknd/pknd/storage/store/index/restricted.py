@@ -131,6 +131,23 @@ class RestrictedIndex(IndexReader):
         return _words_in_view(self._db, self, words) if self._vocabulary is None else iter(words)
 
 
+class NarrowedIndex(RestrictedIndex):
+    """A view that finds only some documents of a wider view, but counts as that view does."""
+
+    def __init__(self, db: sqlite3.Connection, subset: DocumentSubset, wider_index: IndexReader) -> None:
+        super().__init__(db, subset)
+        self._wider_index = wider_index
+
+    def totals(self, *, public_only: bool = False) -> IndexTotals:
+        return self._wider_index.totals(public_only=public_only)
+
+    def document_frequency(self, stems: Iterable[int], *, public_only: bool) -> int:
+        return self._wider_index.document_frequency(stems, public_only=public_only)
+
+    def indexed_stems(self, stems: Iterable[int]) -> frozenset[int]:
+        return self._wider_index.indexed_stems(stems)
+
+
 class Exclusion(NamedTuple):
     """The public documents that a `ReducedIndex` leaves out."""
 

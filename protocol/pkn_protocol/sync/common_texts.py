@@ -1,0 +1,58 @@
+"""The texts that both sides of a connection hold, as far as sync tells (SPEC, Queries, What the asker has).
+
+A comparison with equal roots proves that both sides have the same records, but says nothing about contents.
+Some authors' texts are fetched unasked, though. An asker who has indexed all of these names the comparison in
+her query, and the peer then searches only the rest.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.believed import document_of, is_text
+from pkn_protocol.sync.facts import Circles
+from pkn_protocol.sync.marks import Match
+from pkn_protocol.values import value_class
+
+DOCUMENT_BYTES = 32 * 1024 * 1024
+"""Largest document or long text that is fetched unasked from a friend or colleague.
+
+Search needs the full text of such items. The sketch (a compact word list in the item's record) lacks most of
+their words, and earlier releases published documents without any sketch.
+"""
+
+
+def has_text(record: Record) -> bool:
+    item = record.body
+    if not isinstance(item, Item) or item.payload is None:
+        return False
+    return document_of(record) is not None or is_text(item.payload)
+
+
+@value_class
+class CommonTexts:
+    """The records of one comparison whose texts each side is expected to fetch unasked."""
+
+    match: Match
+    authors: frozenset[AuthorId]
+
+    @classmethod
+    def of(cls, match: Match, circles: Circles, sides: Iterable[AuthorId]) -> CommonTexts:
+        """Choose the authors who share a circle with both sides, since neither knows the other's trust."""
+        query = match.query
+        authors = {*sides, *query.scopes}
+        teams = {circles[tag] for tag in query.open_scopes if tag in circles}
+        for team in teams:
+            authors.update((team.owner,), team.members or (), team.former)
+        # A floor means that one side is at its quota, and lacks the older records.
+        whole_authors = {author for author, floor in query.authors.items() if floor is None}
+        return cls(match, frozenset(authors & whole_authors))
+
+    def includes(self, author: AuthorId, scope: bytes) -> bool:
+        """Tell whether an author's records in a scope were compared, and none was refused."""
+        query = self.match.query
+        if author not in self.authors or not query.covers(scope, author):
+            return False
+        return not any(row.author == author and row.scope == scope for row in query.refused)

@@ -1,0 +1,221 @@
+"""A peer searches only what the asker may lack, and the results stay the same."""
+
+from typing import NamedTuple
+
+import pytest
+
+from pkn_protocol.control.query import QueryRequest
+from pknd.finding.search.indexing import background_indexing
+from pknd.finding.search.peers import responder
+from pknd.finding.search.peers.forwarding import Forwarder
+from pknd.finding.search.service import Queries
+from pknd.network.contents.fetcher import Fetcher
+from pknd.network.sync.service import Sync
+from pknd.storage.store.index.document_texts import queue_for_reading
+from tests.support.chain import link, run, short_chain, without_leads  # noqa: F401
+from tests.support.harness import running, wait_for
+from tests.support.inside_node import InsideNode, settle
+from tests.support.media_files import pdf
+from tests.support.released import ReleasedNode
+
+slow = pytest.mark.slow
+FILLER = " ".join(f"word{number}" for number in range(12_000))
+COMPARED_SECONDS = 70
+"""A connection compares once a minute."""
+
+
+class Search(NamedTuple):
+    hits: list[tuple[str, str, float]]
+    """Title, passage and score of each result."""
+    answered: set[str]
+    """The titles of the hits that peers sent."""
+    is_indexed: list[bool]
+    """For each peer that got the query, in that order, whether it named a comparison."""
+
+
+@pytest.fixture
+def search(monkeypatch):
+    """Return a function that searches twice: once as usual, and once with peers that ignore the field."""
+    choose_peers, merge_answer = Forwarder.choose_peers, Queries.merge_answer
+    asks, titles = [], set()
+
+    def record_ask(self, connection, ask):
+        asks.append(ask)
+        return choose_peers(self, connection, ask)
+
+    def record_answer(self, state, part, connection):
+        titles.update(hit.record.body.title for hit in part.hits)
+        return merge_answer(self, state, part, connection)
+
+    monkeypatch.setattr(Forwarder, "choose_peers", record_ask)
+    monkeypatch.setattr(Queries, "merge_answer", record_answer)
+
+    def hits_of(person, words):
+        return [
+            (hit["title"], hit["passage"], hit["score"]) for hit in person.query(*words, "--timeout", "30")
+        ]
+
+    def search_twice(person, *words):
+        asks.clear()
+        titles.clear()
+        found = Search(hits_of(person, words), set(titles), [bool(ask.indexed) for ask in asks])
+        with monkeypatch.context() as patch:
+            patch.setattr(Sync, "common_texts", lambda *_: None)
+            expected = hits_of(person, words)
+        assert found.hits == [
+            (title, text, pytest.approx(score, rel=1e-3)) for title, text, score in expected
+        ]
+        return found
+
+    return search_twice
+
+
+@pytest.fixture
+def friends(tmp_path):
+    people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben")]
+    with running(*people):
+        link(*people)
+        people[1].publish("# Kiln\n\nFire the celadon slowly.\n", "--to", "trusted")
+        settle(10)
+        yield people
+
+
+def publish_file(person, path, content, audience="trusted"):
+    path.write_bytes(content)
+    return person.pkn("publish", str(path), "--to", audience)["id"]
+
+
+def titles(found):
+    return {title for title, *_ in found.hits}
+
+
+def test_a_friend_searches_only_the_contents_that_are_not_fetched_unasked(
+    friends, search, tmp_path, monkeypatch
+):
+    anna, ben = friends
+    ben.publish(f"# Handbook\n\n{FILLER}\n\nCeladon needs iron.\n", "--to", "public")
+    publish_file(ben, tmp_path / "glazes.pdf", pdf("Celadon is green.", title="Glazes"))
+    settle(10)
+    with monkeypatch.context() as patch:
+        searched = []
+        answer_query = responder.answer_query
+        patch.setattr(responder, "answer_query", lambda *given: searched.append(1) or answer_query(*given))
+        found = search(anna, "celadon")
+    assert (titles(found), found.answered) == ({"Kiln", "Handbook", "Glazes"}, set())
+    assert len(searched) == 1, "only the search without the field reaches Ben's index"
+
+    model = publish_file(ben, tmp_path / "celadon.stl", bytes(range(256)))
+    settle(10)
+    before = search(anna, "celadon")
+    assert (before.answered, before.is_indexed) == ({"celadon.stl"}, [True])
+    anna.pkn("get", model, "-o", str(tmp_path / "opened.stl"))
+    assert search(anna, "celadon")[1:] == before[1:], "Ben cannot tell that Anna has opened it"
+
+
+@slow
+def test_a_version_published_a_moment_ago_is_searched(friends, search, monkeypatch):
+    anna, ben = friends
+    monkeypatch.setattr(ben.inside.daemon.network.sync._node, "published", lambda *_: [])
+    monkeypatch.setattr(ben.inside.daemon.network.sync._node, "check", lambda *_: [])
+    ben.publish("# Tenmoku\n\nDarker than celadon.\n", "--to", "public")
+    found = search(anna, "celadon")
+    assert (titles(found), found.answered, found.is_indexed) == ({"Kiln", "Tenmoku"}, {"Tenmoku"}, [True])
+
+
+@slow
+def test_an_asker_who_lacks_a_text_is_answered_in_full(friends, search, monkeypatch):
+    anna, ben = friends
+
+    async def fetch_nothing(*_):
+        yield
+
+    monkeypatch.setattr(Fetcher, "_fetch_contents", fetch_nothing)
+    ben.publish(f"# Handbook\n\n{FILLER}\n\nTenmoku needs iron.\n", "--to", "trusted")
+    settle(10)
+    found = search(anna, "tenmoku")
+    assert (titles(found), found.is_indexed) == ({"Handbook"}, [False])
+
+
+@slow
+def test_an_asker_whose_index_is_behind_is_answered_in_full(friends, search, monkeypatch):
+    anna, ben = friends
+    monkeypatch.setattr(background_indexing, "load_pending_documents", lambda *_: [])
+    anna.publish("# Diary\n", "--to", "private")
+    [(diary,)] = anna.asked_of_disk("SELECT max(doc) FROM document")
+    run(anna.inside.env.store.write(lambda db: queue_for_reading(db, diary)))
+    assert search(anna, "celadon").is_indexed == [True], "Ben learns nothing of her private notes"
+    ben.publish(f"# Handbook\n\n{FILLER}\n\nTenmoku needs iron.\n", "--to", "trusted")
+    settle(10)
+    found = search(anna, "tenmoku")
+    assert (titles(found), found.is_indexed) == ({"Handbook"}, [False])
+
+
+@slow
+def test_an_asker_without_room_is_answered_in_full_whatever_she_has_opened(friends, search, monkeypatch):
+    anna, ben = friends
+
+    async def has_no_room(*_):
+        return False
+
+    monkeypatch.setattr(anna.inside.daemon.network.retention, "has_room", has_no_room)
+    settle(COMPARED_SECONDS)
+    item = ben.publish(f"# Handbook\n\n{FILLER}\n\nTenmoku needs iron.\n", "--to", "trusted")
+    settle(10)
+    found = search(anna, "tenmoku")
+    assert (titles(found), found.is_indexed) == ({"Handbook"}, [False])
+    anna.pkn("show", item)
+    settle(10)
+    assert search(anna, "tenmoku").is_indexed == [False]
+
+
+@slow
+def test_a_forwarder_drops_the_field_and_the_hits_that_the_asker_has(short_chain, search):  # noqa: F811
+    anna, carla, bea = short_chain
+    without_leads(carla)
+    carla.publish("# Kiln\n\nFire the celadon slowly.\n", "--to", "public")
+    bea.publish("# Glazes\n\nCeladon is green.\n", "--to", "public")
+    settle(COMPARED_SECONDS)
+    found = search(anna, "celadon")
+    assert (titles(found), found.answered, found.is_indexed) == (
+        {"Kiln", "Glazes"},
+        {"Glazes"},
+        [True, False],
+    )
+
+
+@slow
+def test_colleagues_with_an_outside_friend_do_not_search_the_teams_texts_again(tmp_path, search):
+    *office, outsider = people = [InsideNode(name, tmp_path) for name in ("Arne", "Carla", "Dirk", "Olga")]
+    arne, carla, dirk = office
+    with running(*people):
+        carla.pkn("team", "new", "aero")
+        for colleague in arne, dirk:
+            colleague.pkn("join", carla.pkn("invite", "--team", "aero")["invitation"])
+        link(carla, outsider, dirk)
+        for person in office:
+            person.publish(f"# By {person.name}\n\n{person.name} measured the drag.\n", "--to", "aero")
+        outsider.publish("# Sails\n\nThe drag of a sail.\n", "--to", "public")
+        settle(COMPARED_SECONDS)
+        found = search(arne, "drag")
+        assert (titles(found), found.answered) == ({"By Arne", "By Carla", "By Dirk", "Sails"}, {"Sails"})
+
+
+@slow
+def test_a_released_peer_ignores_the_field_and_is_answered_in_full(tmp_path):
+    new, old = InsideNode("New", tmp_path), ReleasedNode("Old", tmp_path, "0.11.0")
+    with running(new, old):
+        link(new, old)
+        for person in new, old:
+            person.publish(f"# By {person.name}\n\nFire the celadon slowly.\n", "--to", "trusted")
+
+        def is_found_by_both(asker):
+            result = asker.pkn("query", "celadon", "--all", "--timeout", "30")
+            return result["peers_answered"] == 1 and len(result["hits"]) == 2
+
+        async def names_a_comparison():
+            state = await new.inside.daemon.finding.queries.search_locally(QueryRequest("celadon"))
+            return len(state.records) == 2 and bool(state.indexed_comparisons)
+
+        wait_for("the field", lambda: run(names_a_comparison()))
+        assert is_found_by_both(new)
+        wait_for("the texts", lambda: is_found_by_both(old))
