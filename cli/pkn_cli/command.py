@@ -33,6 +33,8 @@ _CHECKED_COMMANDS = frozenset(
     ("answer", "ask", "comment", "cut", "edit", "merge", "move", "publish", "request", "share", "tag")
 )
 """Commands that give others a text or file. They ask about its secrets, and take `--allow-secrets`."""
+_NOTE_COMMANDS = frozenset(("ask", "cut", "edit", "follow", "import", "move", "publish"))
+"""Commands that read in a note who may get it. They take `--as-prose`."""
 
 
 def _resolve_item(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
@@ -135,7 +137,11 @@ class PknCommand(click.Command):
             if parameter.type is click.STRING:
                 parameter.type = COMPLETED_TYPES.get(parameter.name or "", parameter.type)
         if self.name in _CHECKED_COMMANDS:
-            self.params.append(_allow_secrets_option())
+            help_text = "Share keys, passwords and hidden content without asking."
+            self.params.append(_consent_option("--allow-secrets", help_text))
+        if self.name in _NOTE_COMMANDS:
+            help_text = 'Share a note although it opens with a line such as "Status: pending".'
+            self.params.append(_consent_option("--as-prose", help_text))
         self.params.append(_json_option())
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -152,8 +158,8 @@ class PknCommand(click.Command):
     def invoke(self, ctx: click.Context) -> Any:
         if self.name in _SHARING_COMMANDS:
             _confirm_if_readers_outdated(ctx)
-        if self.name in _CHECKED_COMMANDS:
-            _apply_consent(ctx)
+        if self.name in _CHECKED_COMMANDS | _NOTE_COMMANDS:
+            _apply_consent(ctx, may_ask=self.name in _CHECKED_COMMANDS)
         result = None
         try:
             with suppress(JsonPrinted):
@@ -243,24 +249,26 @@ def _confirm_if_readers_outdated(ctx: click.Context) -> None:
         confirm_old_trust(ctx.obj)
 
 
-def _apply_consent(ctx: click.Context) -> None:
-    """Tell the daemon whether the user allows secrets, or can be asked. `--yes` does neither."""
+def _apply_consent(ctx: click.Context, *, may_ask: bool) -> None:
+    """Tell the daemon what the user allows, and whether they can be asked. `--yes` does neither."""
     from pkn_cli.output.terminal import can_ask
 
+    words = []
     if ctx.meta.get("allow_secrets"):
-        ctx.with_resource(ctx.obj.client.consenting("all"))
-    elif can_ask() and not ctx.params.get("yes"):
-        ctx.with_resource(ctx.obj.client.consenting("ask"))
+        words.append("all")
+    if ctx.meta.get("as_prose"):
+        words.append("prose")
+    if may_ask and can_ask() and not ctx.params.get("yes"):
+        words.append("ask")
+    if words:
+        ctx.with_resource(ctx.obj.client.consenting(*words))
 
 
-def _allow_secrets_option() -> click.Option:
-    def remember(ctx: click.Context, _parameter: click.Parameter, is_given: bool) -> None:
-        ctx.meta["allow_secrets"] = is_given
+def _consent_option(flag: str, help_text: str) -> click.Option:
+    def remember(ctx: click.Context, parameter: click.Parameter, is_given: bool) -> None:
+        ctx.meta[parameter.name or ""] = is_given
 
-    help_text = "Share keys, passwords and hidden content without asking."
-    return click.Option(
-        ["--allow-secrets"], is_flag=True, expose_value=False, callback=remember, help=help_text
-    )
+    return click.Option([flag], is_flag=True, expose_value=False, callback=remember, help=help_text)
 
 
 def _json_option() -> click.Option:

@@ -40,10 +40,10 @@ def ask_for_readers(folders: Sequence[str], teams: Sequence[str]) -> str:
 
 
 def ask_about_unshown(files: Sequence[UnshownFile], roots: Sequence[str]) -> tuple[str, ...]:
-    """List the files with passwords, then those with more than pkn shows. Return the user's consents."""
+    """Ask about guessed lines, then passwords, then data that pkn does not show. Return the consents."""
     consents: list[str] = []
-    for has_password in (True, False):
-        group = [file for file in files if file.has_password == has_password]
+    for kind in ((True, True), (True, False), (False, True), (False, False)):
+        group = [file for file in files if (file.is_guess, file.has_password) == kind]
         if not group:
             continue
         for line in unshown_lines(group, roots, prose_width()):

@@ -502,6 +502,12 @@ class AlertKind(Enum):
         "A file of a followed folder, or a change to it, is not shared because it holds a key or token.",
         Notice("", NextStep(Step.LIST_FOLDERS)),
     )
+    FOLDER_NARROWED = (
+        "folder-narrowed",
+        Urgency.FAULT,
+        "A line in a note of a followed folder keeps that note, or its changes, from the folder's readers.",
+        Notice("", NextStep(Step.LIST_FOLDERS)),
+    )
     CIRCLE_RETURN = (
         "circle-return",
         Urgency.DECISION,

@@ -203,6 +203,7 @@ def _share_kept_back_files(app: App, path: str, *, yes: bool) -> None:
             ErrorCode.NO_SUCH_FOLDER, f"{path} is not followed", f"to see the folders: {typed('follow')}"
         )
     paths = [file.path for file in folder.kept_back]
+    consent_words = []
     if paths and not yes and can_ask():
         from pkn_cli.import_questions import choose_files
 
@@ -211,10 +212,11 @@ def _share_kept_back_files(app: App, path: str, *, yes: bool) -> None:
         paths = choose_files(SHARE_KEPT_QUESTION, {file.path: file.note for file in folder.kept_back})
         if not paths:
             raise Failure(ErrorCode.UNCONFIRMED, "nothing was shared")
+        consent_words.append("prose")  # The question has quoted such lines.
     request = ShareKeptRequest(folder.path, tuple(paths))
-    report_import(
-        app, run_with_progress(app, SHARE_KEPT, request, "sharing"), "imported", plan_was_shown=True
-    )
+    with app.client.consenting(*consent_words):
+        reply = run_with_progress(app, SHARE_KEPT, request, "sharing")
+    report_import(app, reply, "imported", plan_was_shown=True)
 
 
 def _print_share_hint(app: App, folder: FollowedFolder) -> None:

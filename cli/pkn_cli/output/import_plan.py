@@ -72,6 +72,8 @@ def unshown_lines(files: Sequence[UnshownFile], roots: Sequence[str], columns: i
     heading = f"Readers would get more than pkn can show of {_format_file_count(len(files))}:"
     if all(file.has_password for file in files):
         heading = f"Readers would get a password or key with {_format_file_count(len(files))}:"
+    elif all(file.is_guess for file in files):
+        heading = f"A line that looks like a field keeps {_format_file_count(len(files))} private:"
     yield from wrap(heading, columns)
     for file in files[:_MAX_UNSHOWN_FILES]:
         yield from formatter.file_lines(file.path, file.holds)

@@ -47,6 +47,8 @@ STEP_TEXTS: Mapping[Step, str] = {
     Step.RESTORE_ITEM: "`{pkn} trash restore {item}` brings it back",
     Step.ERASE_ITEM: "`{pkn} erase {item} --others` erases it for good",
     Step.SEND_ANYWAY: "to send it as it is, add --allow-secrets",
+    Step.READ_AS_PROSE: "to share it all the same, repeat the command with --as-prose",
+    Step.IMPORT_AS_PROSE: "`{pkn} import {file} --to {audience} --yes --as-prose` shares it all the same",
     Step.PUBLISH_ANYWAY: "keep it to yourself with --to private, or publish it all the same with --yes",
     Step.CHOOSE_READERS: "to share it, repeat the whole command with --to AUDIENCE",
     Step.CHANGE_READERS: "`{pkn} move {item} --to AUDIENCE` changes who reads it",

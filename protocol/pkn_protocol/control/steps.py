@@ -98,6 +98,8 @@ class Step(StrEnum):
     REVIEW = "review"  # check what waits after an earlier state came back, and resume sharing
     REPAIR = "repair"  # repair the database in `home`
     SEND_ANYWAY = "send-anyway"  # repeat the request, with `consent` in the header Pkn-Consent
+    READ_AS_PROSE = "read-as-prose"  # repeat the request, and overrule the lines that look like fields
+    IMPORT_AS_PROSE = "import-as-prose"  # import `file` for `audience`, and overrule such lines
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,6 +167,10 @@ class NoticeCode(Enum):
     """An item is still shared, although pkn would now keep its file back."""
     SHARED_UNASKED = auto()
     """Files went out with a password or hidden content, since a script cannot be asked."""
+    GUESS = auto()
+    """A shared file's change is not published, because a line of prose may be meant to keep it private."""
+    NARROWED = auto()
+    """A note has fewer readers than the user chose or than it had, because of one of its lines."""
     # A new code goes here, since the numbers of the others are released.
 
     def matches(self, *texts: object) -> bool:

@@ -197,6 +197,11 @@ class UnshownFile:
     """Whether a label in the file, or its name, says that it holds a password or key."""
     consent: str = ""
     """Stands for `path` in `ImportRequest.unshown`, and agrees only to what the file holds now."""
+    is_guess: bool = False
+    """Whether a line of prose seems to keep the note private. `holds` is then a sentence that quotes it.
+
+    Only `consent` shares such a note, and `path` does not.
+    """
 
 
 @dataclass(frozen=True, slots=True)

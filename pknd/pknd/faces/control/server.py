@@ -209,6 +209,8 @@ async def require_same_user(request: web.Request, handler: Handler) -> web.Strea
 @web.middleware
 async def _apply_consent(request: web.Request, handler: Handler) -> web.StreamResponse:
     words = frozenset(request.headers.get(CONSENT_HEADER, "").split())
-    request[_CONSENT_KEY] = Consent(can_ask="ask" in words, tokens=words, covers_all="all" in words)
+    request[_CONSENT_KEY] = Consent(
+        can_ask="ask" in words, tokens=words, covers_all="all" in words, reads_as_prose="prose" in words
+    )
     with with_consent(request[_CONSENT_KEY]):
         return await handler(request)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import field, replace
 from enum import StrEnum
 from hashlib import blake2b
 from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.formats.capture.fields.audience import PRIVATE, Guess, GuessedLine
 from pknd.formats.capture.fields.lines import FENCES
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.org import text_syntax
@@ -89,6 +90,9 @@ class ParsedContent:
     is_drawing: bool = False  # A drawing that is saved as Markdown. Notes embed it like a picture.
     aliases: tuple[str, ...] = ()  # Other names by which notes link to it.
     audience_reason: str = ""  # Explains `audience` to the user.
+    guess: Guess | None = None  # Set if only lines of prose make `audience` private.
+    overruled_lines: tuple[GuessedLine, ...] = ()
+    """The lines of an overruled guess. Readers get the text only if the user has agreed to them."""
     warnings: tuple[str, ...] = field(default=())
     circle: str | None = None  # A circle or person named as audience. It is private until they are found.
     problem: ExtractionProblem | None = None  # Why a document's text could not be extracted, or only in part.
@@ -113,6 +117,10 @@ class ParsedContent:
     """The numbers of the lines of a document's `text` that are headings."""
     has_new_marks: bool = False
     """Whether the file keeps something back by a mark that releases up to 0.9.0 did not know."""
+
+    def kept_private(self, reason: str) -> ParsedContent:
+        """Return a copy that is private, whatever its text says and whatever the user overrules."""
+        return replace(self, audience=PRIVATE, audience_reason=reason, circle=None, guess=None)
 
     @property
     def syntax(self) -> str | None:

@@ -18,11 +18,13 @@ from pkn_protocol.records.targets import ITSELF, NOWHERE, name_key, wanted_targe
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.formats.capture.fields.audience import GuessedLine
 from pknd.formats.capture.files.reading import capture_file, format_path
 from pknd.formats.capture.files.unreadable import UNREADABLE
 from pknd.formats.capture.parsed_content import CaptureError, ItemKind
 from pknd.library.audience_changes.circle_folders import FolderMove
 from pknd.library.audience_changes.signatures import AnnexPlan, plan_annexes
+from pknd.library.contents.stored_findings import agreed_lines
 from pknd.library.deleting.losses import protected_versions
 from pknd.library.deleting.plans import has_other_authors
 from pknd.library.editing.copies import loses_readers, require_item_body
@@ -35,6 +37,7 @@ from pknd.library.publishing.attachments import (
     plan_attachments,
 )
 from pknd.library.publishing.bookmarks import is_feed_entry
+from pknd.library.publishing.guessed_lines import list_unagreed, read_as_prose
 from pknd.library.publishing.preconditions import Precondition
 from pknd.library.publishing.stated_circles import with_stated_audience
 from pknd.library.publishing.typed_folders import checked_folder, checked_optional_folder
@@ -107,6 +110,7 @@ class AudienceChangePlan:
     annexes: AnnexPlan | None = None
     source: bytes | None = None  # names the original in a folder's copy
     base: StoredRecord | None = None  # the version of an earlier copy that this one updates
+    guessed_lines: tuple[GuessedLine, ...] = ()  # lines of the item's file that need the user's yes
     preconditions: tuple[Precondition, ...] = ()
 
 
@@ -167,8 +171,11 @@ def plan_audience_change(
         _check_excerpt_origin(db, version, new_audience, people)
     fate = OriginalFate.ERASED if by_admin else _decide_fate_of_original(db, version, new_audience, people)
     item = _plan_replacement(db, version, new_audience, OriginalFate.STAYS if request.keep else fate)
+    guessed_lines: tuple[GuessedLine, ...] = ()
     if item.fate is not OriginalFate.STAYS:
-        _check_file_audience(db, item_id, new_audience, people, is_wider=is_audience_wider)
+        guessed_lines = _check_file_audience(
+            db, files, item_id, new_audience, people, is_wider=is_audience_wider
+        )
         if (new_audience, kind) != (old_audience, version.record.kind) and protected_versions(
             db, state, people
         ):
@@ -248,6 +255,7 @@ def plan_audience_change(
         annexes,
         source_hash_of_copy(item_id) if folder is not None and request.keep else None,
         None if copy is None else copy.base,
+        guessed_lines,
     )
 
 
@@ -436,29 +444,39 @@ def _check_excerpt_origin(
 
 
 def _check_file_audience(
-    db: sqlite3.Connection, item: Cid, new_audience: str, people: PeopleView, *, is_wider: bool
-) -> None:
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    item: Cid,
+    new_audience: str,
+    people: PeopleView,
+    *,
+    is_wider: bool,
+) -> tuple[GuessedLine, ...]:
     """Raise DomainError if an item's source file names an audience other than `new_audience`.
 
-    The next import of that file would undo the change of audience.
+    The next import of that file would undo the change of audience. Return the lines that only seem to do so.
     """
     path = find_source_path(db, item)
     if path is None or not path.name.lower().endswith(MARKUP_SUFFIXES):
-        return
+        return ()
     try:
-        file_audience = with_stated_audience(capture_file(path), people, new_audience).audience
+        parsed = with_stated_audience(capture_file(path), people, new_audience)
     except CaptureError as error:
         if is_wider and error.code == UNREADABLE:
             advice = "the file may name fewer readers; try again when it can be read"
             raise DomainError(ErrorCode.CONFLICT, error.message, advice) from error
-        return
-    # The next import of the file would undo the change.
+        return ()
+    parsed = read_as_prose(parsed, people, new_audience)
+    file_audience = parsed.audience
     if (
         file_audience is not None
         and choose_audience(new_audience, file_audience, new_audience) != new_audience
     ):
+        readers = describe_audience(people, file_audience)
         raise DomainError(
             ErrorCode.CONFLICT,
-            f"its file {format_path(path)} says that it is for {describe_audience(people, file_audience)}",
+            f"its file {format_path(path)} says that it is for {readers}: {parsed.audience_reason}",
             "change that in the file first",
         )
+    agreed = agreed_lines(db, files, item) if parsed.overruled_lines else frozenset()
+    return list_unagreed(parsed.overruled_lines, agreed, gains_readers=is_wider)

@@ -44,7 +44,14 @@ from pknd.library.audience_changes.wording import (
     erased_records,
     summarise_change,
 )
-from pknd.library.contents.findings import Concern, Finding, describe_findings, distinct, findings_of_text
+from pknd.library.contents.findings import (
+    Concern,
+    Finding,
+    describe_findings,
+    distinct,
+    findings_of_lines,
+    findings_of_text,
+)
 from pknd.library.contents.stored_findings import findings_of_comments
 from pknd.library.deleting.annexes import signed_texts
 from pknd.library.deleting.erasing import Deletion
@@ -368,13 +375,13 @@ class AudienceChanger:
 
     def _check_contents(self, plan: AudienceChangePlan, parsed: ParsedContent) -> None:
         """Check the item and attachments that get more readers, before the first is copied. Blocking."""
-        if current_consent().covers_all:
+        if current_consent().covers_all and not plan.guessed_lines:
             return
         sharing = self._publisher.sharing
         for replaced in (plan.item, *plan.attachments):
-            if replaced.existing_copy or not widens_audience(
-                replaced.audience, plan.audience, self._publisher.people
-            ):
+            gains_readers = widens_audience(replaced.audience, plan.audience, self._publisher.people)
+            has_guess = replaced is plan.item and bool(plan.guessed_lines)
+            if replaced.existing_copy or not (gains_readers or has_guess):
                 continue
             findings = sharing.find_in_version(replaced.version)
             if replaced is plan.item:
@@ -384,6 +391,7 @@ class AudienceChanger:
                 findings = sharing.select_new(
                     distinct(findings), plan.base.record.item_id if plan.base else None
                 )
+                findings += findings_of_lines(plan.guessed_lines)
             sharing.require_consent(repr(require_item_body(replaced.version).title), findings, plan.audience)
 
     def _find_in_annexes(self, plan: AudienceChangePlan) -> list[Finding]:

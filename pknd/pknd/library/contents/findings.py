@@ -8,6 +8,7 @@ from enum import Enum, auto
 from pathlib import Path
 
 from pkn_protocol.values import value_class
+from pknd.formats.capture.fields.audience import GuessedLine
 from pknd.formats.capture.files.unreadable import unreadable_error
 from pknd.formats.capture.notes.unrendered import has_unrendered_words
 from pknd.formats.capture.parsed_content import Credential, ParsedContent, fingerprint_of
@@ -31,6 +32,8 @@ class Concern(Enum):
     """Content that the author does not see. A person is asked, and a script is warned."""
     OPAQUE = auto()
     """A file that pkn cannot show. That is no news to a user who has named, attached or linked it."""
+    GUESS = auto()
+    """A line of prose that looks like a mark for private notes. A yes to all secrets does not cover it."""
 
 
 @value_class
@@ -61,6 +64,10 @@ def findings_of_file(parsed: ParsedContent) -> tuple[Finding, ...]:
         )
         findings.append(replace(UNCHECKED, words=kind, kind=kind) if is_unchecked else _from_hidden(kind))
     return tuple(findings)
+
+
+def findings_of_lines(lines: Iterable[GuessedLine]) -> list[Finding]:
+    return [Finding(Concern.GUESS, fingerprint_of(f"line {line.text}"), str(line)) for line in lines]
 
 
 def findings_of_content(content: ParsedContent, path: Path | None = None) -> list[Finding]:

@@ -13,9 +13,11 @@ from dataclasses import replace
 from pkn_protocol.file_formats import document_format
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Body, Comment, Item, Share, Tagging
+from pkn_protocol.records.model import Body, Comment, Item, Payload, Share, Tagging
 from pkn_protocol.records.payload import BadChunk, BadManifest
+from pknd.formats.capture.fields.audience import PRIVATE, GuessedLine
 from pknd.formats.capture.files.reading import capture_stored
+from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.secrets.files import find_secret_in_data
 from pknd.formats.capture.syntax.comments import MARKDOWN
@@ -57,10 +59,7 @@ def findings_of_version(
         payload.type.startswith(("image/", "audio/", "video/")) and "svg" not in payload.type
     ):
         return findings_of_content(fields)
-    try:
-        data = read_payload(db, files, payload) if payload.size <= _MAX_READ_BYTES else None
-    except (LookupError, BadManifest, BadChunk, OriginalChanged, OSError):
-        data = None
+    data = _read_data(db, files, payload)
     if data is None:
         extracted = document_text(db, version.rowid)
         return [*findings_of_content(replace(fields, text=extracted.text if extracted else None)), UNCHECKED]
@@ -105,6 +104,32 @@ def agreed_keys(
             findings = findings_of_text(words_of_remark(body))
         keys.update(finding.key for finding in findings)
     return keys - {UNCHECKED.key}
+
+
+def agreed_lines(db: sqlite3.Connection, files: BlockFiles, item: Cid | None) -> frozenset[GuessedLine]:
+    """Collect the guessed lines that other people have in an item's current versions."""
+    lines: set[GuessedLine] = set()
+    for record_id in state_of(db, item).heads if item else ():
+        version = get_record(db, record_id)
+        if version is None or version.record.audience == PRIVATE:
+            continue
+        body = body_of(version.record)
+        payload = body.payload
+        if payload is None or (data := _read_data(db, files, payload)) is None:
+            continue
+        if payload.type == MARKDOWN:
+            content = capture_markdown(data.decode("utf-8-sig", "replace"), fallback_title="")
+        else:
+            content = capture_stored(body.name or "note.txt", payload.type, data)
+        lines.update(content.guess.lines if content.guess else ())
+    return frozenset(lines)
+
+
+def _read_data(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> bytes | None:
+    try:
+        return read_payload(db, files, payload) if payload.size <= _MAX_READ_BYTES else None
+    except (LookupError, BadManifest, BadChunk, OriginalChanged, OSError):
+        return None
 
 
 def remember_findings(db: sqlite3.Connection, item: Cid, parsed: ParsedContent, *, is_new: bool) -> None:

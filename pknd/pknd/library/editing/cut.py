@@ -15,6 +15,7 @@ from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.titles import derive_title
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.library.publishing.guessed_lines import warn_of_narrowing
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.editors import is_own_version
 from pknd.social.circles.members.read_only import check_writer, has_reader_role
@@ -94,7 +95,9 @@ def draft_cutting(
     origin = original.record.item_id
     path = None if request.path is None else Path(request.path)
     draft = UnsignedVersion(parsed, audience, link_base_path=path)
-    return draft.with_fields(links=(origin,), derived_from=original.record.id), audience_warnings
+    narrowing = warn_of_narrowing(parsed, request.audience or default_audience, audience, people)
+    draft = draft.with_fields(links=(origin,), derived_from=original.record.id)
+    return draft, (*narrowing, *audience_warnings)
 
 
 def _choose_audience(

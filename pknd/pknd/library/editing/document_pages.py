@@ -146,7 +146,8 @@ class DocumentConverter:
             snapshot_file(path, file_content, aliases_of(file_content)),
             file_content,
         )
-        publication_plan = await store.read(
+        publication_plan = await asyncio.to_thread(
+            store.read_blocking,  # Such a thread has the request's consent.
             lambda db: plan_publication(
                 db,
                 store.files,
@@ -155,7 +156,7 @@ class DocumentConverter:
                 people=people,
                 default_audience=default_audience,
                 default_lang=publisher.default_lang,
-            )
+            ),
         )
         if isinstance(publication_plan, UnchangedItem):
             return ConversionResult(publication_plan.record, publication_plan.warnings, is_unchanged=True)

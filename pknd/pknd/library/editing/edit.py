@@ -29,9 +29,10 @@ from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.capture.syntax.org import ORG, text_syntax
 from pknd.library.contents.hidden_comments import restore_own_comments
 from pknd.library.contents.saved_files import versions_since_saved
+from pknd.library.publishing.guessed_lines import read_as_prose
 from pknd.library.publishing.stated_circles import with_stated_audience
 from pknd.library.sources.publish import parse_language
-from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
@@ -101,10 +102,13 @@ def apply_edit(
         text = replace_title_heading(parsed.text or "", item.title, request.title)
         if parsed.data is not None and text != parsed.text:
             parsed = replace(parsed, text=text, data=text.encode(), size=len(text.encode()))
+    if audience != PRIVATE:
+        parsed = read_as_prose(parsed, view, audience)
     if parsed.audience not in (None, audience):
+        reason = f", but {parsed.audience_reason}" if parsed.audience_reason else ""
         raise DomainError(
             ErrorCode.CONFLICT,
-            "an edit cannot change the audience",
+            f"an edit cannot change the audience{reason}",
             NextStep(Step.CHANGE_READERS, {"item": cid_text(version.record.item_id)}),
         )
     was_text_item = item.payload is None or is_text(item.payload)

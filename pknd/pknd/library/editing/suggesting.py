@@ -197,6 +197,7 @@ def _build_comment(
     # The publisher sees only a patch, in which a label and its value may lie apart.
     findings = findings_of_content(replace(parsed, text=text), Path(request.path) if request.path else None)
     findings = publisher.sharing.select_new(findings, base_version.record.item_id)
+    findings += publisher.sharing.find_new_guesses(parsed, base_version.record.item_id)
     publisher.sharing.require_consent("the text", findings, audience)
     tags = base.tags if request.tags is None else parsed.tags
     try:

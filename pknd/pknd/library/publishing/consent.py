@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from contextvars import ContextVar
-from dataclasses import field
+from dataclasses import field, replace
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -24,6 +24,7 @@ class ConsentMissing(DomainError):
         advice = "take that out, or replace most of an example with xxxx" if step is Step.SEND_ANYWAY else ""
         super().__init__(ErrorCode.CONFIDENTIAL, message, Notice(advice, NextStep(step, {"consent": token})))
         self.token = token
+        self.step = step
 
 
 @dataclass(slots=True)
@@ -33,6 +34,8 @@ class Consent:
     can_ask: bool = False
     tokens: frozenset[str] = frozenset()
     covers_all: bool = False
+    reads_as_prose: bool = False
+    """Whether the user overrules the lines of prose that look like a mark for private notes."""
     refusal: ConsentMissing | None = None
     warnings: dict[str, str] = field(default_factory=dict)
     """Warnings about what a script has shared without a yes, each with the words that name the findings."""
@@ -64,9 +67,9 @@ def with_consent(consent: Consent) -> Iterator[Consent]:
 def publishing_consent(*, is_given: bool, has_option: bool = True) -> Iterator[None]:
     """Apply the field `secret` of a request to publish, and let a refusal name the option that sets it."""
     try:
-        with with_consent(Consent(covers_all=True)) if is_given else nullcontext():
+        with with_consent(replace(current_consent(), covers_all=True)) if is_given else nullcontext():
             yield
     except ConsentMissing as refusal:
-        if not has_option:
+        if not has_option or refusal.step is Step.READ_AS_PROSE:
             raise
         raise ConsentMissing(refusal.message, refusal.token, Step.PUBLISH_ANYWAY) from None

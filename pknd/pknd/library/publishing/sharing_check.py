@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import NoReturn
 
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment
+from pknd.base.errors import DomainError
+from pknd.formats.capture.fields.audience import describe_guess
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.media.reader import MediaReader
@@ -18,9 +23,15 @@ from pknd.library.contents.findings import (
     find_unrendered,
     findings_of_content,
     findings_of_fields,
+    findings_of_lines,
     findings_of_text,
 )
-from pknd.library.contents.stored_findings import agreed_keys, findings_of_version, words_of_remark
+from pknd.library.contents.stored_findings import (
+    agreed_keys,
+    agreed_lines,
+    findings_of_version,
+    words_of_remark,
+)
 from pknd.library.publishing.consent import ConsentMissing, current_consent
 from pknd.library.publishing.gate import UnsignedRecord
 from pknd.library.publishing.origins import ContentOrigin
@@ -50,8 +61,26 @@ class SharingCheck:
 
     def check_version(self, draft: UnsignedVersion, content: ParsedContent) -> None:
         """Check a new item or version. `content` is what its readers get, with a document's text."""
-        if draft.origin is not ContentOrigin.TYPED or _is_free(draft.audience):
+        if draft.origin is not ContentOrigin.TYPED or draft.audience == PRIVATE:
             return
+        path = draft.read_from
+        subject = _TEXT
+        if path is not None:
+            subject = f'"{content.name}"' if draft.is_attached or is_uploaded(path) else format_path(path)
+        findings = self.find_new_guesses(content, draft.item)
+        if not current_consent().covers_all:
+            findings += self._find_new_in_draft(draft, content)
+        self.require_consent(subject, findings, draft.audience)
+
+    def find_new_guesses(self, content: ParsedContent, item: Cid | None) -> list[Finding]:
+        """List the overruled lines of a text that the readers of its item do not have yet."""
+        if not content.overruled_lines:
+            return []
+        store = self._env.store
+        agreed = store.read_blocking(lambda db: agreed_lines(db, store.files, item))
+        return findings_of_lines(line for line in content.overruled_lines if line not in agreed)
+
+    def _find_new_in_draft(self, draft: UnsignedVersion, content: ParsedContent) -> list[Finding]:
         path = draft.read_from
         findings = (
             findings_of_fields(content) if draft.same_content_as else findings_of_content(content, path)
@@ -59,11 +88,8 @@ class SharingCheck:
         if path is None and draft.link_base_path is not None:
             # An edit that attaches pictures has turned its file into a text.
             findings = distinct([*findings, *find_unrendered(content.text or "", content.syntax)])
-        subject = _TEXT
-        if path is not None:
-            subject = f'"{content.name}"' if draft.is_attached or is_uploaded(path) else format_path(path)
         earlier = [*draft.replaces, *([draft.base.id] if draft.base and draft.item else [])]
-        self.require_consent(subject, self.select_new(findings, draft.item, earlier), draft.audience)
+        return self.select_new(findings, draft.item, earlier)
 
     def check_remark(self, draft: UnsignedRecord) -> None:
         """Check a comment, tags or a share's note. A comment may quote what its page holds."""
@@ -93,16 +119,35 @@ class SharingCheck:
     def require_consent(self, subject: str, findings: Sequence[Finding], audience: str) -> None:
         """Refuse findings that lack a yes. A script is refused only known forms, and warned of the rest."""
         consent = current_consent()
-        findings = [finding for finding in findings if finding.concern is not Concern.OPAQUE]
+        findings = [finding for finding in findings if _needs_consent(finding)]
         token = consent_token(findings, f"{subject} {audience}")
-        if not findings or _is_free(audience) or token in consent.tokens:
+        if not findings or audience == PRIVATE or token in consent.tokens:
             return
-        words = describe_findings(findings)
+        quotes = [finding.words for finding in findings if finding.concern is Concern.GUESS]
+        words = describe_findings([finding for finding in findings if finding.concern is not Concern.GUESS])
         readers = {PUBLIC: "everybody", TRUSTED: "the people you trust"}.get(audience, "other people")
+        if quotes:
+            opening = f"{subject} holds {words}, and {readers} could read it;" if words else f"{subject}:"
+            _refuse_guess(f"{opening} {describe_guess(quotes)}", token)
         if consent.can_ask or any(finding.concern is Concern.CREDENTIAL for finding in findings):
             consent.refusal = ConsentMissing(f"{subject} holds {words}, and {readers} could read it", token)
             raise consent.refusal
         consent.warnings[f"{subject} holds {words}, and {readers} can read it"] = words
+
+
+def _needs_consent(finding: Finding) -> bool:
+    consent = current_consent()
+    if finding.concern is Concern.GUESS:
+        return not consent.reads_as_prose
+    return finding.concern is not Concern.OPAQUE and not consent.covers_all
+
+
+def _refuse_guess(message: str, token: str) -> NoReturn:
+    consent = current_consent()
+    if not consent.can_ask:
+        raise DomainError(ErrorCode.CONFLICT, message, NextStep(Step.READ_AS_PROSE))
+    consent.refusal = ConsentMissing(message, token, Step.READ_AS_PROSE)
+    raise consent.refusal
 
 
 def _is_free(audience: str | None) -> bool:

@@ -35,6 +35,7 @@ from pknd.library.publishing.bookmarks import (
     read_bookmark_note,
     title_from_url,
 )
+from pknd.library.publishing.guessed_lines import settle_file_guess, settle_guess, warn_of_narrowing
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
@@ -56,7 +57,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
-from pknd.storage.store.sources.source_files import Source, SourceFile, source_at
+from pknd.storage.store.sources.source_files import Source, SourceFile, audience_of_source, source_at
 from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
 
@@ -218,6 +219,8 @@ def plan_publication(
     file = publish_input.file
     file_content = publish_input.file_content
     if file is None or file_content is None:
+        parsed = settle_guess(parsed, people, request.audience)
+        publish_input = replace(publish_input, parsed=parsed)
         if (url := request.url) is not None:
             existing = find_own_bookmark(db, me, url, kind=parsed.kind, audience=request.audience)
             if existing is not None:
@@ -227,11 +230,14 @@ def plan_publication(
                 if isinstance(outcome, PlannedWrite):
                     check_audience(existing.record.audience or PUBLIC, outcome.draft.audience)
                 return outcome
-            return _new_bookmark(publish_input, request, default_audience, default_lang)
+            return _new_bookmark(publish_input, request, people, default_audience, default_lang)
         audience = choose_audience(request.audience, parsed.audience, default_audience)
         if request.path is not None:
             check_audience(SavedFiles(db).audience_limit(db, parsed, None) or PUBLIC, audience)
-        return PlannedWrite(UnsignedVersion(parsed, audience, keep_metadata=request.keep_metadata))
+        return PlannedWrite(
+            UnsignedVersion(parsed, audience, keep_metadata=request.keep_metadata),
+            warn_of_narrowing(parsed, request.audience or default_audience, audience, people),
+        )
     source = find_source(db, file)
     matcher = ExistingItemMatcher(db, me)
     source = (
@@ -239,7 +245,9 @@ def plan_publication(
         if source is None
         else matcher.advance_source(db, source, file, file_content)
     )
-    rules = AudienceRules(default_audience, request.audience, parsed.audience, may_widen=True)
+    item = None if source is None else source.item
+    file_content = settle_file_guess(db, files, file_content, item, people, request.audience)
+    rules = AudienceRules(default_audience, request.audience, file_content.audience, may_widen=True)
     file_plan = plan_file(
         db, files, file, rules, source, source_at(db, file.path), people, keep_metadata=request.keep_metadata
     )
@@ -250,16 +258,21 @@ def plan_publication(
         )
     newest = None if file_plan.current_id is None else get_record(db, file_plan.current_id)
     cautions = () if file_plan.caution is None else (file_plan.caution,)
+    old_audience = None if source is None else audience_of_source(db, source)
+    chosen_audience = request.audience or old_audience or default_audience
+    narrowing = warn_of_narrowing(file_content, chosen_audience, file_plan.audience, people)
     if newest is not None and file_plan.is_same:
         if _matches_request(db, newest.record, request):
             moved = None if file_plan.moved_from is None else (file_plan.moved_from, file.path)
-            return UnchangedItem(newest.record, moved, tuple(matcher.matched_sources), cautions)
+            return UnchangedItem(
+                newest.record, moved, tuple(matcher.matched_sources), (*narrowing, *cautions)
+            )
         check_may_edit(state_of(db, newest.record.item_id), people)
         cautions = (LEAVES_TRASH_WARNING,) if cautions else ()
     if file_plan.is_erased:
         raise DomainError(ErrorCode.CONFLICT, f"{format_path(file.path)}: {ERASED_NOTICE}", CHECK_FILE_HINT)
     draft, warning = draft_file_version(db, files, file_plan, file_content, people, default_lang=default_lang)
-    warnings = [*cautions] if warning is None else [*cautions, warning]
+    warnings = [*narrowing, *cautions, *filter(None, [warning])]
     if file_plan.left is not None and source is not None:
         attached = plan_attachments(db, [source.item], people)
         attachment_count = sum(attachment.new_audience != attachment.audience for attachment in attached)
@@ -283,12 +296,17 @@ def plan_publication(
 
 
 def _new_bookmark(
-    publish_input: PublishInput, request: PublishRequest, default_audience: str, default_lang: str
+    publish_input: PublishInput,
+    request: PublishRequest,
+    people: PeopleView,
+    default_audience: str,
+    default_lang: str,
 ) -> PlannedWrite:
     parsed = publish_input.parsed
     web_page = publish_input.web_page
     audience = choose_audience(request.audience, parsed.audience, default_audience)
     warnings = [] if web_page.problem is None else [f"saved without the page's text: {web_page.problem}"]
+    warnings += warn_of_narrowing(parsed, request.audience or default_audience, audience, people)
     if audience != PRIVATE and (reason := _reason_to_stay_private(publish_input, request)) is not None:
         audience = PRIVATE
         warnings.append(Notice(f"it stays private: {reason}", NextStep(Step.CHOOSE_READERS)))
@@ -315,7 +333,7 @@ def _update_bookmark(
     if choose_audience(
         request.audience, publish_input.parsed.audience, old_audience
     ) != old_audience or not isinstance(item, Item):
-        new_bookmark = _new_bookmark(publish_input, request, old_audience, default_lang)
+        new_bookmark = _new_bookmark(publish_input, request, people, old_audience, default_lang)
         missing_fields = (
             _warn_of_missing_fields(item, new_bookmark.draft.parsed) if isinstance(item, Item) else ()
         )

@@ -41,7 +41,7 @@ from pknd.formats.media.facts import COVERED_PICTURE_PREFIX
 from pknd.library.remarks.note_warnings import SENT_COPY_PREFIX
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
-from pknd.storage.store.settings import FOLDER_WARNINGS
+from pknd.storage.store.settings import FOLDER_NARROWINGS, FOLDER_WARNINGS
 from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forget_stamps, known_stamps
 from pknd.storage.store.sources.kept_back import hash_path
 from pknd.storage.store.sources.source_files import Source, source_at
@@ -61,6 +61,7 @@ from pknd.transfer.folders.scan import (
     read_file_states,
     scan_folder,
 )
+from pknd.transfer.folders.unseen_warnings import UnseenWarnings
 from pknd.transfer.importing.file_selection import SelectedFiles, waiting_folders
 from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.kept_back.merge_conflicts import CONFLICT_IN_CODE_NOTICE
@@ -127,8 +128,14 @@ class FolderFollower:
         """The files whose warning of a covered picture the user has not been shown yet."""
         self.unreported_notes: dict[str, Notice] = {}
         """Notices of credentials and of items that a new rule covers, which the user has not seen yet."""
-        self.unasked_warnings = FOLDER_WARNINGS.of(hash_path(folder.path))
-        """Warnings of passwords and hidden content that went out, which the user has not seen yet."""
+        self.unasked_warnings = UnseenWarnings(
+            env.store, FOLDER_WARNINGS.of(hash_path(folder.path)), NoticeCode.SHARED_UNASKED
+        )
+        """Warnings of passwords and hidden content that went out."""
+        self.narrowing_warnings = UnseenWarnings(
+            env.store, FOLDER_NARROWINGS.of(hash_path(folder.path)), NoticeCode.NARROWED
+        )
+        """Warnings of notes that one of their lines keeps from the folder's readers."""
         self.changed_sent_paths: set[str] = set()
         """The changed files whose notes went with answers. A report names the copies that still exist."""
         self.newly_ignored: set[Path] = set()
@@ -203,7 +210,9 @@ class FolderFollower:
         ]
         return files + waiting_folders(self.skipped_files)
 
-    async def share_kept_back(self, names: Collection[str]) -> AsyncGenerator[Progress | ImportSummary, None]:
+    async def share_kept_back(
+        self, names: Collection[str], *, reads_as_prose: bool
+    ) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Publish files and folders that waited for the user's approval.
 
         `names` are their paths, as `list_kept_back` gives them. Files with a merge conflict count too.
@@ -223,7 +232,7 @@ class FolderFollower:
             waiting = self._kept_back_files.get(name)
             if (
                 waiting
-                and NoticeCode.UNSHOWN.matches(waiting.reason)
+                and (NoticeCode.UNSHOWN.matches(waiting.reason) or NoticeCode.GUESS.matches(waiting.reason))
                 and scan_result.stamps.get(name, waiting.stamp) != waiting.stamp
             ):
                 problem = f"{format_path(Path(name))} has changed since it was checked, so nothing was shared"
@@ -244,15 +253,17 @@ class FolderFollower:
             renamed=self.missing.renamed,
             left_out=[*scan_result.skipped_files, *still_kept_back],
             allowed=approved_paths,
+            reads_as_prose=reads_as_prose,
         )
         request = ImportRequest((str(self.folder.path),), self.folder.audience, pages=self.folder.as_pages)
         async with aclosing(self._importer.run(request, selection)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):
+                    still_waiting = {file.path for file in step.kept_back}
                     self._kept_back_files = {
                         path: file
                         for path, file in self._kept_back_files.items()
-                        if Path(path) not in allowed_set
+                        if Path(path) not in allowed_set or format_path(Path(path)) in still_waiting
                     }
                     self.skipped_files = [file for file in self.skipped_files if file.path not in allowed_set]
                     for path in approved_paths:
@@ -576,7 +587,8 @@ class FolderFollower:
                 error_by_path |= dict.fromkeys(files_with_erased_words(summary), _ERASED_WORDS_NOTICE)
                 error_by_path |= {file.path: file.note for file in list_held_changes(summary)}
                 self._record_file_notes(summary)
-                await self._store_unasked_warnings(summary)
+                await self.unasked_warnings.add(summary.notes)
+                await self.narrowing_warnings.add(summary.notes)
                 await self.record_kept_back(
                     summary, {path: stamps[path] for path in paths if path not in postponed_paths}
                 )
@@ -640,27 +652,6 @@ class FolderFollower:
                 self.file_notes[format_path(Path(path))] = (
                     "it is empty now, and its published version stays as it was"
                 )
-
-    async def take_unasked_warnings(self) -> dict[str, str]:
-        """Return and forget the unseen warnings in one transaction, since a scan may be adding others."""
-
-        def take(db: sqlite3.Connection) -> dict[str, str]:
-            warnings: dict[str, str] = self.unasked_warnings.get(db) or {}
-            self.unasked_warnings.remove(db)
-            return warnings
-
-        store = self._env.store
-        return await store.write(take) if await store.read(self.unasked_warnings.get) else {}
-
-    async def _store_unasked_warnings(self, summary: ImportSummary) -> None:
-        new = {file.path: file.note for file in summary.notes if NoticeCode.SHARED_UNASKED.matches(file.note)}
-
-        def add(db: sqlite3.Connection) -> None:
-            warnings = (self.unasked_warnings.get(db) or {}) | new
-            self.unasked_warnings.put(db, dict(list(warnings.items())[-_MAX_FILE_NOTES:]))
-
-        if new:
-            await self._env.store.write(add)
 
     def _record_file_notes(self, summary: ImportSummary) -> None:
         """Keep an import's messages about single files, for reports."""

@@ -32,6 +32,7 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import run_with_restarts
 from pknd.formats.capture.files.folder import mailbox_import_error
 from pknd.formats.capture.files.reading import format_path
+from pknd.library.publishing.consent import current_consent
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_sets import ensure_set_stored
@@ -165,7 +166,11 @@ class FollowedFolderService:
 
     def share_kept(self, request: ShareKeptRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Publish the files that waited for the user's approval, and that the user has now approved."""
-        return self._find_follower(request.path).share_kept_back(frozenset(request.files))
+        consent = current_consent()
+        # A user who can be asked has read why each file waits.
+        reads_as_prose = consent.reads_as_prose or consent.can_ask
+        follower = self._find_follower(request.path)
+        return follower.share_kept_back(frozenset(request.files), reads_as_prose=reads_as_prose)
 
     async def set_audience(self, folder: Path, audience: str) -> None:
         """Give the later files of a followed folder another audience. Those below it get no more readers."""
@@ -199,6 +204,8 @@ class FollowedFolderService:
             if kept_back := await follower.list_kept_back():
                 and_more_text = f" and {len(kept_back) - 1} more" if len(kept_back) > 1 else ""
                 text = f"a followed folder keeps back {kept_back[0].path}{and_more_text} until you say yes"
+                if NoticeCode.GUESS.matches(kept_back[0].note):
+                    text += f": {kept_back[0].note}"
                 alerts.append(AlertKind.FOLDER_KEPT_BACK.fault(text))
             if conflicted_paths := [
                 file.path for file in follower.failed_files if NoticeCode.MERGE_CONFLICT.matches(file.error)
@@ -214,9 +221,10 @@ class FollowedFolderService:
             if covered_paths := follower.unreported_picture_paths.intersection(follower.picture_warnings):
                 text = f"{min(covered_paths)} was shared, and shows a picture that a shape may have covered"
                 alerts.append(AlertKind.FOLDER_COVERED_PICTURE.fault(text))
-            if unasked := await self._env.store.read(follower.unasked_warnings.get):
-                warnings = [": ".join(entry) for entry in unasked.items()]
+            if warnings := await follower.unasked_warnings.list_lines():
                 alerts.append(AlertKind.FOLDER_UNASKED.note(summarise_names(warnings, 3)))
+            if warnings := await follower.narrowing_warnings.list_lines():
+                alerts.append(AlertKind.FOLDER_NARROWED.note(summarise_names(warnings, 3)))
             notes = [
                 (file.path, file.error)
                 for file in follower.failed_files
@@ -380,7 +388,7 @@ class FollowedFolderService:
             Sharing changes nothing on disk, so the folder's follower does not notice it.
             """
             step = note.note.next_step if isinstance(note.note, Notice) else None
-            if step is None or step.step not in (Step.SHARE_ITEM, Step.IMPORT_FOR):
+            if step is None or step.step not in (Step.SHARE_ITEM, Step.IMPORT_FOR, Step.IMPORT_AS_PROSE):
                 return False
             source = source_at(db, Path(note.path))
             audience = None if source is None else audience_of_source(db, source)
@@ -394,10 +402,11 @@ class FollowedFolderService:
             gone_items = {file.path: parse_cid(file.id) for file in gone}
             return sent_copy_notes(db, people, changed_items | gone_items)
 
-        unasked = await follower.take_unasked_warnings()
+        unasked = await follower.unasked_warnings.take()
+        narrowed = await follower.narrowing_warnings.take()
         paths_and_notes = (
             *follower.picture_warnings.items(),
-            *(dict(follower.file_notes) | unasked | follower.unreported_notes).items(),
+            *(narrowed | dict(follower.file_notes) | unasked | follower.unreported_notes).items(),
         )
         notes = [FileNote(path, note) for path, note in paths_and_notes]
         follower.unreported_picture_paths.clear()

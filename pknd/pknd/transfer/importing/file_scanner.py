@@ -56,6 +56,7 @@ from pknd.storage.store.sources.source_files import (
 from pknd.storage.store.sources.standalone import is_standalone
 from pknd.storage.store.sources.uploads import withdrawn_items_outside
 from pknd.transfer.importing.job import ImportJob
+from pknd.transfer.importing.kept_back.guessed_notes import GuessCheck, SettledGuess
 from pknd.transfer.importing.kept_back.merge_conflicts import find_merge_conflict
 from pknd.transfer.importing.limits import AtMost, Cause, Skip, keep_as_shared
 from pknd.transfer.importing.matching.bookmark_merges import UNMERGED_BOOKMARK, prepare_merge
@@ -87,6 +88,7 @@ class FileScanner:
         """Length of all new or changed texts that were read."""
         self._job = job
         self._scan = scan
+        self._guesses = GuessCheck(db, job, scan)
         self._saved_files = SavedFiles(db)
         self._unconverted_notion_files = UnconvertedNotionFiles(db, scan.converted)
         self._retracted: FingerprintIndex[bool] | None = None
@@ -198,10 +200,12 @@ class FileScanner:
         has_any_source: bool,
     ) -> None:
         scan = self._scan
-        parsed = read.parsed
         source, export_match = self.matcher.match(db, files, read, has_any_source=has_any_source)
         if copy is not None and source is not None and source.item == copy.protected_item:
             source = None
+        guess = self._settle_guess(db, read, source)
+        parsed = guess.parsed
+        read = replace(read, parsed=parsed)
         rules = self._audience_rules_for(db, parsed, source, read.path)
         if source is not None and scan.converted.exports and read.path not in scan.team_files.by_path:
             source = prepare_merge(db, files, source, read.file, parsed, rules)
@@ -240,6 +244,9 @@ class FileScanner:
             is_blank=parsed.text is not None and not parsed.text.strip(),
             export_match=export_match,
             stated_audience=parsed.audience,
+            open_guess=guess.open_guess,
+            overruled_lines=parsed.overruled_lines,
+            agreed_keys=guess.agreed_keys,
             is_separate_copy=copy is not None,
             is_document=_is_document(parsed),
             findings=scan.list_findings(read.path, parsed, is_exported=export_match is not None),
@@ -255,9 +262,8 @@ class FileScanner:
             scan.items[number] = source.item
             scanned, limit = self._check_earlier_rules(db, scanned, read, source)
         scan.put(scanned)
-        scan.add_limits(
-            (number, found) for found in (limit, self._check_retracted(db, scanned, read)) if found
-        )
+        limits = (limit, guess.wait, self._check_retracted(db, scanned, read))
+        scan.add_limits((number, found) for found in limits if found)
         if shown_hrefs := shown_files(read.path, parsed.text or "", is_drawing=parsed.is_drawing):
             scan.written_links.shown[number] = shown_hrefs
         if hidden_hrefs := private_hrefs(parsed, old_audience):
@@ -265,6 +271,13 @@ class FileScanner:
         if scanned.is_changed:
             scan.content_cache.put(number, parsed)
             self.new_chars += len(parsed.text or "")
+
+    def _settle_guess(self, db: sqlite3.Connection, read: ReadFile, source: Source | None) -> SettledGuess:
+        if read.parsed.guess is None:
+            return SettledGuess(read.parsed)
+        rules = self._audience_rules_for(db, self._guesses.read_as_prose(read.parsed), source, read.path)
+        old_audience = None if source is None else audience_of_source(db, source)
+        return self._guesses.settle(db, read.file.path, read.parsed, source, old_audience, rules)
 
     def _check_retracted(self, db: sqlite3.Connection, scanned: ScannedFile, read: ReadFile) -> Skip | None:
         parsed = read.parsed

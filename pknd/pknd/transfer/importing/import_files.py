@@ -235,6 +235,7 @@ class Importer:
             self._config.config.default_audience if selection is None else selection.default_audience,
             self._documents,
             selection,
+            reads_as_prose=current_consent().reads_as_prose,
             has_own_default=self._config.is_set("default_audience"),
         )
 

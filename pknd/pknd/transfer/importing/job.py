@@ -43,6 +43,8 @@ class ImportJob:
     """Whether a script gives a folder more readers. The less certain findings do not stop it."""
     allows_secrets: bool = False
     """Whether the user gives a folder more readers whatever its files hold."""
+    reads_as_prose: bool = False
+    """Whether the user overrules the lines of prose that look like a mark for private notes."""
     has_own_default: bool = False
     """Whether the user has set `default_audience`."""
 

@@ -18,6 +18,7 @@ class Cause(IntEnum):
     RETRACTED = auto()
     DOUBTED = auto()  # The user may have retracted it, or kept it private.
     CREDENTIAL = auto()
+    GUESS = auto()  # A line of prose may be meant to keep it private.
     HISTORY = auto()  # It may have been renamed, or was shared under earlier rules.
     UNSHOWN = auto()  # It has hidden content, or a value that a label calls secret.
     KEPT_BACK = auto()

@@ -18,6 +18,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import dataclass, value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.archive_privacy import is_kept_private
+from pknd.formats.capture.fields.audience import GuessedLine
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.unreadable import unreadable_error
 from pknd.formats.capture.notes.drawings import is_canvas
@@ -29,6 +30,7 @@ from pknd.library.links.targets import (
     outermost_folders,
     vault_of,
 )
+from pknd.library.publishing.guessed_lines import read_as_prose
 from pknd.library.publishing.stated_circles import with_stated_audience
 from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
@@ -53,6 +55,16 @@ from pknd.transfer.importing.round_trip.returning_files import ExportMatch
 from pknd.transfer.importing.round_trip.team_files import TeamFiles
 
 MAY_BE_RENAMED = "it is much like a missing note that had other readers"
+
+
+@value_class
+class OpenGuess:
+    """The question whether to share a note although one of its lines seems to keep it private."""
+
+    reason: str
+    token: str  # Stands for the user's yes.
+    audience: str  # The readers that a yes would give.
+    has_password: bool
 
 
 @value_class
@@ -103,6 +115,10 @@ class ScannedFile:
     """Whether the file is a copy of an exported file. No item is matched to it by its name."""
     stated_audience: str | None = None
     """The audience that the file itself stated when it was read."""
+    open_guess: OpenGuess | None = None
+    overruled_lines: tuple[GuessedLine, ...] = ()
+    agreed_keys: frozenset[str] = frozenset()
+    """The findings to which the user has agreed together with `overruled_lines`."""
 
     @property
     def is_changed(self) -> bool:
@@ -284,6 +300,8 @@ class ImportScan:
                 unreadable_error(path, error) if isinstance(error, OSError) else error
             )
             raise self._reread_errors[number] from None
+        if parsed.guess and parsed.guess.lines == scanned.overruled_lines and self.people is not None:
+            parsed = read_as_prose(parsed, self.people, self.requested_audience)
         has_other_readers = parsed.audience != scanned.stated_audience and not is_kept_private(parsed)
         if has_other_readers or digest != scanned.file.digest:
             # It may be for fewer people by now.

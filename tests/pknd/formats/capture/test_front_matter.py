@@ -49,8 +49,6 @@ UNREAD = {
     "a dash and a half": ("–-\naudience: private\n–-\n", 2),
     "with its language": ("---yaml\naudience: private\n---\n", 2),
     "no opening fence": ("title: Diary\naudience: private\n---\n", 2),
-    "no fence, behind a list": ("tags:\n  - a\naudience: private\n\n", 3),
-    "no fence": ("audience: private\n\n", 1),
     "a heading before it": ("# Diary\n\n---\naudience: private\n---\n", 4),
     "no space": ("---\naudience:private\n---\n", 2),
     "an equals sign": ("---\naudience = private\n---\n", 2),

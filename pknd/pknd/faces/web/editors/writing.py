@@ -20,6 +20,7 @@ from pknd.faces.web.editors.draft_forms import editor_context
 from pknd.faces.web.editors.editor import BLANK_VALUES, EditorForm, handle_editor_form, has_visual_editor
 from pknd.faces.web.face import FACE, Face
 from pknd.faces.web.routing import WebRoute, get, post
+from pknd.formats.capture.notes.guesses import overrule_guess
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.titles import first_prose_line
 from pknd.formats.capture.notes.unsaved_fields import unsaved_field_warnings
@@ -146,10 +147,11 @@ def _check_same_readers(text: str, form_audience: str) -> None:
 
     The attached files would go to the form's audience, and not to the text's.
     """
-    note = capture_markdown(text, fallback_title="")
+    note = overrule_guess(capture_markdown(text, fallback_title=""))
     stated_audience = note.circle or note.audience or form_audience
     if form_audience != PRIVATE and stated_audience.casefold() not in (PUBLIC, form_audience.casefold()):
         raise DomainError(
             ErrorCode.CONFLICT,
-            f'The text names its own audience, "{stated_audience}". Choose the same readers.',
+            f'The text names its own audience, "{stated_audience}": {note.audience_reason}. '
+            "Choose the same readers.",
         )

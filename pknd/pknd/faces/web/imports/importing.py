@@ -212,7 +212,8 @@ async def _handle_upload_button(request: web.Request) -> web.StreamResponse:
             )
             if form_field(fields, "unshown"):
                 import_request = replace(
-                    import_request, unshown=tuple(file.path for file in upload.summary.unshown)
+                    import_request,
+                    unshown=tuple(file.consent or file.path for file in upload.summary.unshown),
                 )
         upload.item = None
         upload.was_replanned = action == "import" and import_request.dry_run

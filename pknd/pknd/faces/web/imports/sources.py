@@ -41,7 +41,7 @@ _Fields = Mapping[str, Any]
 _View = Callable[..., Awaitable[web.Response]]
 _FormAction = Callable[[Face, _Fields], Awaitable[dict[str, object]]]
 _AUDIENCE_LABELS = {"private": "Only me", "trusted": "People I trust", "public": "Everyone"}
-_UNTICKED_CODES = (NoticeCode.MERGE_CONFLICT, NoticeCode.UNSHOWN)
+_UNTICKED_CODES = (NoticeCode.MERGE_CONFLICT, NoticeCode.UNSHOWN, NoticeCode.GUESS)
 _ENTRIES_PER_PAGE = 30
 _MAX_NUMBER_DIGITS = 9
 

@@ -8,11 +8,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 
+from pkn_protocol.amounts import join_with_and
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
-from pknd.formats.capture.fields.parsing import Field, Value, flatten_strings, strip_separators
+from pknd.formats.capture.fields.parsing import FIELD_KEY, Field, Value, flatten_strings, strip_separators
 
 AUDIENCE_FIELD = "audience"
 PRIVATE = "private"
@@ -82,6 +83,27 @@ _PUBLIC_WORDS = frozenset(
 _NEGATIONS = frozenset({"not", "non", "never", "no"})
 # Tags that make a text private. `noexport` is Org's.
 _PRIVATE_TAGS = frozenset({"draft", "private", "secret", "confidential", "noexport", "unpublished"})
+_MASKED_FIELDS = ("password", "secret")
+_MAX_QUOTED_CHARS = 60
+
+
+@value_class
+class GuessedLine:
+    """A line of prose that looks like a field which keeps a text private, such as "Status: pending"."""
+
+    text: str
+    is_password: bool = False
+
+    def __str__(self) -> str:
+        return quote_line(self.text)
+
+
+@value_class
+class Guess:
+    """The lines of prose that keep a text private unless the user overrules them."""
+
+    lines: tuple[GuessedLine, ...]
+    otherwise: StatedAudience  # What the rest of the text says.
 
 
 @value_class
@@ -92,6 +114,32 @@ class StatedAudience:
     reason: str = ""  # Explains the audience to the user.
     warning: str = ""  # Tells the user what to fix.
     circle: str | None = None  # A circle or person named instead. It is private until they are found.
+    guess: Guess | None = None  # Set if only a guess makes the text private.
+
+
+def with_guess(readers: StatedAudience, lines: tuple[GuessedLine, ...]) -> StatedAudience:
+    """Let guessed lines make a text private, unless a binding mark does that already."""
+    if readers.audience == PRIVATE and readers.circle is None:
+        return readers
+    return StatedAudience(PRIVATE, describe_guess(list(map(str, lines))), guess=Guess(lines, readers))
+
+
+def describe_guess(quotes: Sequence[str]) -> str:
+    noun = "line" if len(quotes) == 1 else "lines"
+    return f"its {noun} {join_with_and(quotes)} may be meant to keep it private"
+
+
+def quote_line(line: str) -> str:
+    """Quote a line for a message, without the value of a password or secret."""
+    field = FIELD_KEY.match(line)
+    if field is not None and _normalise_name(field["key"].casefold()) in _MASKED_FIELDS:
+        return f'"{field[0].strip()} …"'
+    words = " ".join(line.split())
+    return f'"{words}"' if len(words) <= _MAX_QUOTED_CHARS else f'"{words[:_MAX_QUOTED_CHARS]}…"'
+
+
+def is_password_field(name: str) -> bool:
+    return _normalise_name(name) == "password"
 
 
 def determine_audience(
@@ -147,7 +195,7 @@ def _private_reason(name: str, value: Value) -> str | None:
     if not texts:
         return None
     if _means_private(field_name, " ".join(texts).casefold()):
-        return f"it says {name}: {texts[0][:40]}" if field_name != "password" else "it has a password"
+        return f"it says {name}: {texts[0][:40]}" if field_name != "password" else f"it says {name}: …"
     return None
 
 

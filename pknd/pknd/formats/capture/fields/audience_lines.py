@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import difflib
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from itertools import islice, takewhile
 
 from pkn_protocol.patterns import lazy_pattern
@@ -35,6 +35,9 @@ _AUDIENCE_WORD_FRAGMENTS = ("aud", "dience")
 _CONFLICT_MARK = lazy_pattern(r"(?:<{7,}|={7,}|\|{7,}|>{7,})(?: .*)?")
 _LIST_ENTRY = lazy_pattern(r"\s*-\s+(\S+)\s*")
 _MAX_CONFLICT_MARKS = 64
+_MAX_PROSE_MARKERS = 8
+"""Limit on the guessed lines of one text. Further ones are binding."""
+_NEUTRAL_LINE = "words\n"
 
 _LineFinder = Callable[..., int | None]
 
@@ -48,6 +51,36 @@ def check_stray_privacy(entries: Sequence[Field], head: str, end: int) -> str:
     the fields parsed from the front matter.
     """
     return check_audience_field(entries, head, end) or _check_stray_marker(entries, head, end)
+
+
+def find_prose_markers(head: str, end: int) -> list[str]:
+    """List the lines like `private: true` at the top of the body that no fence marks as front matter."""
+    lines = head.splitlines(keepends=True)
+    body_start = find_nonblank_line(lines, end)
+    markers: list[str] = []
+    while body_start is not None and len(markers) < _MAX_PROSE_MARKERS:
+        number = _find_stray_line(lines, body_start, _find_marker_line) or _find_stray_line(
+            lines, body_start, find_audience_line
+        )
+        if number is None or _is_fenced(lines[end:], number - 1 - end) or "::" in lines[number - 1]:
+            break
+        markers.append(strip_line(lines[number - 1]))
+        lines[number - 1] = _NEUTRAL_LINE
+    return markers
+
+
+def without_lines(head: str, texts: Container[str]) -> str:
+    """Replace some lines by plain words, so that all others keep their numbers and paragraphs."""
+    lines = head.splitlines(keepends=True)
+    return "".join(_NEUTRAL_LINE if strip_line(line) in texts else line for line in lines)
+
+
+def _is_fenced(lines: Sequence[str], index: int) -> bool:
+    """Tell whether a line stands in a block that a fence begins or ends."""
+    above = list(takewhile(bool, map(strip_line, reversed(lines[:index]))))
+    below = takewhile(bool, map(strip_line, lines[index + 1 :]))
+    # A fence that follows the paragraph's first line may underline a heading.
+    return any(map(_MALFORMED_FENCE.fullmatch, (*above[-1:], *below)))
 
 
 def _check_stray_marker(entries: Sequence[Field], head: str, end: int) -> str:

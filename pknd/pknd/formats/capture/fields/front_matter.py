@@ -7,7 +7,7 @@ audience makes the text private. Other fields are used as far as they can be par
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from pkn_protocol.patterns import lazy_pattern
@@ -17,8 +17,14 @@ from pknd.formats.capture.fields.audience import (
     StatedAudience,
     affects_audience,
     determine_audience,
+    quote_line,
 )
-from pknd.formats.capture.fields.audience_lines import check_stray_privacy, find_audience_line
+from pknd.formats.capture.fields.audience_lines import (
+    check_stray_privacy,
+    find_audience_line,
+    find_prose_markers,
+    without_lines,
+)
 from pknd.formats.capture.fields.lines import (
     FENCES,
     LINE_VALUE,
@@ -73,7 +79,17 @@ REMARKS_SEPARATOR = "\n\n<!-- What follows was said about this text. It is no pa
 _MAX_PROPERTIES_OFFSET = 1024
 _CLOSING_FENCE = lazy_pattern(r"^(?:---|\+\+\+|\.\.\.)[ \t\r]*$", re.MULTILINE)
 _JSON_PAIR = lazy_pattern(r"""["']([^"'\n]{1,40})["']\s*:\s*["']?([^"',}\n]{1,40})""")
+_LINE_NUMBER = lazy_pattern(r"line (\d+):")
 _BLANK_CHARS = "\ufeff\u200b \t\r\n"
+
+
+@value_class
+class ProseFields:
+    """The opening lines of prose that look like fields, and may therefore keep a text private."""
+
+    entries: Mapping[int, str]  # The text of each such line, by its index in `FrontMatter.entries`.
+    markers: Sequence[str]  # Further lines, which are no entries.
+    audience_error: str  # The error that remains without all these lines.
 
 
 @value_class
@@ -86,6 +102,7 @@ class FrontMatter:
     invalid_lines: Sequence[int] = ()  # Numbers of the invalid lines.
     unclosed_line: int = 0  # Number of a `---` line that nothing closes.
     audience_error: str = ""  # Message about a broken line that may name the audience.
+    prose: ProseFields | None = None
 
     @property
     def is_exported(self) -> bool:
@@ -120,6 +137,7 @@ def read_front_matter(text: str) -> FrontMatter:
         front_matter, line_count = _parse_fenced_front_matter(text, head)
     elif first_char == "{":
         front_matter, line_count = _parse_json(text, head)
+    prose_entries: dict[int, str] = {}
     if front_matter.is_exported:
         content_start = parse_leading_properties(front_matter.body[:MAX_FRONT_MATTER_CHARS])[1]
         front_matter = replace(front_matter, content_start=content_start)
@@ -128,14 +146,46 @@ def read_front_matter(text: str) -> FrontMatter:
     elif not front_matter.entries or "::" in front_matter.body[:_MAX_PROPERTIES_OFFSET]:
         entries, content_start = parse_leading_properties(front_matter.body[:MAX_FRONT_MATTER_CHARS])
         if entries:
+            prose_entries = _select_prose(front_matter, entries, content_start)
             front_matter = replace(
                 front_matter, entries=[*front_matter.entries, *entries], content_start=content_start
             )
-    if not front_matter.audience_error and (
-        audience_error := check_stray_privacy(front_matter.entries, head, line_count)
-    ):
-        front_matter = replace(front_matter, audience_error=audience_error)
+    if not front_matter.audience_error:
+        front_matter = _with_stray_lines(front_matter, prose_entries, head, line_count)
     return front_matter
+
+
+def _select_prose(front_matter: FrontMatter, entries: Sequence[Field], end: int) -> dict[int, str]:
+    """Select the lines like `Key: value` from the `entries` that follow those of `front_matter`."""
+    lines = front_matter.body[:end].split("\n")
+    return {
+        index: strip_line(lines[entry.line - 1])
+        for index, entry in enumerate(entries, len(front_matter.entries))
+        if not _PROPERTY_LINE.match(lines[entry.line - 1])
+    }
+
+
+def _with_stray_lines(
+    front_matter: FrontMatter, prose_entries: Mapping[int, str], head: str, end: int
+) -> FrontMatter:
+    """Add what the lines below the front matter, which takes `end` lines, say about the audience."""
+    error = check_stray_privacy(front_matter.entries, head, end)
+    if not (error or prose_entries):
+        return front_matter
+    markers = find_prose_markers(head, end)
+    real_entries = [entry for index, entry in enumerate(front_matter.entries) if index not in prose_entries]
+    binding_error = check_stray_privacy(real_entries, without_lines(head, markers), end)
+    prose = ProseFields(prose_entries, markers, _with_quote(binding_error, head))
+    return replace(front_matter, audience_error=_with_quote(error, head), prose=prose)
+
+
+def _with_quote(error: str, head: str) -> str:
+    """Add to an error the line whose number it begins with."""
+    number = _LINE_NUMBER.match(error)
+    if number is None:
+        return error
+    line = "".join(head.splitlines()[int(number[1]) - 1 : int(number[1])])
+    return f"{error}: {quote_line(line)}"
 
 
 def has_front_matter(head: str) -> bool:

@@ -34,6 +34,7 @@ from pknd.formats.capture.files.regular_files import NotRegularFile, open_regula
 from pknd.formats.capture.files.rendered_copies import find_sources
 from pknd.formats.capture.files.unreadable import check_downloaded, libraries_for, unreadable_error
 from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME, apply_manifest
+from pknd.formats.capture.notes.guesses import overrule_guess, restore_guess
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.notebooks import with_notebook_fields
 from pknd.formats.capture.notes.org_attachments import attached_files
@@ -85,13 +86,18 @@ def capture_file(path: Path, *, honour_private_folders: bool = True) -> ParsedCo
             parsed = _read_file(path)
     except OSError as error:
         raise unreadable_error(path, error) from error
-    if not honour_private_folders or (parsed.audience == PRIVATE and parsed.circle is None):
+    if not honour_private_folders:
+        return parsed
+    return restore_guess(_limit_by_place(overrule_guess(parsed), path))
+
+
+def _limit_by_place(parsed: ParsedContent, path: Path) -> ParsedContent:
+    """Give a file no more readers than its folder and the files beside it allow."""
+    if parsed.audience == PRIVATE and parsed.circle is None:
         return parsed
     parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())
     if private_folder := next((part for part in parts if part in _PRIVATE_FOLDERS), None):
-        return replace(
-            parsed, audience=PRIVATE, audience_reason=f"it is in a folder {private_folder}", circle=None
-        )
+        return parsed.kept_private(f"it is in a folder {private_folder}")
     try:
         readers = _readers_by_other_files(path, find_quarto_project(path))
     except OSError as error:
@@ -147,12 +153,12 @@ def _read_file(path: Path) -> ParsedContent:
     with file:
         file_stat = os.fstat(file.fileno())
         try:
-            parsed = apply_manifest(_capture_open_file(path, file, file_stat.st_size), path)
+            parsed = apply_manifest(overrule_guess(_capture_open_file(path, file, file_stat.st_size)), path)
             if parsed.audience is None:
                 check_downloaded(str(path).removesuffix(path.name) + MANIFEST_NAME)
         except OSError as error:
             raise unreadable_error(path, error) from error
-    return parsed
+    return restore_guess(parsed)
 
 
 def _capture_open_file(path: Path, file: IO[bytes], size: int) -> ParsedContent:

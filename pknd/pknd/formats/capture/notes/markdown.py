@@ -40,6 +40,8 @@ def capture_markdown(
         # A hidden comment may narrow the audience, but sets no other metadata.
         visible_front_matter = replace(read_front_matter(visible_text), body=visible_body)
         metadata = extract_metadata(visible_front_matter, tags)
+        if readers.guess and not all(line.text in visible_text for line in readers.guess.lines):
+            readers = replace(readers, guess=None)  # A hidden mark is no prose.
         hidden_links = set(possible_links(comments := "\n".join(comments_in(text))))
         if "]" in comments or visible_front_matter.entries != front_matter.entries:
             hidden_links.update(
@@ -83,6 +85,7 @@ def capture_markdown(
         omissions=dropped_properties(front_matter, metadata) if names_dropped_fields else (),
         audience_reason=readers.reason,
         circle=readers.circle,
+        guess=readers.guess,
         warnings=(*filter(None, [readers.warning]), *metadata.warnings, *unsaved_warnings),
     )
 

@@ -12,11 +12,19 @@ from dataclasses import replace
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import URL_BYTES
 from pkn_protocol.values import value_class
-from pknd.formats.capture.fields.audience import PRIVATE, StatedAudience, affects_audience, determine_audience
+from pknd.formats.capture.fields.audience import (
+    PRIVATE,
+    GuessedLine,
+    StatedAudience,
+    affects_audience,
+    determine_audience,
+    is_password_field,
+    with_guess,
+)
 from pknd.formats.capture.fields.dates import parse_date
-from pknd.formats.capture.fields.front_matter import FrontMatter
+from pknd.formats.capture.fields.front_matter import FrontMatter, ProseFields
 from pknd.formats.capture.fields.language import parse_language
-from pknd.formats.capture.fields.parsing import Field, flatten_strings, strip_separators
+from pknd.formats.capture.fields.parsing import FIELD_KEY, Field, flatten_strings, strip_separators
 from pknd.formats.capture.notes.stated_tags import tags_in_field, validate_tags
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.headings import is_placeholder
@@ -92,6 +100,8 @@ def extract_metadata(
     )
     warnings += (f"a tag was left out: {problem}" for problem in tag_errors)
     readers = determine_audience(entries, (*tags, *possible_tags), parse_error=front_matter.audience_error)
+    if readers.audience == PRIVATE and front_matter.prose is not None:
+        readers = _separate_guess(entries, front_matter.prose, (*tags_in_text, *possible_tags)) or readers
     url = _extract_url(fields_by_name)
     return StatedMetadata(
         title=_extract_title(fields_by_name),
@@ -104,6 +114,30 @@ def extract_metadata(
         readers=readers,
         warnings=tuple(warnings),
     )
+
+
+def _separate_guess(
+    entries: Sequence[Field], prose: ProseFields, tags: Sequence[str]
+) -> StatedAudience | None:
+    """Work out a text's audience with its lines of prose as a guess. Return None if none of them matters."""
+    texts = [text for index, text in prose.entries.items() if _determine_by_fields([entries[index]]).audience]
+    lines = tuple(map(_as_guessed_line, dict.fromkeys((*texts, *prose.markers))))
+    if not lines:
+        return None
+    real_entries = [entry for index, entry in enumerate(entries) if index not in prose.entries]
+    return with_guess(_determine_by_fields(real_entries, tags, prose.audience_error), lines)
+
+
+def _determine_by_fields(
+    entries: Sequence[Field], tags: Sequence[str] = (), error: str = ""
+) -> StatedAudience:
+    field_tags, _ = validate_tags(tag for entry in entries for tag in tags_in_field(entry.name, entry.value))
+    return determine_audience(entries, (*field_tags, *validate_tags(tags)[0], *tags), parse_error=error)
+
+
+def _as_guessed_line(text: str) -> GuessedLine:
+    field = FIELD_KEY.match(text)
+    return GuessedLine(text, is_password=field is not None and is_password_field(field["key"].casefold()))
 
 
 def is_field_used(entry: Field, metadata: StatedMetadata) -> bool:
@@ -254,4 +288,5 @@ def with_readers(parsed: ParsedContent, readers: StatedAudience) -> ParsedConten
         audience_reason=readers.reason,
         warnings=warnings,
         circle=readers.circle,
+        guess=readers.guess,
     )

@@ -88,6 +88,7 @@ def _capture_org(text: str, *, name: str, stem: str) -> ParsedContent:
         audience=stricter.audience,
         audience_reason=stricter.audience_reason,
         circle=stricter.circle,
+        guess=whole.guess if whole.guess == visible.guess else None,
         warnings=stricter.warnings,
         excerpt=visible_text if visible.excerpt is None else visible.excerpt,
         links=visible.links,

@@ -62,7 +62,8 @@ class ContentCheck:
     def limit_readers(self, db: sqlite3.Connection) -> Iterator[tuple[int, Limit]]:
         """Give a file with findings no new readers, and its readers no version with new findings."""
         for scanned in self._files:
-            if self._scan.verdict(scanned.number).audience != PRIVATE:
+            # The question about a guess names the findings too.
+            if self._scan.verdict(scanned.number).audience != PRIVATE and scanned.open_guess is None:
                 limits = (
                     self._limit_credentials(db, scanned),
                     self._limit_unshown(scanned),
@@ -81,7 +82,7 @@ class ContentCheck:
     def hold_new_files(self) -> Iterator[tuple[int, Limit]]:
         """Let the new files of a followed folder wait for a yes. Call this after links are resolved."""
         scan = self._scan
-        waiting = set()
+        waiting = {number for number, file in scan.files.items() if file.open_guess and file.overruled_lines}
         for scanned in self._files:
             verdict = scan.verdict(scanned.number)
             if (
@@ -210,6 +211,9 @@ class ContentCheck:
         if not self._agreed.isdisjoint(
             (_consent_token(scanned), self._job.converted.display_path(format_path(path)))
         ):
+            return True
+        unshown_keys = {finding.key for finding in self._select_unshown(scanned.findings)}
+        if unshown_keys and unshown_keys <= scanned.agreed_keys:
             return True
         if path in self._forced and all(finding.is_secret for finding in scanned.findings):
             return True

@@ -24,7 +24,6 @@ from pknd.base.errors import DomainError
 from pknd.base.threads import wait_for_thread
 from pknd.formats.capture.exports.archive_privacy import is_kept_private, make_private_if_archive
 from pknd.formats.capture.exports.conversion import make_import_key
-from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.files.reading import capture_file, format_path, utf8_file_name
 from pknd.formats.capture.files.unreadable import UNREADABLE
 from pknd.formats.capture.omissions import OmissionKind, Omissions
@@ -253,7 +252,7 @@ class PageConversions:
             parsed = replace(parsed, warnings=(*parsed.warnings, self._warnings[path]))
         if path in self._restricted:
             reason = "DokuWiki's access rules restrict it"
-            return replace(parsed, audience=PRIVATE, audience_reason=reason, circle=None)
+            return parsed.kept_private(reason)
         return parsed
 
     def remove_temp_files(self) -> None:

@@ -40,8 +40,9 @@ from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.layouts import DetectedExport, ExportFolders
 from pknd.formats.capture.exports.notion_folders import NOTION_FILE_NAME, NotionFolders
 from pknd.formats.capture.exports.signs import ExportFormat
-from pknd.formats.capture.fields.audience import PRIVATE, determine_audience
+from pknd.formats.capture.fields.audience import determine_audience
 from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.notes.guesses import overrule_guess, restore_guess
 from pknd.formats.capture.notes.stated_fields import with_readers
 from pknd.formats.capture.omissions import Omissions
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
@@ -195,7 +196,9 @@ class ConvertedExports:
 
     def capture(self, path: Path) -> ParsedContent:
         """Read a file. Notes of an export get their folders as a nested tag. Archives stay private."""
-        parsed = self.conversions.capture(path)
+        return restore_guess(self._apply_export_rules(overrule_guess(self.conversions.capture(path)), path))
+
+    def _apply_export_rules(self, parsed: ParsedContent, path: Path) -> ParsedContent:
         location = self._locate_in_export(path)
         is_converted = location is not None and location[0].format.is_wiki
         if not is_converted and (export := self._unconverted_export_of(path)) is not None:
@@ -208,7 +211,7 @@ class ConvertedExports:
         if location is None:
             return parsed
         if reason := location[0].output.private.get(location[1]):
-            parsed = replace(parsed, audience=PRIVATE, audience_reason=reason, circle=None)
+            parsed = parsed.kept_private(reason)
         if location[1] in location[0].output.data_files and parsed.audience is None:
             parsed = mark_private(parsed, "a data file in an archive of notes")
         if parsed.path is not None:

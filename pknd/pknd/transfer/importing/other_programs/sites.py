@@ -14,7 +14,6 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from pkn_protocol.file_formats import suffix_of
-from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.unreadable import file_exists
 from pknd.formats.capture.omissions import OmissionKind
@@ -161,7 +160,7 @@ class SiteFinder:
         if site.excludes(path) and path not in self._named_files:
             omissions = (*page.omissions, (_EXCLUDED_PAGE_OMISSION, ""))
             reason = "the site's settings exclude it"
-            page = replace(page, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions)
+            page = replace(page.kept_private(reason), omissions=omissions)
         # A text that pkn has exported returns as it left.
         return parsed if page == parsed or read_front_matter(read_site_file(path)).is_exported else page
 

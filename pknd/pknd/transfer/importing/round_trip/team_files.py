@@ -116,9 +116,7 @@ class TeamFiles:
         if path in self._private_paths:
             reason = "it is from a team's export"
             omissions = ((_NO_TEAM_CHOSEN_OMISSION, ""),)
-            parsed = replace(
-                parsed, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions
-            )
+            parsed = replace(parsed.kept_private(reason), omissions=omissions)
         return replace(parsed, is_copied=parsed.path is not None)
 
 

@@ -22,7 +22,7 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.library.editing.filing import move_to_folders
 from pknd.library.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.library.sources.planning import FilePlan
-from pknd.storage.store.settings import UNSHOWN_KNOWN
+from pknd.storage.store.settings import ASKED_GUESS, UNSHOWN_KNOWN
 from pknd.storage.store.sources.kept_back import hash_path
 from pknd.storage.store.sources.source_files import (
     SourceFile,
@@ -190,12 +190,17 @@ async def _mark_named_once(
         for number, file in plan.unshown.items()
         if file.shared and (number in published or plan.decisions[number].action is Action.KEEP)
     ]
+    declined = {
+        plan.decisions[number].path: file.consent for number, file in plan.unshown.items() if file.is_guess
+    }
 
     def mark_known(db: sqlite3.Connection) -> None:
         for path in known_paths:
             UNSHOWN_KNOWN.of(hash_path(path)).put(db, b"")
+        for path, token in declined.items():
+            ASKED_GUESS.of(hash_path(path)).put(db, token)
 
-    if known_paths and not read.scan.is_upload:
+    if (known_paths or declined) and not read.scan.is_upload:
         await job.env.store.write(mark_known)
 
 

@@ -24,6 +24,7 @@ from pknd.storage.store.sources.source_files import (
 )
 from pknd.transfer.importing.job import ImportJob
 from pknd.transfer.importing.kept_back.doubted_files import check_doubted_files
+from pknd.transfer.importing.kept_back.guessed_notes import list_questions
 from pknd.transfer.importing.kept_back.newly_private import find_unnamed_items
 from pknd.transfer.importing.kept_back.unseen_content import (
     WAITS_WITH_FILE,
@@ -195,7 +196,7 @@ class _Planner:
             picture_warnings,
             {
                 number: file
-                for number, file in content_check.list_group(db)
+                for number, file in (*content_check.list_group(db), *list_questions(db, job, scan))
                 if number in self._decisions and self._decisions[number].action is not Action.SKIP
             },
         )

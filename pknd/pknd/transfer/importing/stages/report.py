@@ -28,6 +28,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.transfer.importing.file_selection import ignored_files, waiting_folders
 from pknd.transfer.importing.job import ImportJob
+from pknd.transfer.importing.kept_back.guessed_notes import narrowing_notes
 from pknd.transfer.importing.reporting.account import build_import_report
 from pknd.transfer.importing.reporting.left_behind import (
     describe_left_item,
@@ -86,6 +87,7 @@ def report(
     credentials = _list_credentials(imported, waiting)
     notes = (
         *credentials,
+        *narrowing_notes(scan, imported if scan.keeps_audience else {**unchanged, **imported}, people),
         *_describe_asides(scan, imported),
         *folder_plan.notes,
         *_scan_notices(scan, imported),
