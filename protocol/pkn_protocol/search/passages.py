@@ -1,15 +1,14 @@
-"""Choice of the passage of a text that best matches a query, and of the words to highlight (SPEC, Search)."""
+"""Passages, the query's words in a text, and the place where most of them stand (SPEC, Search)."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from itertools import accumulate, pairwise
 from math import fsum
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.patterns import lazy_pattern
-from pkn_protocol.search.phrases import has_phrases as has_phrases
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.whole import tokens_with, whole_words
 from pkn_protocol.values import value_class
@@ -17,22 +16,13 @@ from pkn_protocol.values import value_class
 PASSAGE_CHARS = 240
 READ_CHARS = 200_000
 """Only this much of a text is searched for passages."""
-_MAX_CHARS_BEFORE_HIGHLIGHT = 60
-"""Limit on the characters shown before the first highlighted word.
-
-Fewer are shown if a sentence begins within this distance.
-"""
+CHARS_BEFORE_MATCH = 60
+"""Characters shown before a match that lies deep in a very long sentence or line."""
 _MAX_PHRASE_GAP_CHARS = 2
 """Matching words that are at most this many characters apart count as a phrase."""
-_TOKEN = re.compile(r"\S+")
-_MAX_TOKENS_SEARCHED_SINGLY = 64
-"""Up to this many distinct tokens are searched for one by one.
-
-For more tokens, a single pass over the whole text is quicker.
-"""
 _SPACE = re.compile(r"\s")
-_WHITESPACE_EXCEPT_SPACE = lazy_pattern(r"[^\S ]")
 _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
+_WHITESPACE_EXCEPT_SPACE = lazy_pattern(r"[^\S ]")
 
 
 class Line(NamedTuple):
@@ -85,16 +75,11 @@ def best_passage(
 
     `matching` may give all tokens of the text that have a query stem, if the caller already knows them.
     """
-    if len(text) > READ_CHARS:
-        text = text[:READ_CHARS]
-        if matching is not None:
-            # The last token may be cut.
-            matching = {*matching, *tokens_with(text.rsplit(maxsplit=1)[-1:], lang, query.stems)}
-    if matching is None:
-        matching = tokens_with(set(text.split()), lang, query.stems)
     finder = WordFinder(query, lang)
-    finder.add(matching)
-    hits = finder.locate(text, set(matching))
+    if matching is not None:
+        finder.skip(text.split(), matching)
+    text = text[:READ_CHARS]
+    hits = finder.find(text)
     if not hits:
         return None
     begin = _passage_start(text, best_window_start(hits, weights))
@@ -104,62 +89,61 @@ def best_passage(
 
 
 class WordFinder:
-    """Finder of one query's words in texts of one language. Each distinct token is analysed only once."""
+    """Finder of one query's words in texts of one language. It analyses each token and text only once."""
 
     def __init__(self, query: Query, lang: str) -> None:
         self.query = query
         self.lang = lang
         self._known_tokens = set[str]()
         self._matches_by_token: dict[str, list[WordMatch]] = {}
+        self._matches_by_text: dict[str, list[WordMatch]] = {}
 
-    def skip(self, tokens: Iterable[str]) -> None:
-        """Note tokens in which the index has found no query word, since stemming them is slow."""
+    def skip(self, tokens: Iterable[str], matching: Collection[str]) -> None:
+        """Note that the index has found query words in no `tokens` but the `matching`. Stemming is slow."""
+        unknown = set(matching) - self._known_tokens
         self._known_tokens.update(tokens)
+        self._known_tokens -= unknown
 
     def find(self, text: str) -> list[WordMatch]:
         """List the query's words in a text, in order."""
-        tokens = set(text.split())
-        if new_tokens := tokens - self._known_tokens:
-            self._known_tokens |= new_tokens
-            self.add(tokens_with(new_tokens, self.lang, self.query.stems))
-        return self.locate(text, self._matches_by_token.keys() & tokens)
+        matches = self._matches_by_text.get(text)
+        if matches is None:
+            matches = self._matches_by_text[text] = self._locate(text)
+        return matches
 
-    def add(self, matching_tokens: Iterable[str]) -> None:
-        """Analyse tokens that have a query word."""
+    def terms_in(self, text: str) -> set[int]:
+        return {term for _, _, term in self.find(text)}
+
+    def _locate(self, text: str) -> list[WordMatch]:
+        tokens = text.split()
+        if not self._known_tokens.issuperset(tokens):
+            self._analyse(set(tokens) - self._known_tokens)
+        matches = []
+        padded_text = f" {text} "
+        offset = 0
+        for token in filter(self._matches_by_token.__contains__, tokens):
+            offset = padded_text.find(token, offset + 1)
+            while not (padded_text[offset - 1].isspace() and padded_text[offset + len(token)].isspace()):
+                offset = padded_text.find(token, offset + len(token))
+            for start, end, term in self._matches_by_token[token]:
+                matches.append((offset - 1 + start, offset - 1 + end, term))
+        return matches
+
+    def _analyse(self, tokens: set[str]) -> None:
+        self._known_tokens |= tokens
         term_by_stem = self.query.term_index_by_stem
-        for token in matching_tokens:
+        for token in tokens_with(tokens, self.lang, self.query.stems):
             self._matches_by_token[token] = [
                 (word.start, word.end, term_numbers[0])
                 for word in whole_words(token, self.lang, self.query.stems)
                 if (term_numbers := [term_by_stem[stem] for stem in word.stems if stem in term_by_stem])
             ]
 
-    def locate(self, text: str, added_tokens: Collection[str]) -> list[WordMatch]:
-        return [
-            (offset + start, offset + end, term_number)
-            for offset, token in sorted(_find_token_offsets(text, added_tokens))
-            for start, end, term_number in self._matches_by_token[token]
-        ]
-
-
-def _find_token_offsets(text: str, tokens: Collection[str]) -> Iterator[tuple[int, str]]:
-    """Yield (offset, token) wherever one of `tokens` stands between white space in a text, in any order."""
-    if len(tokens) > _MAX_TOKENS_SEARCHED_SINGLY:
-        yield from ((match.start(), match[0]) for match in _TOKEN.finditer(text) if match[0] in tokens)
-        return
-    padded_text = f" {text} "
-    for token in tokens:
-        end = 0
-        while (start := padded_text.find(token, end)) >= 0:
-            end = start + len(token)
-            if padded_text[start - 1].isspace() and padded_text[end].isspace():
-                yield start - 1, token
-
 
 def best_window_start(hits: Sequence[WordMatch], weights: Sequence[float]) -> int:
     """Return the position of the best window's first word, using a sliding window."""
-    window_chars = PASSAGE_CHARS - _MAX_CHARS_BEFORE_HIGHLIGHT
-    if hits and max(end for _, end, _ in hits) <= hits[0][0] + window_chars:
+    window_chars = PASSAGE_CHARS - CHARS_BEFORE_MATCH
+    if hits[-1][1] <= hits[0][0] + window_chars:
         return hits[0][0]
     # Count adjacent pairs of different terms up to each word. Bigrams of one run overlap.
     adjacent_term_flags = (
@@ -201,7 +185,7 @@ def _passage_start(text: str, first_mark: int) -> int:
     """Return a sentence or word boundary before `first_mark`, as the start of the passage."""
     if len(text) <= PASSAGE_CHARS:
         return 0
-    earliest_start = max(0, first_mark - _MAX_CHARS_BEFORE_HIGHLIGHT)
+    earliest_start = max(0, first_mark - CHARS_BEFORE_MATCH)
     if earliest_start == 0:
         return 0
     sentence_ends = [match.end() for match in _SENTENCE_END.finditer(text, earliest_start, first_mark)]

@@ -10,9 +10,9 @@ import pytest
 from pkn_protocol.channel.messages import MAX_PASSAGE_LINES, PASSAGE_BYTES
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
-from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
+from pkn_protocol.search.passages import PASSAGE_CHARS, Passage
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.passages.plain_passages import TextPart, plain_passage
+from pknd.finding.search.passages.plain_passages import untitled_passage
 from pknd.formats.capture.syntax.html import searchable_text
 
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
@@ -23,7 +23,7 @@ def passage(
 ) -> Passage | None:
     query = parse_query(asked, {"en"})
     item = Item("Note", lang="en", name=name, payload=Payload(media_type, len(text), SOME_CID, None))
-    return plain_passage(TextPart(text, item), query, [1.0] * len(query.terms))
+    return untitled_passage(text, item, query, [1.0] * len(query.terms))
 
 
 @pytest.mark.parametrize(
@@ -58,9 +58,8 @@ def test_of_a_page_what_is_read_is_shown() -> None:
 
 def test_other_texts_are_shown_as_they_are() -> None:
     text = "x = drag[a](b) * **kwargs # _drag_"
-    query = parse_query("drag", {"en"})
     found = passage(text, "drag", "text/x-python")
-    assert found and replace(found, target="", span=None) == best_passage(text, "en", query, [1.0])
+    assert found and replace(found, target="", span=None) == Passage(text, 0, ((4, 8), (29, 33)))
 
 
 def test_the_best_place_of_a_long_text_is_still_the_best() -> None:

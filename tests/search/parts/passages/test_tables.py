@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
-from pknd.finding.search.passages.plain_passages import TextPart, plain_passage
+from pknd.finding.search.passages.plain_passages import untitled_passage
 from pknd.formats.capture.syntax.excerpts import excerpt_of
 from pknd.formats.capture.syntax.html import body_text, cut_after_table, ends_in_table, searchable_text
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
@@ -31,7 +31,7 @@ PARAGRAPH = "The harbour opens in May. " * 20 + "A yawl · a ketch will do."
 def quote(text: str, asked: str, media_type: str, page_sketch: bytes | None = None) -> str:
     query = parse_query(asked, {"en"})
     item = Item("Note", lang="en", payload=Payload(media_type, len(text), SOME_CID), page_sketch=page_sketch)
-    passage = plain_passage(TextPart(text, item), query, [1.0] * len(query.terms))
+    passage = untitled_passage(text, item, query, [1.0] * len(query.terms))
     assert passage
     return passage.text
 

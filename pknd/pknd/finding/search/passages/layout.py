@@ -7,10 +7,10 @@ from itertools import takewhile, zip_longest
 from typing import NamedTuple
 
 from pkn_protocol.channel.messages import MAX_PASSAGE_LINES, PASSAGE_BYTES
-from pkn_protocol.search.passages import PASSAGE_CHARS, Line
-from pknd.finding.search.passages.listings import Listings
+from pkn_protocol.search.passages import CHARS_BEFORE_MATCH, PASSAGE_CHARS, Line
+from pkn_protocol.values import value_class
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, MAX_LISTED_LINES, Kind, Piece
-from pknd.finding.search.passages.plain_text import PlainPieces
+from pknd.finding.search.passages.plain_text import Source
 
 _MAX_PROSE_CHARS = 400
 """Length up to which a passage grows to finish its first sentence, or to reach a block of code."""
@@ -23,8 +23,6 @@ _MIN_COLUMNS = 4
 """Number of columns that are shown of a table, however wide."""
 _MIN_PART_CHARS = 40
 """Room in a line from which the start of a further sentence is worth showing."""
-_CHARS_BEFORE_MATCH = 60
-"""Characters shown before a match that lies deep in a very long sentence or line."""
 _LISTED_KINDS = (Kind.CODE, Kind.ITEM, Kind.ROW)
 
 
@@ -57,32 +55,23 @@ def _is_accepted_by_peers(layout: Layout) -> bool:
     )
 
 
+@value_class
 class Layouter:
     """Chooser of the parts of the passage that shows `anchor`.
 
     `terms_in` finds the query's terms in a text. `shown_text` has the result's earlier passages.
     """
 
-    def __init__(
-        self,
-        pieces: Sequence[Piece],
-        plain: PlainPieces,
-        listings: Listings,
-        anchor: Anchor,
-        terms_in: Callable[[str], set[int]],
-        shown_text: str,
-    ) -> None:
-        self._pieces = pieces
-        self._plain = plain
-        self._listings = listings
-        self._anchor = anchor
-        self._terms_in = terms_in
-        self._shown_text = shown_text
+    _source: Source
+    _pieces: Sequence[Piece]
+    _anchor: Anchor
+    _terms_in: Callable[[str], set[int]]
+    _shown_text: str
 
     def lay_out(self) -> Layout:
         """Make the passage."""
         piece = self._pieces[self._anchor.piece]
-        lead = self._listings.lead_of_line(piece)
+        lead = self._source.listings.lead_of_line(piece)
         if piece.kind is Kind.ROW and lead:
             parts = self._from_table(lead)
         elif piece.kind in _LISTED_KINDS:
@@ -102,8 +91,7 @@ class Layouter:
         sentences = self._sentences_from(first + 1)
         after = first + 1 + len(sentences)
         next_kind = self._pieces[after].kind if after < len(self._pieces) else None
-        is_listing_near = self._fit(sentences, _MAX_PROSE_CHARS - len(opening.text))
-        if next_kind in _LISTED_KINDS and is_listing_near:
+        if next_kind in _LISTED_KINDS and self._fit(sentences, _MAX_PROSE_CHARS - len(opening.text)):
             return [opening, *self._whole_parts(sentences), *self._listing_from(after)]
         if next_kind is Kind.CODE and self._pieces[after].start - opening.piece.end < _MAX_CHARS_TO_CODE:
             return [*self._leading_to_code(opening, sentences), *self._listing_from(after)]
@@ -113,29 +101,27 @@ class Layouter:
         """Add the later `sentences` that fit, and the sentence before if it has further query words."""
         earlier = self._sentences_before(self._anchor.piece)
         parts = [opening]
-        if self._completes(parts, earlier[-1:]):
+        if earlier and self._completes(parts, earlier[-1]):
             parts = [*self._whole_parts(earlier[-1:]), opening]
             earlier = earlier[:-1]
-        if self._completes(parts, sentences[:1]):
+        if sentences and self._completes(parts, sentences[0]):
             parts += self._whole_parts(sentences[:1])
             sentences = sentences[1:]
-        room = PASSAGE_CHARS - _length(parts) + 1
-        if self._fit(sentences, room):
-            parts += self._whole_parts(sentences)
-            is_all_short = self._fit(earlier, PASSAGE_CHARS - _length(parts))
-            return [*self._whole_parts(earlier), *parts] if is_all_short else parts
-        fitting = self._fitting(sentences, room)
+        fitting = self._fitting(sentences, PASSAGE_CHARS - _length(parts) + 1)
         parts += self._whole_parts(fitting)
-        if _length(parts) < _MIN_PROSE_CHARS:
-            parts.append(self._part(sentences[len(fitting)], PASSAGE_CHARS - _length(parts)))
+        length = _length(parts)
+        if len(fitting) == len(sentences):
+            is_all_short = self._fit(earlier, PASSAGE_CHARS - length)
+            return [*self._whole_parts(earlier), *parts] if is_all_short else parts
+        if length < _MIN_PROSE_CHARS:
+            parts.append(self._part(sentences[len(fitting)], PASSAGE_CHARS - length))
         return parts
 
-    def _completes(self, parts: Sequence[_Part], neighbours: Sequence[int]) -> bool:
+    def _completes(self, parts: Sequence[_Part], neighbour: int) -> bool:
         """Tell whether there is room for a neighbouring sentence, and it has a term that `parts` lack."""
-        return any(
-            self._terms_in(self._text_of(number)).difference(*(self._terms_in(part.text) for part in parts))
-            for number in self._fitting(neighbours, _MAX_PROSE_CHARS - _length(parts))
-        )
+        text = self._text_of(neighbour)
+        terms = self._terms_in(text) if _length(parts) + len(text) < _MAX_PROSE_CHARS else None
+        return bool(terms and terms.difference(*(self._terms_in(part.text) for part in parts)))
 
     def _leading_to_code(self, opening: _Part, sentences: Sequence[int]) -> list[_Part]:
         """Take the `opening`, and the last of the `sentences`, which introduces code, with a gap between."""
@@ -155,8 +141,8 @@ class Layouter:
             row_terms = self._terms_in(self._text_of(number))
             if row_terms and not row_terms < terms and len(rows) < MAX_LISTED_LINES:
                 rows.append(self._pieces[number])
-        pieces = [piece for piece in (header, *rows) if self._plain[piece]]
-        texts = self._fit_columns([self._plain[piece] for piece in pieces])
+        pieces = [piece for piece in (header, *rows) if self._source[piece]]
+        texts = self._fit_columns([self._source[piece] for piece in pieces])
         parts = [
             _Part(piece, _shorten(text, _MAX_PROSE_CHARS)) for piece, text in zip(pieces, texts, strict=True)
         ]
@@ -186,7 +172,9 @@ class Layouter:
 
     def _lead_parts(self, lead: Sequence[Piece]) -> list[_Part]:
         return [
-            _Part(piece, _shorten(self._plain[piece], PASSAGE_CHARS)) for piece in lead if self._plain[piece]
+            _Part(piece, _shorten(self._source[piece], PASSAGE_CHARS))
+            for piece in lead
+            if self._source[piece]
         ]
 
     def _from_listing(self, lead: Sequence[Piece]) -> list[_Part]:
@@ -219,12 +207,12 @@ class Layouter:
         return start if self._fit(range(start, number), _MAX_LINE_CHARS) else number
 
     def _text_of(self, number: int) -> str:
-        return self._plain[self._pieces[number]]
+        return self._source[self._pieces[number]]
 
     def _is_new_sentence(self, number: int) -> bool:
-        if self._pieces[number].kind is not Kind.PARAGRAPH:
-            return False
-        return not (self._shown_text and self._text_of(number) and self._text_of(number) in self._shown_text)
+        piece = self._pieces[number]
+        is_shown = self._shown_text and self._source[piece] and self._source[piece] in self._shown_text
+        return piece.kind is Kind.PARAGRAPH and not is_shown
 
     def _sentences_from(self, first: int) -> list[int]:
         return [*takewhile(self._is_new_sentence, range(first, len(self._pieces)))]
@@ -271,7 +259,7 @@ class Layouter:
         if number == 0 or piece.kind is not self._pieces[number - 1].kind:
             return False
         if piece.kind is Kind.ROW:
-            return self._listings.share_columns(self._pieces[number - 1], piece)
+            return self._source.listings.share_columns(self._pieces[number - 1], piece)
         is_new_code = piece.kind is Kind.CODE and piece.opens_block
         return not is_new_code
 
@@ -290,17 +278,15 @@ class Layouter:
         return numbers
 
     def _whole_parts(self, numbers: Sequence[int]) -> list[_Part]:
-        return [
-            _Part(self._pieces[number], self._text_of(number)) for number in numbers if self._text_of(number)
-        ]
+        return [_Part(self._pieces[number], text) for number in numbers if (text := self._text_of(number))]
 
     def _part(self, number: int, max_chars: int) -> _Part:
         """Take at most `max_chars` of a piece: its start, unless that would leave out the anchor."""
         text = self._text_of(number)
         anchor = self._anchor
-        is_anchor_cut = len(text) > max_chars and anchor.end > max_chars - _CHARS_BEFORE_MATCH // 2
+        is_anchor_cut = len(text) > max_chars and anchor.end > max_chars - CHARS_BEFORE_MATCH // 2
         if number == anchor.piece and (is_anchor_cut or self._lacks_start(number)):
-            earliest = max(0, anchor.start - _CHARS_BEFORE_MATCH)
+            earliest = max(0, anchor.start - CHARS_BEFORE_MATCH)
             start = (text.find(" ", earliest, anchor.start) + 1) or earliest
             text = f"… {text[start:]}" if earliest else text
         return _Part(self._pieces[number], _shorten(text, max_chars))
@@ -314,25 +300,24 @@ def _continued(parts: list[_Part]) -> list[_Part]:
 
 
 def _length(parts: Sequence[_Part]) -> int:
-    return sum(len(part.text) + 1 for part in parts)
+    return sum([len(part.text) + 1 for part in parts])
 
 
 def _shorten(text: str, max_chars: int) -> str:
     if len(text) <= max_chars:
         return text
-    space = text.rfind(" ", max_chars - _CHARS_BEFORE_MATCH // 3, max_chars - 1)
+    space = text.rfind(" ", max_chars - CHARS_BEFORE_MATCH // 3, max_chars - 1)
     return f"{text[:space]} …" if space > 0 else f"{text[: max_chars - 1]}…"
 
 
 def _join(parts: Sequence[_Part]) -> Layout:
     """Join parts by spaces. Paragraphs run on, and each other block begins a line."""
-    code_texts = [text for piece, text in parts if piece.kind is Kind.CODE]
-    indentation = min((len(text) - len(text.lstrip()) for text in code_texts), default=0)
+    indentations = [len(text) - len(text.lstrip()) for piece, text in parts if piece.kind is Kind.CODE]
     joined = ""
     lines = []
     previous_kind = None
     for piece, plain_text in parts:
-        text = plain_text[indentation:] if piece.kind is Kind.CODE else plain_text
+        text = plain_text[min(indentations) :] if piece.kind is Kind.CODE else plain_text
         if piece.kind is Kind.ITEM and piece.opens_block and not text[0].isdigit():
             text = f"• {text}"
         is_same_line = piece.kind is previous_kind and (
@@ -345,5 +330,5 @@ def _join(parts: Sequence[_Part]) -> Layout:
             lines.append(Line(len(joined), piece.kind is Kind.CODE))
         joined += text
         previous_kind = piece.kind
-    is_one_line_of_prose = lines == [Line(0, False)]
+    is_one_line_of_prose = len(lines) == 1 and not lines[0].is_code
     return Layout(joined, parts[0].piece.start, () if is_one_line_of_prose else tuple(lines))

@@ -57,20 +57,20 @@ class Listings:
 
     def __init__(self, text: str, syntax: Syntax) -> None:
         self._text = text
-        self.syntax = syntax
+        self._syntax = syntax
         self._leads: dict[Listing, list[Piece]] = {}
         self._widths: dict[Listing, int] = {}
 
     @cached_property
     def lists(self) -> list[Listing]:
-        if self.syntax in (Syntax.CODE, Syntax.CSV):
+        if self._syntax in (Syntax.CODE, Syntax.CSV):
             return []
         matches = islice(_LIST.finditer(f"\n{self._text}"), _MAX_LISTINGS)
         return [Listing(match.start(), match.start(), match.end() - 1) for match in matches]
 
     @cached_property
     def tables(self) -> list[Listing]:
-        if self.syntax is Syntax.CSV and (header := _FIRST_LINE.match(self._text)):
+        if self._syntax is Syntax.CSV and (header := _FIRST_LINE.match(self._text)):
             return [Listing(*header.span(1), len(self._text))]
         tables: list[Listing] = []
         for table in islice(self._find_rows(), _MAX_LISTINGS):
@@ -103,7 +103,7 @@ class Listings:
     def table_of_row(self, start: int) -> Listing | None:
         """Return the table of the row or header at `start`, unless the row's columns are in doubt."""
         table = _listing_at(self.tables, start)
-        if table is None or self.syntax is not Syntax.SAVED_PAGE or start < table.body:
+        if table is None or self._syntax is not Syntax.SAVED_PAGE or start < table.body:
             return table
         # A saved page lacks its empty cells, so only a full row fits, and only below a full header.
         is_full = self._count_cells(start) == self._count_cells(table.start) == self._width_of(table)
@@ -111,10 +111,10 @@ class Listings:
 
     def share_columns(self, row: Piece, next_row: Piece) -> bool:
         """Tell whether a passage may show `next_row` below `row`."""
-        if self.syntax is Syntax.MARKDOWN:
+        if self._syntax is Syntax.MARKDOWN:
             # This spares a query the search for tables.
             return not self._text.endswith(("\n\n", "\n\r\n"), 0, next_row.start)
-        if self.syntax in (Syntax.HTML, Syntax.SAVED_PAGE):
+        if self._syntax in (Syntax.HTML, Syntax.SAVED_PAGE):
             return self.table_of_row(row.start) == self.table_of_row(next_row.start)
         return True
 
@@ -131,16 +131,16 @@ class Listings:
 
     def _find_rows(self) -> Iterator[Listing]:
         """Yield each run of lines with bars, row marks or dots. One that is no table has an empty body."""
-        pattern = _DOCUMENT_ROWS if self.syntax is Syntax.OFFICE else _MARKDOWN_ROWS
+        pattern = _DOCUMENT_ROWS if self._syntax is Syntax.OFFICE else _MARKDOWN_ROWS
         border = "|"
-        if self.syntax is Syntax.HTML and HEADER_MARK in self._text:
+        if self._syntax is Syntax.HTML and HEADER_MARK in self._text:
             pattern = _HTML_ROWS
             border = HEADER_MARK
-        elif self.syntax is Syntax.SAVED_PAGE:
+        elif self._syntax is Syntax.SAVED_PAGE:
             pattern = _DOTTED_ROWS
             border = CELL_SEPARATOR
         position = 0
-        while self.syntax is not Syntax.CODE and (bar := self._text.find(border, position)) >= 0:
+        while self._syntax is not Syntax.CODE and (bar := self._text.find(border, position)) >= 0:
             rows = pattern.match(self._text, self._text.rfind("\n", 0, bar) + 1)
             if rows is None:
                 return
@@ -149,7 +149,7 @@ class Listings:
 
     def _continues(self, table: Listing, rows: Listing) -> bool:
         """Tell whether `rows` go on with the amounts of a sheet, after a single cell such as "March"."""
-        if self.syntax is not Syntax.OFFICE or "\n" in self._text[table.end : rows.start].strip():
+        if self._syntax is not Syntax.OFFICE or "\n" in self._text[table.end : rows.start].strip():
             return False
         last_row = self._text[self._text.rfind("\n", 0, table.end) : table.end]
         amounts = _columns_with_amounts(self._text[rows.start : rows.body])
@@ -160,9 +160,9 @@ class Listings:
         end = earliest + len(self._text[earliest:position].rstrip())
         other_block = _END_OF_OTHER_BLOCK.match(self._text, earliest, end)
         prose_start = other_block.end() if other_block else earliest
-        if self.syntax in (Syntax.HTML, Syntax.SAVED_PAGE):
+        if self._syntax in (Syntax.HTML, Syntax.SAVED_PAGE):
             prose_start = max(prose_start, self._end_of_table_before(position))
-        *_, (start, _) = split_sentences(self._text, prose_start, end)
+        start, _ = split_sentences(self._text, prose_start, end)[-1]
         is_whole = start > earliest or start == 0
         is_sentence = start < end and not _ITEM.search(self._text, start, end)
         return [Piece(start, end, Kind.PARAGRAPH)] if is_whole and is_sentence else []

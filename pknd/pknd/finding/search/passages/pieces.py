@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from enum import Enum, auto
+from dataclasses import field
+from enum import Enum, IntEnum, auto
 from typing import NamedTuple
 
 from pkn_protocol.file_formats import PAGE_BREAK
 from pkn_protocol.patterns import lazy_pattern
+from pkn_protocol.values import dataclass
 from pknd.finding.search.passages.sentences import split_sentences
 from pknd.formats.table_marks import ROW_MARK
 
@@ -32,8 +34,8 @@ class Syntax(Enum):
     CODE = auto()
 
 
-class Kind(Enum):
-    """The kind of block that a piece belongs to."""
+class Kind(IntEnum):
+    """The kind of block that a piece belongs to. As a number it is quick to hash."""
 
     PARAGRAPH = auto()
     HEADING = auto()
@@ -55,6 +57,7 @@ class Piece(NamedTuple):
 
 Span = tuple[int, int]
 
+_PROSE_KINDS = (Kind.PARAGRAPH, Kind.ITEM)
 CELL_SEPARATOR = " · "
 MAX_LISTED_LINES = 3
 """Number of lines that a passage shows of a block of code, a list or a table."""
@@ -110,9 +113,8 @@ def pieces_around(
     limit = min(len(text), end + (_CHARS_AFTER if may_have_code else _CHARS_AFTER_WITHOUT_CODE))
     pieces: list[Piece] = []
     for block in _BlockReader(text, syntax, fence, is_in_table).read(start, end, limit, headings):
-        if block.kind in (Kind.PARAGRAPH, Kind.ITEM):
-            spans = split_sentences(text, block.start, block.end)
-            pieces += (Piece(*span, block.kind, span[0] == block.start) for span in spans)
+        if block.kind in _PROSE_KINDS and len(spans := split_sentences(text, block.start, block.end)) > 1:
+            pieces += [Piece(first, after, block.kind, first == block.start) for first, after in spans]
         else:
             pieces.append(block)
     is_within_paragraph = start > section_start and not text.endswith(("\n\n", "\n\r\n"), 0, start)
@@ -163,21 +165,19 @@ def _fence_after(line: re.Match[str], fence: re.Match[str] | None) -> re.Match[s
     return None if is_closing else fence
 
 
+@dataclass(slots=True)
 class _BlockReader:
     """Reader of the blocks in a range of lines. Each line of code and each row is a block of its own."""
 
-    def __init__(
-        self, text: str, syntax: Syntax, fence: re.Match[str] | None, is_in_table: Callable[[int], bool]
-    ) -> None:
-        self._text = text
-        self._syntax = syntax
-        self._fence = fence
-        self._is_in_table = is_in_table
-        self._blocks: list[Piece] = []
-        self._is_block_open = False
-        """Whether the next line may continue the last block."""
-        self._is_in_container = False
-        """Whether an indented line belongs to a list or a callout, and so is no code."""
+    _text: str
+    _syntax: Syntax
+    _fence: re.Match[str] | None
+    _is_in_table: Callable[[int], bool]
+    _blocks: list[Piece] = field(default_factory=list)
+    _is_block_open: bool = False
+    """Whether the next line may continue the last block."""
+    _is_in_container: bool = False
+    """Whether an indented line belongs to a list or a callout, and so is no code."""
 
     def read(self, start: int, end: int, limit: int, headings: Sequence[Span]) -> list[Piece]:
         """Read from `start` to `end`, and on towards `limit` as far as a passage could reach."""
@@ -208,7 +208,7 @@ class _BlockReader:
     def _read_word_lines(self, position: int, limit: int) -> int:
         """Read the prose at `position`, if there is any, and return the offset of the next line."""
         lines = _WORD_LINES.match(self._text, position, limit)
-        if lines is None or self._may_have_row(lines[0]):
+        if lines is None or (self._syntax is Syntax.SAVED_PAGE and CELL_SEPARATOR in lines[0]):
             return position
         last_kind = self._blocks[-1].kind if self._is_block_open else None
         self._is_in_container &= last_kind is Kind.ITEM
@@ -220,8 +220,10 @@ class _BlockReader:
         match = _LINE.match(self._text, position, limit)
         if match is None:
             return limit
-        line = match[0].rstrip()
-        self._read_line(line, position, position + len(line))
+        if line := match[0].rstrip():
+            self._read_line(line, position, position + len(line))
+        elif self._fence is None and self._syntax is not Syntax.CODE:
+            self._is_block_open = False
         if match[0].endswith(PAGE_BREAK):
             self._add(match.end(), match.end(), Kind.BREAK)
         return match.end()
@@ -229,15 +231,10 @@ class _BlockReader:
     def _read_line(self, line: str, start: int, end: int) -> None:
         if self._syntax is Syntax.CODE:
             self._add_code(start, end)
-        elif not line:
-            self._is_block_open &= self._fence is not None
         elif self._is_row(line, start):
             self._add(start, end, Kind.ROW)
         elif not self._read_fence(line, start):
             self._read_text_line(line, start, end)
-
-    def _may_have_row(self, lines: str) -> bool:
-        return self._syntax is Syntax.SAVED_PAGE and CELL_SEPARATOR in lines
 
     def _is_row(self, line: str, start: int) -> bool:
         if self._syntax is Syntax.SAVED_PAGE:
@@ -296,7 +293,7 @@ class _BlockReader:
             self._add(start, end, Kind.ROW)
         elif name == "item":
             self._add(start, end, Kind.ITEM)
-        elif last and last_kind in (Kind.PARAGRAPH, Kind.ITEM):
+        elif last and last_kind in _PROSE_KINDS:
             self._blocks[-1] = Piece(last.start, end, last.kind)
         else:
             self._add(start, end, Kind.PARAGRAPH)

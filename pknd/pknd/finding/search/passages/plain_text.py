@@ -6,10 +6,10 @@ import csv
 import re
 from collections.abc import Callable
 
-from pkn_protocol.caches import word_cache
 from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, document_format, suffix_of, text_format
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.model import Item
+from pknd.finding.search.passages.listings import Listings
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Syntax
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
@@ -24,37 +24,36 @@ _UNMARKED_LINE = lazy_pattern(r"\s*+(?:[-*+] )?([^\W_](?>[^\]`~<*_\\&={^#\0\r\n]
 _SAVED_TABLE = lazy_pattern(r" · [^·\n]*+\n\n[^·\n]++· ")
 """Matches from the last cell of a header to the first of the next row."""
 _TAB_COLUMNS = 4
-_MAX_CACHED_CHARS = 500
 _MAX_CSV_ROW_CHARS = 20_000
 _EMPTY_CELL = "–"
 
 
-class PlainPieces:
-    """The plain text of each piece of a text. A piece loses its markup when it is first read."""
+class Source(dict[Piece, str]):
+    """An item's text or excerpt, which maps each piece to its plain text when that is first read."""
 
-    def __init__(self, text: str, item: Item, syntax: Syntax) -> None:
-        self._text = text
-        self._syntax = syntax
-        self._texts: dict[tuple[int, int], str] = {}
-        self._stripper = markup_stripper(item)
-        if text == item.excerpt and _media_type(item) == MARKDOWN:
-            # Its code has lost the backticks that would protect it.
-            self._stripper = lambda excerpt: plain_excerpt(excerpt, MARKDOWN)
+    def __init__(self, text: str, item: Item) -> None:
+        self.text = text
+        self.item = item
+        self.syntax = _syntax_of(item, text)
+        self.listings = Listings(text, self.syntax)
 
-    def __getitem__(self, piece: Piece) -> str:
-        span = piece[:2]
-        if span not in self._texts:
-            self._texts[span] = self._read(piece)
-        return self._texts[span]
+    def __missing__(self, piece: Piece) -> str:
+        plain_text = self[piece] = self._read(piece)
+        return plain_text
 
     def strip_markup(self, source: str) -> str:
-        if self._syntax is Syntax.MARKDOWN:
-            strip = _strip_markdown_cached if len(source) <= _MAX_CACHED_CHARS else _strip_markdown
-            return strip(source)
-        return " ".join(self._stripper(source).split())
+        if self.syntax is Syntax.MARKDOWN:
+            line = _UNMARKED_LINE.fullmatch(source)
+            text = line[1].replace("\\", "") if line else plain_markdown(source)
+        elif _media_type(self.item) == MARKDOWN and self.text == self.item.excerpt:
+            # Its code has lost the backticks that would protect it.
+            text = plain_excerpt(source, MARKDOWN)
+        else:
+            text = markup_stripper(self.item)(source)
+        return " ".join(text.split())
 
     def _read(self, piece: Piece) -> str:
-        source = self._text[piece.start : piece.end]
+        source = self.text[piece.start : piece.end]
         if piece.kind is Kind.BREAK:
             return ""
         if piece.kind is Kind.CODE:
@@ -76,20 +75,20 @@ class PlainPieces:
         return CELL_SEPARATOR.join(cell or _EMPTY_CELL for cell in cells)
 
     def _split_cells(self, source: str) -> list[str]:
-        if self._syntax is Syntax.CSV:
-            header = self._text[:_MAX_CSV_ROW_CHARS].lstrip().partition("\n")[0]
+        if self.syntax is Syntax.CSV:
+            header = self.text[:_MAX_CSV_ROW_CHARS].lstrip().partition("\n")[0]
             row = source[:_MAX_CSV_ROW_CHARS].lstrip("\ufeff")
             return next(csv.reader([row], delimiter=max(",;\t|", key=header.count)))
-        if self._syntax is Syntax.SAVED_PAGE and CELL_SEPARATOR in source:
+        if self.syntax is Syntax.SAVED_PAGE and CELL_SEPARATOR in source:
             return source.split(CELL_SEPARATOR)
-        if self._syntax is Syntax.HTML and source.startswith(ROW_MARK):
+        if self.syntax is Syntax.HTML and source.startswith(ROW_MARK):
             return source.split("\t")
-        if self._syntax is not Syntax.OFFICE:
+        if self.syntax is not Syntax.OFFICE:
             source = source.lstrip(" \t>").removeprefix("|")
         return _CELL_BORDER.split(source)
 
 
-def syntax_of(item: Item, text: str) -> Syntax:
+def _syntax_of(item: Item, text: str) -> Syntax:
     """Tell by which rules an item's text, or its excerpt, is divided."""
     media_type = _media_type(item)
     if text == item.excerpt or isinstance(text, Transcript):
@@ -117,16 +116,6 @@ def markup_stripper(item: Item) -> Callable[[str], str]:
 
 def _media_type(item: Item) -> str:
     return "" if item.payload is None else item.payload.type.partition(";")[0].strip()
-
-
-def _strip_markdown(source: str) -> str:
-    line = _UNMARKED_LINE.fullmatch(source)
-    text = line[1].replace("\\", "") if line else plain_markdown(source)
-    return " ".join(text.split())
-
-
-_strip_markdown_cached = word_cache(maxsize=1024)(_strip_markdown)
-"""The passages of one text overlap, and the pages of one manual repeat each other's lines."""
 
 
 def _strip_plain_text(text: str) -> str:

@@ -16,7 +16,7 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.text.headings import find_headings
 from pkn_protocol.text.passage_index import PassageStarts
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Span, Syntax
-from pknd.finding.search.passages.plain_text import syntax_of
+from pknd.finding.search.passages.plain_text import Source
 from pknd.formats.capture.syntax.headings import plain_title
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.formats.capture.syntax.transcripts import Transcript
@@ -64,9 +64,7 @@ def _words_around(text: str, start: int, end: int, word_count: int) -> str:
     return " ".join(f"{leading_words}{after}".split(maxsplit=word_count)[:word_count])
 
 
-def with_section(
-    passage: Passage, text: str, item: Item, starts: PassageStarts, passage_number: int
-) -> Passage:
+def with_section(passage: Passage, source: Source, starts: PassageStarts, passage_number: int) -> Passage:
     """Label a passage with the heading above it, with its page number, or with its time in a recording.
 
     `passage_number` is the passage's number in the index.
@@ -74,6 +72,8 @@ def with_section(
     `passage.target` has the words that a browser scrolls to. They are removed unless they would lead the
     browser to this passage.
     """
+    text = source.text
+    item = source.item
     if isinstance(text, Transcript):
         return with_timestamp(passage, text.seconds_at(first_mark_offset(passage, text, passage.start)))
     [headings] = starts.headings[: passage_number + 1].nonzero()
@@ -85,7 +85,7 @@ def with_section(
         heading_offset = starts.chars.item(heading_number)
         line = text[heading_offset : starts.chars.item(heading_number + 1)].partition("\n")[0].strip()
         duplicate_number = starts.headings.item(heading_number) - 1
-        syntax = Syntax.PROSE if item.page_sketch else syntax_of(item, text)
+        syntax = Syntax.PROSE if item.page_sketch else source.syntax
         explicit_id = None
         if syntax is Syntax.MARKDOWN or _NOTEBOOK_HEADING.match(line):
             line = line.lstrip("#")

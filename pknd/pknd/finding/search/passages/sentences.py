@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 
 from pkn_protocol.patterns import lazy_pattern
 
@@ -25,13 +24,14 @@ _INLINE_MARK = lazy_pattern(r"[\[`*_]")
 _OPEN_EMPHASIS = lazy_pattern(r"[*_](?<!\S.)[^\W_][^*_]*+\Z")
 
 
-def split_sentences(text: str, start: int, end: int) -> Iterator[tuple[int, int]]:
-    """Yield the offsets of the sentences in `text[start:end]`. None ends within a link, code or emphasis."""
+def split_sentences(text: str, start: int, end: int) -> list[tuple[int, int]]:
+    """List the offsets of the sentences in `text[start:end]`. None ends within a link, code or emphasis."""
+    spans = []
     for gap in _GAP.finditer(text, start, end):
         if gap.end() < end and _ends_sentence(text, start, gap):
-            yield start, gap.end()
+            spans.append((start, gap.end()))
             start = gap.end()
-    yield start, end
+    return [*spans, (start, end)]
 
 
 def _ends_sentence(text: str, start: int, gap: re.Match[str]) -> bool:

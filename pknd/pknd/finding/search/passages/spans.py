@@ -15,7 +15,7 @@ from pkn_protocol.records.ids import cid_text
 from pknd.base.memo import Memo
 from pknd.finding.search.matching.reading.texts import ItemTextReader, load_full_text
 from pknd.finding.search.passages.listings import Listings
-from pknd.finding.search.passages.plain_text import syntax_of
+from pknd.finding.search.passages.plain_text import Source
 from pknd.finding.search.passages.sentences import split_sentences
 from pknd.formats.table_marks import without_table_marks
 from pknd.library.references import find_item
@@ -68,9 +68,9 @@ class Spans:
                 return SpanText()
             end = min(max(span.start, span.end), span.start + MAX_SPAN_CHARS)
             after_end = _line_end_near(text, end + _CHARS_AFTER)
-            syntax = syntax_of(body_of(stored.record), text)
+            listings = Source(text, body_of(stored.record)).listings
             return SpanText(
-                before=without_table_marks(_text_before(text, span.start, Listings(text, syntax))),
+                before=without_table_marks(_text_before(text, span.start, listings)),
                 text=without_table_marks(text[span.start : end]),
                 after=without_table_marks(text[end:after_end]),
                 more=after_end < len(text),

@@ -14,7 +14,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.judging.command_options import add_option_terms
 from pknd.finding.search.matching.judging.comments import ScoredComment, load_if_matching
-from pknd.finding.search.passages.plain_passages import TextPart, plain_passage
+from pknd.finding.search.passages.plain_passages import untitled_passage
 from pknd.finding.search.presenting.passage_fields import text_fields
 from pknd.formats.capture.syntax.excerpts import MARKDOWN
 from pknd.library.remarks.views import describe_comments
@@ -48,7 +48,7 @@ def present_comments(
         for described in describe_comments(
             db, [comment], view, versions=VersionIds(db, stored.record.item_id)
         ):
-            passage = plain_passage(TextPart(described.own_words, as_note), query, statistics.weights())
+            passage = untitled_passage(described.own_words, as_note, query, statistics.weights())
             values = {field.name: getattr(described, field.name) for field in fields(described)}
             found_comments.append(FoundComment(**values, **text_fields(passage)))
     return tuple(found_comments)
