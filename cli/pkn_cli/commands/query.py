@@ -22,7 +22,7 @@ from pkn_cli.output.hits import preview_hits
 from pkn_cli.output.items import listed_id
 from pkn_cli.output.looking import describe_beginning, offer_looking
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.output.query_report import report_lines
+from pkn_cli.output.query_report import describe_outcome, report_lines
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask, is_piped
 from pkn_cli.query_words import advice_lines, check_query_words, join_query_words, repeat_new_conditions
@@ -236,7 +236,8 @@ def _print_result(app: App, result: QueryResult, report: list[str], *, fits_scre
     """Print the missing words, the hits and the `report`. With `fits_screen`, all fit a terminal at once."""
     notice = describe_missing_words(result.missing_words, result.corrected)
     if fits_screen:
-        screen = first_screen(result.hits, [*result.advice, notice, *report], f"--limit {len(result.hits)}")
+        notes = [*result.advice, notice, describe_outcome(result), *report]
+        screen = first_screen(result.hits, notes, f"--limit {len(result.hits)}")
     else:
         screen = all_hits(result.hits)
     remember_hits(app.home, [listed_id(hit) for hit in screen.hits], screen.hits)
@@ -246,5 +247,7 @@ def _print_result(app: App, result: QueryResult, report: list[str], *, fits_scre
         app.say(row)
     if screen.rows and not is_piped():
         app.say()
+    if not is_piped():
+        app.note(describe_outcome(result, with_count=not screen.counts_rest))
     for line in report:
         app.note(line)

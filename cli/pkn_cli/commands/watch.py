@@ -291,19 +291,21 @@ def _list_results(app: App, name: str, *, every: bool) -> None:
         late_hits = [replace(hit, weak=False) for hit in hits if hit.item in results.late]
         hits = late_hits + [hit for hit in hits if hit.item not in results.late]
 
-    def summarise(shown: Sequence[Hit]) -> str:
+    def summarise(shown: Sequence[Hit], *, with_count: bool = True) -> str:
         late_ranks = [str(rank) for rank, hit in enumerate(shown, 1) if hit.item in results.late]
         unshown_count = sum(hit.item in results.late for hit in hits) - len(late_ranks)
-        late_note = f"; found later: {', '.join(late_ranks)}" if late_ranks else ""
-        more_note = f" and {unshown_count} more" if unshown_count else ""
-        return f"{count(len(hits), 'result')}{late_note}{more_note}" if hits else "nothing found"
+        clauses = [count(len(hits), "result") if hits else "nothing found"] if with_count else []
+        if late_ranks:
+            more_note = f" and {unshown_count} more" if unshown_count else ""
+            clauses.append(f"found later: {', '.join(late_ranks)}{more_note}")
+        return "; ".join(clauses)
 
     notes = [sanitized(results.result.hint), describe_state(results.search)]
     screen = all_hits(hits) if every else first_screen(hits, [summarise(hits), *notes], "--all")
     remember_hits(app.home, [listed_id(hit) for hit in screen.hits], screen.hits)
     for row in screen.rows:
         app.say(row)
-    for note in filter(None, (summarise(screen.hits), *notes)):
+    for note in filter(None, (summarise(screen.hits, with_count=not screen.counts_rest), *notes)):
         app.note(note)
 
 

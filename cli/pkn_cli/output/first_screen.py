@@ -31,6 +31,8 @@ class Screen(NamedTuple):
 
     hits: Sequence[Hit]
     rows: list[str]
+    counts_rest: bool = False
+    """Whether the last row counts the hits that are not shown."""
 
 
 class _Slot(NamedTuple):
@@ -122,7 +124,7 @@ class _Painter:
             rest.append(f"{self._weak_count} weaker {'match' if self._weak_count == 1 else 'matches'}")
         if rest:
             rows += ["", dim(f"{' and '.join(rest)}; {self._option_for_all} shows all")]
-        return Screen(shown, rows[1:])
+        return Screen(shown, rows[1:], counts_rest=bool(rest))
 
     def is_whole(self, slot: _Slot, limit: int) -> bool:
         """Tell whether a higher limit would add no row, neither to a passage nor to its hit's comment."""

@@ -21,7 +21,7 @@ _MAX_OTHER_AUDIENCES = 3
 def report_lines(
     result: QueryResult, home: Path, *, local: bool, timeout: float, trust_advice: str, is_filtered: bool
 ) -> list[str]:
-    """Return all warnings about a result, and the advice.
+    """Return all warnings about a result, and the advice. On a terminal they follow `describe_outcome`.
 
     A terminal gets only the most useful advice, and none after a good result.
     """
@@ -37,7 +37,6 @@ def report_lines(
         ]
     else:
         lines = [
-            _describe_outcome(result),
             filter_warning,
             _describe_corrections(result),
             _choose_hint(result),
@@ -59,13 +58,16 @@ def _choose_hint(result: QueryResult) -> str:
     return "" if is_advice and not wants_advice(result) else result.hint
 
 
-def _describe_outcome(result: QueryResult) -> str:
-    found = count(len(result.hits), "result") if result.hits else f"nothing found for {result.query!r}"
+def describe_outcome(result: QueryResult, *, with_count: bool = True) -> str:
+    """Say where the search went. A screen that has counted its results already needs no second count."""
     if result.peers_asked and not result.asked:
         # An older daemon only counts those whom it asked.
-        return "; ".join([found, _count_answers(result), *result.team_gaps()])
-    # Otherwise readers take those who were asked for the only source of the results.
-    return "; ".join([found, "searched this computer", *result.reach()])
+        clauses = [_count_answers(result), *result.team_gaps()]
+    else:
+        # Otherwise readers take those who were asked for the only source of the results.
+        clauses = [result.local_reach(), *result.reach()]
+    found = count(len(result.hits), "result") if result.hits else f"nothing found for {result.query!r}"
+    return "; ".join([found, *clauses] if with_count else clauses)
 
 
 def _piped_outcome(result: QueryResult, *, local: bool) -> Iterator[str]:
@@ -74,7 +76,8 @@ def _piped_outcome(result: QueryResult, *, local: bool) -> Iterator[str]:
         yield from (corrections, result.hint)
         return
     if result.colleagues_missed or result.teams_off:
-        yield "; ".join(result.reach())
+        clauses = [result.local_reach(), *result.reach()] if result.searched_teams else result.reach()
+        yield "; ".join(clauses)
     no_peers_text = "no peer was asked" + ("" if local else f"; {typed('peers')} shows who is near")
     scope_text = _count_answers(result) if result.peers_asked else no_peers_text
     yield f"nothing found for {result.query!r}; {corrections or result.hint or scope_text}"

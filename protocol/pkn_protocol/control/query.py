@@ -253,14 +253,17 @@ class QueryResult:
     silent_behind: tuple[str, ...] = ()
     """The names of people who passed the query on to a peer that did not answer."""
     offline: tuple[str, ...] = ()
-    """The names of trusted people who are not connected. They do not affect `complete`."""
+    """The names of trusted people who are not connected, and may have further results.
+
+    They do not affect `complete`.
+    """
     unasked: tuple[str, ...] = ()
-    """The names of connected people who were not asked, because the query's budget was used up.
+    """The names of connected people who may have further results, but were not asked.
 
     These people do not affect `complete`.
     """
     unasked_behind: tuple[str, ...] = ()
-    """The names of people who did not forward the query to all their peers, for lack of budget."""
+    """The names of people who lacked the budget to forward the query to a peer who may have results."""
     excluded: tuple[str, ...] = ()
     """The words and phrases that the query excludes. `hint` names them too."""
     asked: tuple[str, ...] = ()
@@ -296,6 +299,8 @@ class QueryResult:
     """For each operator or filter in the query that was not obeyed, a clause that says what to type."""
     good: bool = False
     """Whether one of the first hits is known to have all the words together, or probably answers."""
+    searched_teams: tuple[str, ...] = ()
+    """The teams whose notes were all searched on this computer, as a comparison with a member has shown."""
 
     def has_good_hit(self) -> bool:
         """Tell whether the user has probably found the answer, so that advice would only take room."""
@@ -306,6 +311,12 @@ class QueryResult:
         if not self.awaitable or self.has_good_hit():
             return ""
         return f"ask {_join_names(self.awaitable)} later"
+
+    def local_reach(self) -> str:
+        """Return the clause on the search of this computer, with the teams whose notes are all there."""
+        if not self.searched_teams:
+            return "searched this computer"
+        return f"searched this computer, which has all notes of {_join_names(self.searched_teams)}"
 
     def reach(self) -> list[str]:
         """Return clauses that tell the user who got the query."""
@@ -322,10 +333,9 @@ class QueryResult:
         """Return the clauses of `reach` about the colleagues and teams that did not get the query."""
         clauses = []
         if self.colleagues_missed and self.colleagues_asked:
-            clauses += [
-                "searched the team's notes on this computer",
-                f"asked {self.colleagues_asked} of {self.colleagues} colleagues for their contacts' notes",
-            ]
+            clauses.append(
+                f"asked {self.colleagues_asked} of {self.colleagues} colleagues for their contacts' notes"
+            )
         elif missed := self.colleagues_missed:
             clauses.append(f"{missed} colleague{' was' if missed == 1 else 's were'} not reached")
         if self.teams_off:

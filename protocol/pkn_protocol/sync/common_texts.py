@@ -50,6 +50,11 @@ class CommonTexts:
         whole_authors = {author for author, floor in query.authors.items() if floor is None}
         return cls(match, frozenset(authors & whole_authors))
 
+    def includes_circle(self, people: Iterable[AuthorId], scopes: Iterable[bytes]) -> bool:
+        """Tell whether all records of a named circle's present and former `people` were compared."""
+        query = self.match.query
+        return self.authors.issuperset(people) and set(scopes) <= set(query.open_scopes) and not query.refused
+
     def includes(self, author: AuthorId, scope: bytes) -> bool:
         """Tell whether an author's records in a scope were compared, and none was refused."""
         query = self.match.query

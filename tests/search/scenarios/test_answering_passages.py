@@ -199,5 +199,5 @@ def test_a_good_result_gets_no_advice_and_a_late_one_stays_in_sight(anna, tmp_pa
         )
         settle()
         rows = terminal_rows(anna, "watch", "list", "tomato")
-        assert len(rows) < 24 and "Greenhouse" in rows[0] and "9 results; found later: 1" in rows
+        assert len(rows) < 24 and "Greenhouse" in rows[0] and "found later: 1" in rows
         assert len(ranks(terminal_rows(anna, "watch", "list", "tomato", "--all"))) == 9

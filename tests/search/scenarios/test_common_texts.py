@@ -16,7 +16,9 @@ from tests.support.chain import link, run, short_chain, without_leads  # noqa: F
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import InsideNode, settle
 from tests.support.media_files import pdf
+from tests.support.page import read_view
 from tests.support.released import ReleasedNode
+from tests.support.screens import terminal_rows
 
 slow = pytest.mark.slow
 FILLER = " ".join(f"word{number}" for number in range(12_000))
@@ -85,6 +87,10 @@ def publish_file(person, path, content, audience="trusted"):
     return person.pkn("publish", str(path), "--to", audience)["id"]
 
 
+async def fetch_nothing(*_):
+    yield
+
+
 def titles(found):
     return {title for title, *_ in found.hits}
 
@@ -125,10 +131,6 @@ def test_a_version_published_a_moment_ago_is_searched(friends, search, monkeypat
 @slow
 def test_an_asker_who_lacks_a_text_is_answered_in_full(friends, search, monkeypatch):
     anna, ben = friends
-
-    async def fetch_nothing(*_):
-        yield
-
     monkeypatch.setattr(Fetcher, "_fetch_contents", fetch_nothing)
     ben.publish(f"# Handbook\n\n{FILLER}\n\nTenmoku needs iron.\n", "--to", "trusted")
     settle(10)
@@ -214,8 +216,59 @@ def test_a_released_peer_ignores_the_field_and_is_answered_in_full(tmp_path):
 
         async def names_a_comparison():
             state = await new.inside.daemon.finding.queries.search_locally(QueryRequest("celadon"))
-            return len(state.records) == 2 and bool(state.indexed_comparisons)
+            return len(state.records) == 2 and bool(state.common_texts)
 
         wait_for("the field", lambda: run(names_a_comparison()))
         assert is_found_by_both(new)
         wait_for("the texts", lambda: is_found_by_both(old))
+
+
+@pytest.fixture
+def office(tmp_path):
+    """Arne and Carla are colleagues, and Olga is Carla's friend."""
+    arne, carla, olga = people = [InsideNode(name, tmp_path) for name in ("Arne", "Carla", "Olga")]
+    with running(*people):
+        carla.pkn("team", "new", "aero")
+        arne.pkn("join", carla.pkn("invite", "--team", "aero")["invitation"])
+        link(carla, olga)
+        carla.publish("# Wing\n\nCarla measured the drag.\n", "--to", "aero")
+        settle(COMPARED_SECONDS)
+        yield people
+
+
+@slow
+def test_the_last_line_says_when_all_notes_of_a_team_were_searched_here(office, monkeypatch):
+    arne, carla, olga = office
+    whole = "searched this computer, which has all notes of aero"
+    assert f"1 result; {whole};" in " ".join(terminal_rows(arne, "query", "drag"))
+    assert f"{whole.capitalize()}." in read_view(arne, "/search?q=drag&wait=30").text_content()
+
+    link(arne, carla)
+    arne.trust(olga)
+    carla.pkn("team", "add", "aero", "Olga")
+    settle(COMPARED_SECONDS)
+    olga.stop()
+    settle(COMPARED_SECONDS)
+    assert arne.pkn("query", "drag")["offline"] == ["Olga"]
+    within_team = arne.pkn("query", "drag", "--team", "aero")
+    assert (within_team["searched_teams"], within_team["offline"]) == (["aero"], [])
+
+    monkeypatch.setattr(Fetcher, "_fetch_contents", fetch_nothing)
+    carla.publish("# Tail\n\nThe drag of the tail.\n", "--to", "aero")
+    settle(10)
+    within_team = arne.pkn("query", "drag", "--team", "aero")
+    assert (within_team["searched_teams"], within_team["offline"]) == ([], ["Olga"])
+
+
+@slow
+def test_a_contact_who_is_left_out_is_a_gap_only_if_she_may_have_more(office, tmp_path, monkeypatch):
+    arne, _, olga = office
+    # As in an office of sixteen, where no colleague may forward the query.
+    monkeypatch.setattr("pkn_protocol.search.fanout.MAX_COLLEAGUE_NODES", 1)
+    result = arne.pkn("query", "drag", "--timeout", "30")
+    assert (result["asked"], result["unasked_behind"]) == (["Carla"], [])
+    with running(paul := InsideNode("Paul", tmp_path)):
+        link(olga, paul)
+        paul.publish("# Sails\n", "--to", "public")
+        settle(COMPARED_SECONDS)
+        assert arne.pkn("query", "drag", "--timeout", "30")["unasked_behind"] == ["Carla"]

@@ -39,6 +39,8 @@ def test_a_terminal_gets_the_results_that_fit_and_a_pipe_gets_ten(anna) -> None:
         assert len(rows) <= height - 2 and max(map(len, rows)) <= 80
         assert shown == list(range(1, len(shown) + 1)) and len(shown) >= least
         assert f"{10 - len(shown)} more results; --limit 10 shows all" in rows
+        assert rows[-1] == "searched this computer; no other computer got the search"
+    assert terminal_rows(anna, "query", "resin", "--limit", "2")[-1].startswith("2 results; searched")
     assert len(ranks(terminal_rows(anna, "query", "resin", "--limit", "10"))) == 10
     piped = anna.run("query", "resin").stdout.splitlines()
     assert len(ranks(piped)) == 10 and len(piped) == 10 * 4 - 1, "title, origin, passage and a gap"

@@ -19,8 +19,8 @@ class IndexedTexts:
     common_by_device: Mapping[DeviceId, CommonTexts]
     fetched_authors: AbstractSet[AuthorId]
 
-    def confirm(self, db: sqlite3.Connection, catalogue: Catalogue) -> dict[DeviceId, int]:
-        """Return the number of the comparison with each peer whose common texts are all in the index.
+    def confirm(self, db: sqlite3.Connection, catalogue: Catalogue) -> dict[DeviceId, CommonTexts]:
+        """Return the common texts with those peers for whom they are all in the index.
 
         A text that the user has merely opened must not count, or the peer could tell that she did.
         """
@@ -31,7 +31,7 @@ class IndexedTexts:
         }
         gaps = catalogue.groups_with_unindexed_texts(db) if candidates else ()
         return {
-            device: common.match.number
+            device: common
             for device, common in candidates.items()
             if not any(common.includes(group.author, group.scope) for group in gaps)
         }

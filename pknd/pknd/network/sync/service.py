@@ -309,6 +309,12 @@ class Sync:
         peer = self.peers().get(connection.peer.device)
         return peer is None or self._node.peer_may_want_others(peer.connection_id)
 
+    def has_caught_up_with(self, connection: Connection) -> bool:
+        """Tell whether a peer is a neighbour whose records have arrived, as far as both sides want them."""
+        peer = self._driver.find_peer(connection)
+        is_known = connection.peer.author in self._people.view.neighbours
+        return is_known and peer is not None and peer.in_step.is_set()
+
     def may_see(self, connection: Connection, scope: bytes) -> bool:
         """Tell whether a peer may have the records and blocks of a scope."""
         if scope == COPY_SCOPE:

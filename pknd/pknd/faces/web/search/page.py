@@ -60,7 +60,8 @@ class SearchPage:
         result = self.result
         if result is None or self.pending_names:
             return ""
-        sentences = [as_sentence(clause) for clause in result.reach()]
+        clauses = [result.local_reach(), *result.reach()] if result.searched_teams else result.reach()
+        sentences = [as_sentence(clause) for clause in clauses]
         if result.offered_teams:
             sentences.append(f"Your searches do not go to {join_with_and(list(result.offered_teams))} yet.")
         if result.silent or result.silent_behind:

@@ -59,10 +59,21 @@ class Forwarder:
         slack_ms = round(1000 * _SLOW_LINE_ROUND_TRIPS * slowest_rtt_seconds(recipients))
         return min(slack_ms, m.MAX_SLACK_MS) if ask.elastic else 0
 
+    def may_add_hits(self, peers: Sequence[Connection]) -> bool:
+        """Tell whether peers may have hits that are not here. Only friends' texts are all fetched."""
+        distances = self._people.view.distances
+        return any(
+            distances.get(connection.peer.author) not in (0, 1)
+            or not self._sync.has_caught_up_with(connection)
+            or self._sync.knows_other_authors(connection)
+            for connection in peers
+        )
+
     async def forward(self, recipients: Sequence[Connection], ask: m.Ask, slack_ms: int) -> m.Answers:
         """Forward a query to as many `recipients` as its budget allows, and return their best hits."""
         total_budget = Budget(ask.nodes, ask.most_bytes, ask.hops).capped()
-        recipients, is_cut_by_budget = recipients[: total_budget.nodes], len(recipients) > total_budget.nodes
+        is_cut_by_budget = self.may_add_hits(recipients[total_budget.nodes :])
+        recipients = recipients[: total_budget.nodes]
         budget = total_budget.divided(len(recipients))
         seen_device_hashes = sorted(
             {*ask.seen, *(seen_hash(recipient.peer.device, ask.query_id) for recipient in recipients)}

@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.teams.sections import followed_team
-from pkn_protocol.teams.team import readers_of
+from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.finding.search.peers.waiting import QueryFanOut
 from pknd.finding.search.query_state import QueryState
 from pknd.network.channel.connection import Connection
@@ -81,21 +81,33 @@ class Recipients:
             candidates.append(candidate)
         return candidates
 
-    def add_peer_report(self, result: QueryResult, fan_out: QueryFanOut) -> QueryResult:
+    def add_peer_report(self, result: QueryResult, fan_out: QueryFanOut, state: QueryState) -> QueryResult:
         """Add to a result the names of the people who were asked, and of those whose answers are missing."""
         view = self._view
         answers = fan_out.final_parts
         asked_people = {connection.peer.author for connection in fan_out.requests}
         connected = {connection.peer.author for connection in self.peers.values()}
         colleagues = self._colleagues_to_report(asked_people)
+        whole_teams = self._find_whole_teams(state)
+        offline = {person for person in view.trusted - connected if self._may_read(person)}
+        unasked = connected - asked_people - view.circle_only_people
+        unasked -= self._people_with_nothing_new() & {
+            connection.peer.author
+            for device, connection in self.peers.items()
+            if device in state.common_texts
+        }
+        if self._readers is not None and whole_teams:
+            # Only that team is searched, so nobody can add anything.
+            offline = unasked = set()
         return replace(
             result,
+            searched_teams=tuple(circle_label(view, team) for team in whole_teams),
             asked=self._peer_names(fan_out.requests),
             forwarders=self._peer_names(peer for peer, part in fan_out.parts if part.has_more),
             silent=self._peer_names(fan_out.requests.keys() - answers.keys()),
             silent_behind=self._peer_names(peer for peer, part in answers.items() if part.is_partial),
-            offline=self._names(person for person in view.trusted - connected if self._may_read(person)),
-            unasked=self._names(connected - asked_people - view.circle_only_people),
+            offline=self._names(offline),
+            unasked=self._names(unasked),
             unasked_behind=self._peer_names(peer for peer, part in answers.items() if part.is_cut_by_budget),
             awaitable=self._names(self._people_to_await() - {peer.peer.author for peer in answers}),
             colleagues=len(colleagues),
@@ -125,6 +137,24 @@ class Recipients:
             elif team and view.me not in readers_of(team):
                 groups.append(circle_label(view, team))
         return (*groups, *sorted(person_label(view, person) for person in people))
+
+    def _find_whole_teams(self, state: QueryState) -> list[AnyCircle]:
+        """List the searched teams of which, by a comparison with a member, every note is indexed here."""
+        view = self._view
+
+        def is_whole(circle: AnyCircle) -> bool:
+            people = (circle.people | circle.former) - view.blocked
+            return any(
+                common.includes_circle(people, circle.epochs) for common in state.common_texts.values()
+            )
+
+        if state.items_arriving:
+            return []
+        team_ids = set(self._searched_audiences()) & (view.circles.keys() - view.teams_of_two.keys())
+        for circle in view.circles.values():
+            if not is_whole(circle):
+                team_ids -= {circle.id, followed_team(circle)}
+        return [view.circles[team_id] for team_id in sorted(team_ids)]
 
     def _people_to_await(self) -> frozenset[AuthorId]:
         """Return the friends and colleagues who may add something. The others seldom connect."""
@@ -183,11 +213,7 @@ class Recipients:
 
     def _may_have_new_items(self, connection: Connection) -> bool:
         """Tell whether a peer may have items whose summaries are not stored locally."""
-        peer = self._sync.peers().get(connection.peer.device)
-        is_peer_synced = (
-            peer is not None and peer.in_step.is_set() and connection.peer.author in self._view.neighbours
-        )
-        return not is_peer_synced or self._knows_others(connection)
+        return not self._sync.has_caught_up_with(connection) or self._knows_others(connection)
 
     def _peer_names(self, connections: Iterable[Connection]) -> tuple[str, ...]:
         return self._names({connection.peer.author for connection in connections})

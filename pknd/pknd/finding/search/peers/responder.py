@@ -79,7 +79,7 @@ class Responder:
         answer_locally = partial(self._answer_locally, connection=connection, ask=ask, common=common)
         if not recipients or ask.nodes <= 0:
             local = await self._env.store.read(answer_locally)
-            yield m.Answers(tuple(local.hits), asked=1, cut=bool(recipients))
+            yield m.Answers(tuple(local.hits), asked=1, cut=self._forwarder.may_add_hits(recipients))
             return
         # The others search while this machine does.
         slack_ms = self._forwarder.slack_ms(recipients, ask)
