@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from itertools import accumulate
 from typing import NamedTuple
@@ -78,7 +78,7 @@ def first_screen(hits: Sequence[Hit], notes: Sequence[str], option_for_all: str)
             continue
         larger_screen = painter.paint(limits | {slot: rows})
         is_too_high = len(larger_screen.rows) > free_rows
-        if is_too_high or painter.is_whole(slot, rows):
+        if is_too_high or painter.is_whole(slot, limits | {slot: rows}):
             closed.add(slot)
         if not is_too_high:
             limits[slot] = rows
@@ -107,7 +107,7 @@ class _Painter:
         self._option_for_all = option_for_all
         self._head = cache(lambda number: head_rows(number + 1, self.hits[number]))
         self._tail = cache(lambda number, limit: tail_rows(self.hits[number], limit))
-        self._rows = cache(self._paint_slot)
+        self._rows = cache(lambda number, limits: quoted_rows(self.hits[number], limits))
 
     def paint(self, limits: dict[_Slot, int]) -> Screen:
         shown = self.hits[: len({slot.hit for slot in limits})]
@@ -115,7 +115,7 @@ class _Painter:
         for number in range(len(shown)):
             limit = limits[_Slot(number, 0)]
             rows += ["", *self._head(number)]
-            rows += [row for slot in limits if slot.hit == number for row in self._rows(slot, limits[slot])]
+            rows += self._rows(number, _limits_of(number, limits))
             rows += self._tail(number, limit)
         rest = []
         if more_count := len(self.hits) - len(shown):
@@ -126,12 +126,14 @@ class _Painter:
             rows += ["", dim(f"{' and '.join(rest)}; {self._option_for_all} shows all")]
         return Screen(shown, rows[1:], counts_rest=bool(rest))
 
-    def is_whole(self, slot: _Slot, limit: int) -> bool:
+    def is_whole(self, slot: _Slot, limits: dict[_Slot, int]) -> bool:
         """Tell whether a higher limit would add no row, neither to a passage nor to its hit's comment."""
-        is_comment_cut = not slot.passage and self._tail(slot.hit, limit) != self._tail(slot.hit, None)
-        return self._rows(slot, limit) == self._rows(slot, None) and not is_comment_cut
+        if not slot.passage and self._tail(slot.hit, limits[slot]) != self._tail(slot.hit, None):
+            return False
+        unlimited = _limits_of(slot.hit, {**limits, slot: None})
+        return self._rows(slot.hit, _limits_of(slot.hit, limits)) == self._rows(slot.hit, unlimited)
 
-    def _paint_slot(self, slot: _Slot, limit: int | None) -> list[str]:
-        if limit is not None and len(whole := self._rows(slot, None)) <= limit:
-            return whole
-        return quoted_rows(self.hits[slot.hit], slot.passage, limit)
+
+def _limits_of(hit: int, limits: Mapping[_Slot, int | None]) -> tuple[int | None, ...]:
+    """List the limits of a hit's passages. A passage gets its slot only after the better ones."""
+    return tuple(limit for slot, limit in limits.items() if slot.hit == hit)

@@ -36,9 +36,10 @@ from pkn_protocol.control.query import (
     Variant,
 )
 from pkn_protocol.naming import name_commenter
-from pkn_protocol.search.passage_lines import shown_lines
+from pkn_protocol.search.passage_lines import shown_lines, shown_order
 
 _SEPARATOR = " · "
+_FURTHER_MARK = "› "
 _MAX_SECTION_COLUMNS = 40
 _PREVIEW_RESERVED_ROWS = 2
 """The rows of the typed command and of the status line."""
@@ -72,8 +73,7 @@ def _headline(rank: int, hit: Hit) -> str:
 def hit_rows(rank: int, hit: Hit) -> list[str]:
     """Return all rows of one search result. A pipe gets only its first passage."""
     passage_count = 1 if is_piped() else 1 + len(hit.further_passages)
-    passages = [row for number in range(passage_count) for row in quoted_rows(hit, number)]
-    return [*head_rows(rank, hit), *passages, *tail_rows(hit)]
+    return [*head_rows(rank, hit), *quoted_rows(hit, (None,) * passage_count), *tail_rows(hit)]
 
 
 def head_rows(rank: int, hit: Hit) -> list[str]:
@@ -81,16 +81,22 @@ def head_rows(rank: int, hit: Hit) -> list[str]:
     return [_headline(rank, hit), *_indented(_dim_rows(_SEPARATOR.join(_list_hit_details(hit))))]
 
 
-def quoted_rows(hit: Hit, number: int, max_rows: int | None = None) -> list[str]:
-    """Return the rows of a result's passage, from 0. A further one names its section, if that is new."""
-    if number == 0:
-        return _indented(
-            _passage_rows(hit if hit.passage else replace(hit, passage=hit.excerpt), "", max_rows)
-        )
-    passage = hit.further_passages[number - 1]
-    is_named_above = all(other.section == hit.section for other in hit.further_passages[:number])
-    section = "" if is_named_above else clip(sanitized(passage.section), _MAX_SECTION_COLUMNS)
-    return _indented(_passage_rows(passage, f"› {section}: " if section else "› ", max_rows))
+def quoted_rows(hit: Hit, limits: Sequence[int | None]) -> list[str]:
+    """Return the rows of a result's best passages, one for each limit on its rows.
+
+    A further one names its section, if that is new.
+    """
+    passages = [hit if hit.passage else replace(hit, passage=hit.excerpt), *hit.further_passages]
+    first, *others = shown_order(passages[: len(limits)])
+    rows = _passage_rows(passages[first], "", limits[first])
+    for number in others:
+        passage = passages[number]
+        section = clip(sanitized(passage.section), _MAX_SECTION_COLUMNS).strip()
+        if section and passage.section != hit.section:
+            rows += _passage_rows(passage, f"{_FURTHER_MARK}{section}: ", limits[number])
+        else:
+            rows += passage_rows(shown_lines(passage), limits[number], bullet=_FURTHER_MARK)
+    return _indented(rows)
 
 
 def tail_rows(hit: Hit, max_passage_rows: int | None = None) -> list[str]:

@@ -23,13 +23,15 @@ def passage_on_one_line(text: str, marks: Sequence[Mark]) -> str:
     return _marked(text, marks).strip(" ")
 
 
-def passage_rows(lines: Sequence[ShownLine], max_rows: int | None = None, label: str = "") -> list[str]:
+def passage_rows(
+    lines: Sequence[ShownLine], max_rows: int | None = None, label: str = "", bullet: str = ""
+) -> list[str]:
     """Lay out a passage for a terminal. Prose is wrapped, and a line of code is cut at the edge.
 
     With `max_rows`, the longest run of prose or code loses rows, those without a matching word first.
-    A `label` stands before the passage, however much of it is left.
+    A `label` stands before the passage, however much of it is left. A `bullet` begins its first row.
     """
-    width = prose_width() - len(INDENT)
+    width = prose_width() - len(INDENT) - len(bullet)
     label_rows = []
     if label:
         labelled_line = _labelled(lines[0], label)
@@ -44,7 +46,8 @@ def passage_rows(lines: Sequence[ShownLine], max_rows: int | None = None, label:
     ]
     while max_rows is not None and sum(map(_count_rows, runs)) > max_rows:
         _shorten_run(max(reversed(runs), key=_count_rows), width)
-    return label_rows + [_apply_bold(row) for run in runs for _, rows in run for row in rows]
+    rows = label_rows + [_apply_bold(row) for run in runs for line in run for row in line.rows]
+    return [(" " * len(bullet) if number else bullet) + row for number, row in enumerate(rows)]
 
 
 def _labelled(line: ShownLine, label: str) -> ShownLine:

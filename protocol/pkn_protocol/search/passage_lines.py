@@ -1,7 +1,8 @@
-"""The lines in which screens show a hit's passage."""
+"""The order and the lines in which screens show a hit's passages."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -14,6 +15,13 @@ class ShownLine(NamedTuple):
     text: str
     marks: tuple[Mark, ...] = ()
     is_code: bool = False
+
+
+def shown_order(passages: Sequence[Hit | FurtherPassage]) -> list[int]:
+    """Return the indexes of a hit's passages: the best section first, and each in the order of its text."""
+    sections = [passage.section for passage in passages]
+    starts = [passage.span.start if passage.span else 0 for passage in passages]
+    return sorted(range(len(passages)), key=lambda index: (sections.index(sections[index]), starts[index]))
 
 
 def shown_lines(found: Hit | FurtherPassage | FoundComment) -> list[ShownLine]:

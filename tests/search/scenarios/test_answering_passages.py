@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 from pathlib import Path
 
 import pytest
@@ -99,6 +100,24 @@ def test_a_strong_result_has_further_passages_but_not_in_a_pipe(anna) -> None:
     assert "garage" not in anna.run("query", "notice period").stdout
     links = read_view(anna, "/search?q=notice+period").xpath("//a[@class='to-passage']/@href")
     assert [address.partition("#")[2] for address in links] == ["text-flats", "text-garages"]
+
+
+def test_passages_of_one_paragraph_keep_their_order_and_no_row_is_a_bare_mark(anna) -> None:
+    filler = "Nobody has complained about any of this so far, and so it stays as it is. " * 9
+    anna.publish(
+        f"# Boiler\n\nFirst close the valve, whatever the pressure. {filler}"
+        f"Then check the pressure valve. {filler}\n\n{filler}\n\nThe valve and its pressure:\n\n- open\n- closed\n\n{PARTS}"
+    )
+    settle()
+    [hit] = anna.query("pressure valve")
+    assert hit["passage"].startswith("Then check")
+    openings = ["First close", "Then check", "The valve"]
+    rows = terminal_rows(anna, "query", "pressure valve", "--limit", "1")
+    assert re.findall("|".join(openings), "\n".join(rows).replace("**", "")) == openings
+    assert "    › The **valve** and its **pressure**:" in rows
+    assert "›" not in map(str.strip, rows)
+    links = read_view(anna, "/search?q=pressure+valve").xpath("//a[@class='to-passage']")
+    assert [" ".join(link.text_content().split()[:2]) for link in links] == openings
 
 
 def test_a_results_number_opens_it_at_the_passage(anna) -> None:

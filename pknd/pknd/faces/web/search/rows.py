@@ -9,6 +9,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.query import FoundComment, FurtherPassage, Hit, Variant
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.search.passage_lines import shown_order
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.words import STRANGER_DISTANCE, Speaker
@@ -52,6 +53,12 @@ class ResultRow:
     @property
     def is_weak(self) -> bool:
         return self.hit is not None and self.hit.weak
+
+    @property
+    def passages(self) -> list[Hit | FurtherPassage]:
+        """The hit's passages, in the order in which they are shown."""
+        passages = [self.hit, *self.hit.further_passages] if self.hit else []
+        return [passages[index] for index in shown_order(passages)]
 
     @property
     def address(self) -> str:
