@@ -51,9 +51,81 @@ def test_a_labelled_value_is_found_as_uncertain(text: str) -> None:
     assert [found.is_certain for found in find_credentials(f"# Setup\n\n{text}\n")] == [False]
 
 
+@pytest.mark.parametrize("line_end", ["\n", "\r\n"])
+@pytest.mark.parametrize(
+    "value",
+    [
+        *(f"{opening}Tq7bKdf" for opening in ("k;", "b,", "[", "~", "kq(", ":", "<", "$", "'", "{")),
+        *("lemon tiger window carpet", "Blue_River_Stone", "blue.river.stone", "Käsebrötchen", "подсолнух"),
+        *("TopSecret77!", "Berlin12345!", "SecretGarden", "48151623", "sunflower"),
+    ],
+)
+@pytest.mark.parametrize(
+    "form",
+    [
+        "Password: {}",
+        "- **Wi-Fi password:** {}",
+        "User: bea, password: {}",
+        "Password – {}",
+        "The password is {}.",
+        "Das Passwort für den Router lautet „{}“.",
+        "Password:\n{}",
+        "## Password\n\n`{}`",
+        "The password is:\n\n```\n{}\n```",
+        "DB_PASSWORD={}",
+        '"password": "{}",',
+        'backup --password "{}" /srv',
+    ],
+)
+def test_a_label_is_believed_whatever_its_value_looks_like(form: str, value: str, line_end: str) -> None:
+    assert find_credentials(f"# Setup\n\n{form.format(value)}\n".replace("\n", line_end))
+
+
+@pytest.mark.parametrize(
+    "form",
+    [
+        "Password: we love the sea",
+        "Password: sunflower (ask Bea if it fails)",
+        "I changed the password to {} yesterday.",
+        "Log in with the password {} and wait.",
+        "Use {} as the password.",
+        "mysql -u shop -p{} shop",
+        "sshpass -p {} ssh nas",
+        "docker login -u bea -p {} registry.test",
+        "redis-cli -h cache -a {}",
+        "curl -u bea:{} https://nas.test",
+        "nmcli dev wifi connect Birdhouse password {}",
+        "echo 'bea:{}' | sudo chpasswd",
+        "CREATE USER bea IDENTIFIED BY '{}';",
+        "ALTER ROLE bea WITH PASSWORD '{}';",
+        "requirepass {}",
+        "<password>{}</password>",
+        "define('DB_PASSWORD', '{}');",
+        '<add key="Password" value="{}"/>',
+        "- name: DB_PASSWORD\n  value: {}",
+        "WIFI:T:WPA;S:Birdhouse;P:{};;",
+    ],
+)
+def test_a_label_is_believed_however_it_is_joined(form: str) -> None:
+    assert find_credentials(form.format(VALUE))
+
+
 @pytest.mark.parametrize(
     "text",
     [
+        "The password is too short.",
+        "If the password is wrong, the password is cached.",
+        "Password: at least twelve characters",
+        "Password:\n\n## Next steps",
+        "Enter password:\nWelcome to the monitor.",
+        "Password: MySuperSecret123!",
+        "The default password is nvidia.",
+        "MYSQL_USER=nextcloud\nMYSQL_PASSWORD=nextcloud",
+        "mysql -u shop -p shop",
+        "backup --password $PASSWORD --password-file /etc/backup",
+        "sudo passwd ec2-user",
+        "  password: string;",
+        "password = user_input",
         "postgres://username:password@host/db or postgres://postgres:postgres@localhost/db",
         "DB_PASSWORD=$DB_PASSWORD",
         "password: <your password>",

@@ -1,0 +1,146 @@
+"""Judgement of the value behind a label: a secret, or a placeholder, a default, code or a remark."""
+
+from __future__ import annotations
+
+import re
+
+from pkn_protocol.patterns import lazy_pattern
+
+MARKUP_CHARS = " \t\r*_`\"'“”„"
+_MIN_PASSWORD_CHARS = 4
+_MAX_PASSWORD_CHARS = 200
+_MIN_MIXED_CHARS = 6
+_MIN_KEY_CHARS = 12
+_MAX_PHRASE_WORDS = 8
+
+_PLACEHOLDER_WORD = lazy_pattern(
+    r"(?i)example|sample|dummy|fake|your|placeholder|redacted|change.?(?:me|it|this)|replace"
+    r"|(?-i:xxx|XXX)|\*{3}|\.\.\.|…|•|(.)\1{5}|^(?:my|test|some|new|old|enter|insert)[_-]|[_-](?:here|key|pass|name|id|me)$"
+)
+_TEMPLATE = lazy_pattern(
+    r"^(?:<[\w .'/-]*+>|<[a-z_-]*+|\[[\w .'/-]*+\]|\{[\w .:-]*+\}|\([a-z -]*+\)|%\(?[A-Za-z_]++\)?[%s]?)$"
+    r"|\{\{[\w .\"|()'-]*+(?:\}\}|$)|[$#]\{[\w.:?-]++(?:\}|$)"
+    r"|^\$\([a-zA-Z]|^<%|^<\w++>|://|^arn:|^--[a-z]|^!![a-z]"
+    # Variables, hashes and paths
+    r"|^\$(?:\d\w?\$|(?:apr1|argon2\w*)\$|(?:[A-Z_\d]++|[a-z_:.]++|[A-Za-z]?[a-z:]++(?>[A-Z][a-z]++)++)$)"
+    r"|^[!@&:][a-z_]++$|^(?:~|\.\.?)?/[a-z_.-]++(?:/[\w./-]*+)?$|^[A-Z]:\\\w"
+)
+_EXAMPLE_KEY = lazy_pattern(
+    r"(?i)p[a@][s$]{2}(?:w|phrase)|pwd|s[e3]cr[e3]t|token|12345|abcd|abc123|a1b2c3|qwert|^[<{\[(\\~=:|>$%]"
+    r"|^/(?![a-z\d+/]{20,}=)"
+)
+_FILLER = lazy_pattern(
+    r"p[a@][s$5]{2}(?:[ _.-]?w[o0]?r?[dt]|phrase)?|pwd?|s[e3]cr[e3]t|geheim|token|auth"
+    r"|qwerty?|abc(?:de?f?g?)?|xyz|456|asdf"
+    r"|1(?:2(?:3(?:4(?:5(?:67?8?9?0?)?)?)?)?)?|strong|secure|super|very|really|long|random|good|top|master"
+    r"|admin|root|user|test|temp|new|old|some|the|my|db|sql|foo|bar|baz|[ _.!?-]"
+)
+"""Parts of which manuals make their examples, such as `MySuperSecret123!`."""
+_NAMES_PASSWORD = lazy_pattern(r"(?i)passw(?:or[dt]|d)|passphrase|kennwort|парол|密码|パスワード")
+_ORDINARY_VALUES = frozenset(
+    """admin administrator root toor guest user username test testing demo default pass postgres mysql redis
+    oracle tiger raspberry ubuntu vagrant alpine cisco ubnt minioadmin elastic grafana neo4j hunter letmein
+    foobar insecure 0000
+    public private anonymous welcome true false null none empty blank unset unknown required optional
+    enabled disabled string text varchar boolean bool integer number object value bytes same above below
+    hidden encrypted hashed changed unchanged forgotten reset expired incorrect invalid wrong correct todo
+    never always prompt done type description write read keins keines leer unbekannt undefined""".split()  # noqa: SIM905
+)
+"""Well-known defaults, and words that say something about a password."""
+_MEASURE = lazy_pattern(
+    r"(?i)\d+[+-]?(?:bit|byte|char|digit|day)\w*|(?:sha|aes|base|utf|argon)-?\d.*|\d{4}-\d\d-\d\d"
+)
+_CALL = lazy_pattern(
+    r"(?:[a-z_][a-z\d_.:]*+|[A-Za-z_.:]++)(?:[(\[<](?:[\"'$:)\]]|(?:[A-Z_]++|[A-Z]?[a-z_.]*+)[)\]>(,]*+$))"
+)
+_IDENTIFIER = lazy_pattern(
+    r"[A-Za-z]*+_[A-Za-z_]*+|[a-z]++(?>[A-Z][a-z]++)++|[A-Z]++|[a-z_]++(?>\.[A-Za-z_]\w*+)++"
+)
+_VARIABLE = lazy_pattern(
+    r"[A-Z]++_[A-Z_\d]*+|(?:self|this|args|config|settings|env|var|process|os|req)\.[\w.]++"
+)
+_POINTER_WORDS = frozenset(
+    """ask see please same as in on at from via use used using enter type leave choose set select specify
+    provide must should will can may not no none n/a if when only any each this that it is was to for with
+    without by a an or and your stored sent given provided generated required optional minimum whatever
+    contact check look call frag fragen bitte siehe wie im auf bei steht kein keine nicht wird""".split()  # noqa: SIM905
+)
+"""First words of a sentence that says where to find a password, or how to choose one."""
+_SMALL_WORDS = _POINTER_WORDS | frozenset(
+    """the of be are very too now still also just then already so you we they der die das und sehr zu noch
+    schon ein eine""".split()  # noqa: SIM905
+)
+_ABOUT_PASSWORDS = lazy_pattern(
+    r"(?i)\b(?:characters?|zeichen|users?|username|account|database|default|manager|vault|string|login)\b"
+    r"|[的请见在是。，]"
+)
+_ADJECTIVE = lazy_pattern(
+    r"[a-z]{2,}(?:ed|ing|ly|[ai]ble|ive|ous|ful|less|[ao]ry|ant|ent|ig|lich)|ge[a-zäöü]+(?:t|en)"
+    r"|[A-Z][a-z]{4,}ly|weak|short|safe|valid|fine|okay|lost|gone|easy|simple|known|shown|sent|kept|saved|unique|here|there"
+    r"|falsch|sicher|schwach|lang|kurz|case-\w+|\w+-based"
+)
+
+
+def is_real(value: str) -> bool:
+    """Tell whether a value may be somebody's password, and is no placeholder or well-known default."""
+    if not _MIN_PASSWORD_CHARS <= len(value) <= _MAX_PASSWORD_CHARS or not any(map(str.isalnum, value)):
+        return False
+    folded = value.lower()
+    if folded.rstrip("1234!?") in _ORDINARY_VALUES or not _FILLER.sub("", folded):
+        return False
+    if _NAMES_PASSWORD.search(value) and not re.search(r"\d", _FILLER.sub("", folded)):
+        return False
+    return not (_is_stand_in(value) or _VARIABLE.fullmatch(value))
+
+
+def _is_stand_in(value: str) -> bool:
+    return any(
+        (
+            _PLACEHOLDER_WORD.search(value),
+            _TEMPLATE.search(value),
+            _CALL.match(value),
+            _MEASURE.fullmatch(value),
+        )
+    )
+
+
+def is_mixed(value: str) -> bool:
+    """Tell whether a value cannot be a word: it has digits or symbols in it, or capitals at random."""
+    if len(value) < _MIN_MIXED_CHARS or " " in value or re.search("[\u3000-\u9fff]", value):
+        return False
+    capitals = sum(map(str.isupper, value[1:]))
+    has_random_case = len(value) <= 4 * capitals and not value.isupper()
+    return has_random_case or re.search(r"\d|[!#$%&*+?^]\w", value) is not None
+
+
+def is_key(value: str) -> bool:
+    is_example = _EXAMPLE_KEY.search(value) or _is_stand_in(value) or re.search(r"^[\w.:]++[(\[<]", value)
+    is_attribute = re.fullmatch(r"(?i:[a-z_]++(?>\.[a-z_]\w*+)++)|[a-z\d]++(?>\.[a-z-]++){2,}", value)
+    return len(value) >= _MIN_KEY_CHARS and is_mixed(value) and not (is_example or is_attribute)
+
+
+def is_identifier(value: str) -> bool:
+    """Tell whether a value has the form of a name in a program."""
+    return _IDENTIFIER.fullmatch(value) is not None
+
+
+def is_phrase(value: str) -> bool:
+    """Tell whether the words behind a label are the password, rather than a remark about it."""
+    words = value.lower().split()
+    if not words or len(words) > _MAX_PHRASE_WORDS or _ABOUT_PASSWORDS.search(value):
+        return False
+    is_code = len(words) > 1 and re.search(r"[=|<>{}()\[\]`$/:_*]| -", value) is not None
+    return not (is_code or words[0] in _POINTER_WORDS) and is_real(value)
+
+
+def is_unlike_prose(value: str) -> bool:
+    """Tell whether words cannot be the end of a sentence such as "the password is too short"."""
+    words = value.split()
+    is_predicate = any(word.lower() in _SMALL_WORDS for word in words) or _ADJECTIVE.fullmatch(words[0])
+    return not is_predicate and is_phrase(value)
+
+
+def trim(word: str) -> str:
+    """Take from a value the markup and punctuation around it, and the next parameter of an address."""
+    word = re.sub(r"(?<=[\w}>]{2})[&;,][A-Za-z_ ]{3,}+=.*|</\w++>.*", "", word)
+    return word if word.endswith("...") else word.rstrip(".,;)\\").strip(MARKUP_CHARS)
