@@ -77,6 +77,11 @@ def test_a_latex_title_keeps_its_words_and_gets_no_others() -> None:
         (NAME, "/Annots [<< /Subtype /Square /F 4 /Rect [60 90 300 120] /C [0 0 0] /IC [0 0 0] >>]", COVERED),
         (NAME, "/Annots [<< /Subtype /Redact /Rect [60 90 300 120] >>]", COVERED),
         (NAME, "/CropBox [0 400 595 842]", (HiddenContent.OFF_PAGE_TEXT,)),
+        *(
+            (f"BT /F 12 Tf 125 100 Td ({number}) Tj ET {BOX}", "", COVERED)
+            for number in ("03/14/85", "1 2 3")
+        ),
+        (f"{NAME} 20 0 0 20 0 0 cm 1 w 6 5.2 m 11 5.2 l S", "", COVERED),
         (f"{BOX} 1 g {NAME}", "", ()),
         (f"1 1 0 rg {BOX} 0 g {NAME}", "", ()),
         (f"3 Tr {NAME}", "", ()),
@@ -87,6 +92,9 @@ def test_a_latex_title_keeps_its_words_and_gets_no_others() -> None:
         "annotation",
         "unapplied",
         "cropped",
+        "date",
+        "spaced digits",
+        "scaled marker",
         "white on black",
         "yellow",
         "recognised",

@@ -6,6 +6,7 @@ Shapes only say where to look. The rendered page decides, so light text on a dar
 from __future__ import annotations
 
 import ctypes
+import math
 import re
 import time
 from collections.abc import Iterable, Iterator, Sequence
@@ -21,7 +22,8 @@ _Box = tuple[float, float, float, float]
 """Left, bottom, right and top, in points."""
 
 _MIN_WORD_CHARS = 3
-_WORD = re.compile(rf"\w{{{_MIN_WORD_CHARS}}}")
+_WORD = re.compile(rf"\w(?>\W*+\w){{{_MIN_WORD_CHARS - 1}}}")
+"""Letters or digits, between which a date or a number may have punctuation and spaces."""
 _EDGE_POINTS = 10
 """A letter this close to the page may be partly visible."""
 _FAR_POINTS = 1e6
@@ -128,7 +130,7 @@ def _dark_shapes(
             indexes = range(raw.FPDFFormObj_CountObjects(shape))
             parts = (raw.FPDFFormObj_GetObject(shape, index) for index in indexes)
             yield from _dark_shapes(parts, PdfMatrix.from_raw(inner).multiply(matrix), deadline, depth + 1)
-        elif (kind == raw.FPDF_PAGEOBJ_PATH and _is_dark(shape)) or (
+        elif (kind == raw.FPDF_PAGEOBJ_PATH and _is_dark(shape, matrix)) or (
             kind == raw.FPDF_PAGEOBJ_IMAGE and _is_small(shape)
         ):
             left, bottom, right, top = matrix.on_rect(
@@ -138,13 +140,22 @@ def _dark_shapes(
                 yield left, bottom, right, top
 
 
-def _is_dark(path: Any) -> bool:
+def _is_dark(path: Any, matrix: PdfMatrix) -> bool:
     """Tell whether a path has a dark filling, or a dark stroke as broad as a marker's."""
     is_filled, is_stroked = _read(raw.FPDFPath_GetDrawMode, path, ctypes.c_int, 2)
     getters = [raw.FPDFPageObj_GetFillColor] if is_filled else []
-    if is_stroked and _read(raw.FPDFPageObj_GetStrokeWidth, path, ctypes.c_float, 1)[0] >= _MIN_BOX_POINTS:
+    if is_stroked and _stroke_points(path, matrix) >= _MIN_BOX_POINTS:
         getters.append(raw.FPDFPageObj_GetStrokeColor)
     return any(max(_read(getter, path, ctypes.c_uint, 4)[:3]) <= _MAX_DARK_LEVEL for getter in getters)
+
+
+def _stroke_points(path: Any, outer: PdfMatrix) -> float:
+    """Return the width that a path's stroke has on the page, where it is broadest."""
+    inner = raw.FS_MATRIX()
+    raw.FPDFPageObj_GetMatrix(path, inner)
+    a, b, c, d, _, _ = PdfMatrix.from_raw(inner).multiply(outer).get()
+    [width] = _read(raw.FPDFPageObj_GetStrokeWidth, path, ctypes.c_float, 1)
+    return width * max(math.hypot(a, b), math.hypot(c, d))
 
 
 def _is_small(picture: Any) -> bool:
