@@ -154,7 +154,13 @@ def query(
     trust_advice = _fetch_advice_on_strangers(app) if has_nobody_to_ask and result.peers_known else ""
     is_filtered = filters != Filters() or bool(typed_query.conditions)
     report = report_lines(
-        result, app.home, local=local, timeout=timeout, trust_advice=trust_advice, is_filtered=is_filtered
+        result,
+        app.home,
+        local=local,
+        timeout=timeout,
+        trust_advice=trust_advice,
+        is_filtered=is_filtered,
+        offer=_take_model_offer(app),
     )
     report += describe_beginning(search) if search else offer_looking(result)
     _print_result(app, result, report, fits_screen=not _is_given("limit"))
@@ -164,6 +170,14 @@ def query(
         note_missing_trust(app)
     if result.offered_teams and can_ask() and not is_piped():
         _ask_to_search_teams(app, result.offered_teams)
+
+
+def _take_model_offer(app: App) -> str:
+    if is_piped():
+        return ""
+    from pkn_cli.output.meaning import take_offer_for_home
+
+    return take_offer_for_home(app)
 
 
 def _is_given(option: str) -> bool:

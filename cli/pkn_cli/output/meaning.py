@@ -14,7 +14,6 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_terminal
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF, OFFER_MODEL, MeaningState, ModelOfferRequest
-from pkn_protocol.control.status import STATUS
 
 _POLL_SECONDS = 0.2
 
@@ -22,24 +21,34 @@ _POLL_SECONDS = 0.2
 def meaning_search_hint() -> str:
     return (
         f"to find texts that use other words: {typed('config set meaning english')} "
-        f"(downloads {size(MODEL_BYTES['english'])}; multilingual: {size(MODEL_BYTES['multilingual'])})"
+        f"(downloads {size(MODEL_BYTES['english'])} from Hugging Face; "
+        f"multilingual: {size(MODEL_BYTES['multilingual'])})"
     )
 
 
 def offer_model_for_question(app: App, question: str) -> None:
-    """Suggest downloading the English model for search by meaning, once for each home folder.
+    """Suggest search by meaning beside the first question that the user asks or reads."""
+    if step := _take_offer(app, ModelOfferRequest(question)):
+        app.note(f"for better guesses at who may know, and answers in other words: {step}")
 
-    The suggestion appears only on a terminal, so a run from a script does not count as that one time.
-    """
+
+def take_offer_for_home(app: App) -> str:
+    """Return the line that suggests search by meaning once a home has many texts, or "" if it is not due."""
+    step = _take_offer(app, ModelOfferRequest())
+    return step and f"with this many texts, search by meaning helps to find other words: {step}"
+
+
+def _take_offer(app: App, request: ModelOfferRequest) -> str:
+    """Return the command that accepts an offer which is due. A script must not use up the one offer."""
     if app.json or not is_terminal(sys.stderr):
-        return
-    # An older daemon has no such route.
+        return ""
+    # An older daemon has no such route, or offers the model only for a question.
     with suppress(Failure):
-        if app.client.call(OFFER_MODEL, ModelOfferRequest(question)).due:
-            app.note(
-                f"for better guesses at who may know, and answers in other words: "
-                f"{typed('config set meaning english')} (downloads {size(MODEL_BYTES['english'])})"
-            )
+        offer = app.client.call(OFFER_MODEL, request)
+        if offer.due:
+            command = typed("config set meaning {}", offer.model)
+            return f"{command} (downloads {size(MODEL_BYTES[offer.model])} from Hugging Face)"
+    return ""
 
 
 def meaning_state_line(state: MeaningState | None) -> str:
@@ -61,6 +70,9 @@ def wait_for_model(app: App) -> None:
 
     If the user presses Ctrl-C, the daemon continues the download.
     """
+    # Each query on a terminal loads this module, and needs no status.
+    from pkn_protocol.control.status import STATUS
+
     with StatusLine("loading the model") as status_line:
         while (state := app.client.call(STATUS).meaning) and state.model != OFF:
             if state.ready or state.problem:

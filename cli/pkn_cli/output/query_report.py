@@ -19,11 +19,19 @@ _MAX_OTHER_AUDIENCES = 3
 
 
 def report_lines(
-    result: QueryResult, home: Path, *, local: bool, timeout: float, trust_advice: str, is_filtered: bool
+    result: QueryResult,
+    home: Path,
+    *,
+    local: bool,
+    timeout: float,
+    trust_advice: str,
+    is_filtered: bool,
+    offer: str,
 ) -> list[str]:
     """Return all warnings about a result, and the advice. On a terminal they follow `describe_outcome`.
 
-    A terminal gets only the most useful advice, and none after a good result.
+    A terminal gets only the most useful advice, and none after a good result. An `offer`, which is
+    made only once, takes its place.
     """
     filter_warning = "your filters may have left out what you seek" if is_filtered and not result.hits else ""
     if is_piped():
@@ -42,7 +50,7 @@ def report_lines(
             _choose_hint(result),
             result.meaning_problem,
             _describe_gaps(result, timeout),
-            _choose_advice(result, home, local=local, trust_advice=trust_advice),
+            offer or _choose_advice(result, home, local=local, trust_advice=trust_advice),
         ]
     return [line for line in lines if line]
 

@@ -32,21 +32,24 @@ class ModelOfferRequest:
     """A request to decide whether the client should offer search by meaning to the user.
 
     The daemon remembers that the offer was made. `item` is a question that the user has just asked or read.
+    Without it the offer is for the whole home, and is due once that has a few hundred texts.
     """
 
-    item: str
+    item: str = ""
     stays: bool = False
-    """Whether the offer is repeated for this question, until the user responds to the offer."""
+    """Whether the offer is repeated in this place, until the user responds to the offer."""
 
 
 @dataclass(frozen=True, slots=True)
 class ModelOffer:
     """The decision on whether to offer search by meaning to the user.
 
-    `due` is true if the model `english` is off, would help with this question, and was never offered before.
+    `due` is true if the user has not chosen the setting `meaning`, the `model` would help, and the offer was
+    not made before.
     """
 
     due: bool
+    model: str = "english"
 
 
 OFFER_MODEL = Route("POST /v1/meaning/offer", ModelOfferRequest, ModelOffer, "Take the offer of the model")

@@ -16,14 +16,17 @@ from pkn_protocol.control.query import QUERY, QueryRequest
 from pknd.finding.search.peers.waiting import QueryFanOut
 from pknd.formats.embedding.embedder import Embedder
 from pknd.storage.store.errors import DiskFull
+from pknd.storage.store.settings import MODEL_OFFERED
 from pknd.storage.store.store import Store
 from tests.support.chain import chain as chain
-from tests.support.chain import publish
+from tests.support.chain import publish, run
 from tests.support.chain import short_chain as short_chain
 from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import InsideNode, settle
+from tests.support.page import read_view
+from tests.support.screens import terminal_rows
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("model")]
 
@@ -198,6 +201,49 @@ def test_the_model_is_offered_once_and_never_downloaded_unasked(short_chain, chr
     page.reload()
     expect(offer).to_have_count(0)
     visit.close()
+
+
+def test_a_home_with_many_texts_gets_one_offer_and_a_no_is_remembered(anna, chromium, monkeypatch):
+    monkeypatch.setattr("pknd.finding.search.meaning.offer._MIN_TEXTS", 2)
+    monkeypatch.setattr("pkn_cli.output.meaning.is_terminal", lambda _: True)
+
+    def is_offered_on_terminal():
+        offer = "pkn config set meaning english (downloads 91 MB from Hugging Face)"
+        return offer in " ".join(" ".join(terminal_rows(anna, "query", "seeds")).split())
+
+    publish(anna, SEEDS)
+    assert not is_offered_on_terminal() and not read_view(anna, "/").xpath("//*[@id='model-offer']")
+    publish(anna, VACATION)
+    # Neither a script nor the hint beside a question uses up the offer.
+    assert "many texts" not in anna.run("query", "seeds").stderr
+    assert "better guesses" in anna.run("ask", LEAVE, "--to", "private").stderr
+    assert [is_offered_on_terminal() for _ in range(2)] == [True, False]
+    assert anna.pkn("query", "zeppelin hangars")["meaning_may_help"]
+
+    visit = Visit(chromium, anna)
+    offer = visit.page.locator("#model-offer")
+    visit.page.goto(urljoin(visit.page.url, "/"))
+    expect(offer).to_contain_text("91 MB from Hugging Face")
+    offer.get_by_role("button", name="No, thanks").click()
+    expect(offer).to_have_count(0)
+    visit.close()
+    anna.stop()
+    anna.start()
+    assert not anna.control.call(OFFER_MODEL, ModelOfferRequest(stays=True)).due
+    assert not anna.pkn("query", "zeppelin hangars")["meaning_may_help"]
+    assert anna.pkn("status")["meaning"]["model"] == "off"
+
+
+def test_a_team_as_start_page_offers_the_model_for_its_languages(anna, monkeypatch):
+    monkeypatch.setattr("pknd.finding.search.meaning.offer._MIN_TEXTS", 1)
+    anna.pkn("team", "new", "aero")
+    anna.publish("# Urlaub\n\nDer Antrag geht an die Leitung.\n", "--to", "aero", "--lang", "de")
+    settle()
+    [offer] = read_view(anna, "/circle?name=aero").xpath("//*[@id='model-offer']")
+    assert "480 MB" in offer.text_content() and offer.xpath(".//button/@value") == ["multilingual", "off"]
+
+    run(anna.inside.env.store.write(lambda db: MODEL_OFFERED.put(db, value=b"")))
+    assert not anna.control.call(OFFER_MODEL, ModelOfferRequest()).due, "a no to 0.11.0 still counts"
 
 
 def test_a_full_disk_puts_the_offer_off(anna, monkeypatch):

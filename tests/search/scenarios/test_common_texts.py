@@ -1,6 +1,7 @@
 """A peer searches only what the asker may lack, and the results stay the same."""
 
 from typing import NamedTuple
+from unittest.mock import Mock
 
 import pytest
 
@@ -39,7 +40,7 @@ class Search(NamedTuple):
 def search(monkeypatch):
     """Return a function that searches twice: once as usual, and once with peers that ignore the field."""
     choose_peers, merge_answer = Forwarder.choose_peers, Queries.merge_answer
-    asks, titles = [], set()
+    asks, titles = [], set[str]()
 
     def record_ask(self, connection, ask):
         asks.append(ask)
@@ -64,9 +65,8 @@ def search(monkeypatch):
         with monkeypatch.context() as patch:
             patch.setattr(Sync, "common_texts", lambda *_: None)
             expected = hits_of(person, words)
-        assert found.hits == [
-            (title, text, pytest.approx(score, rel=1e-3)) for title, text, score in expected
-        ]
+        assert [hit[:2] for hit in found.hits] == [hit[:2] for hit in expected]
+        assert [hit[2] for hit in found.hits] == pytest.approx([hit[2] for hit in expected], rel=1e-3)
         return found
 
     return search_twice
@@ -102,13 +102,11 @@ def test_a_friend_searches_only_the_contents_that_are_not_fetched_unasked(
     ben.publish(f"# Handbook\n\n{FILLER}\n\nCeladon needs iron.\n", "--to", "public")
     publish_file(ben, tmp_path / "glazes.pdf", pdf("Celadon is green.", title="Glazes"))
     settle(10)
-    with monkeypatch.context() as patch:
-        searched = []
-        answer_query = responder.answer_query
-        patch.setattr(responder, "answer_query", lambda *given: searched.append(1) or answer_query(*given))
-        found = search(anna, "celadon")
+    answer_query = Mock(wraps=responder.answer_query)
+    monkeypatch.setattr(responder, "answer_query", answer_query)
+    found = search(anna, "celadon")
     assert (titles(found), found.answered) == ({"Kiln", "Handbook", "Glazes"}, set())
-    assert len(searched) == 1, "only the search without the field reaches Ben's index"
+    assert answer_query.call_count == 1, "only the search without the field reaches Ben's index"
 
     model = publish_file(ben, tmp_path / "celadon.stl", bytes(range(256)))
     settle(10)

@@ -46,9 +46,9 @@ from pknd.faces.web.pages import (
     versions,
 )
 from pknd.faces.web.phone import settings as phone_settings
-from pknd.faces.web.questions import asking, enclosures, listing, model_offer
+from pknd.faces.web.questions import asking, enclosures, listing
 from pknd.faces.web.routing import ROUTES, RouteTable, WebRoute, get
-from pknd.faces.web.search import looking, searching, typing_help
+from pknd.faces.web.search import looking, model_offer, searching, typing_help
 from pknd.faces.web.sent_forms import FormDeduplicator
 from pknd.faces.web.settings import devices, machine, own_data, restoring, review, tor, welcome
 from pknd.faces.web.teams import circles, collections, folders, invitations, mailboxes, people

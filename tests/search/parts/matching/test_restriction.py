@@ -18,6 +18,7 @@ from pkn_protocol.search.documents import text_stems
 from pkn_protocol.sync.common_texts import DOCUMENT_BYTES, CommonTexts
 from pkn_protocol.sync.facts import RowsQuery
 from pkn_protocol.sync.marks import Match
+from pkn_protocol.sync.wants import PairKey
 from pknd.finding.search.matching.matcher import MatcherFactory
 from pknd.finding.search.peers.responder import answer_query
 from pknd.storage.store.engine.database import open_database
@@ -26,7 +27,7 @@ from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.deleting.removal import remove_records
-from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.lookup import get_records
 from tests.support.empty_store import new_database
 from tests.support.homes import forget_deleted_rows
 from tests.support.indexing import texts
@@ -87,7 +88,7 @@ def answers(path, written, limit=2, lacked=None):
         among = None
         if lacked is not None:
             among = readable._replace(mask=np.zeros_like(readable.mask))
-            among.mask[[get_record(db, cid).rowid for cid in lacked]] = True
+            among.mask[[stored.rowid for stored in get_records(db, lacked).values()]] = True
         asks = (m.Ask(bytes(16), words, (), (), (), 0, 1, limit, 0, 65536, 0, 1000) for words in QUERIES)
         return {ask.text: answer_query(matcher, ask, NOW, among=among)[0] for ask in asks}
 
@@ -144,7 +145,7 @@ def test_common_documents_are_the_compared_texts_that_are_fetched_unasked(db):
     }
     rows = {name: ingest(db, record, now=instant - 1).rowid for name, record in records.items()}
     db.execute("UPDATE payload SET size = ? WHERE record = ?", (DOCUMENT_BYTES + 1, rows["too long"]))
-    query = RowsQuery(instant, {OPEN.author: None}, {}, {}, pair=None)
+    query = RowsQuery(instant, {OPEN.author: None}, {}, {}, PairKey(bytes(32)))
     match = Match(NOW, query, 0, number=1, last_serial=rows["stored later"] - 1)
     mask = Catalogue().common_documents(db, CommonTexts.of(match, {}, [OPEN.author]))
     assert [name for name, row in rows.items() if mask[row]] == ["note", "document"]

@@ -25,6 +25,7 @@ from pknd.faces.web.notices.board import NoticeBoard, PageNotice
 from pknd.faces.web.notices.computer import delivery_notice, start_page_notices
 from pknd.faces.web.questions.listing import questions_digest, urgent_questions
 from pknd.faces.web.routing import WebRoute, get, post
+from pknd.faces.web.search.model_offer import offer_for_home
 
 _MAX_NEWS_LINES = 12
 _MAX_RECENT_ITEMS = 5
@@ -71,6 +72,7 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
         "home.html",
         near=known_people,
         notices=await _gather_notices(request, known_people, undelivered_groups),
+        model_offer=await offer_for_home(request),
         news=news_rows(lines, known_people),
         people_news=people_news,
         news_heading=_news_heading(

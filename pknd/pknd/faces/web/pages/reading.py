@@ -28,8 +28,8 @@ from pknd.faces.web.pages.players import enhance_players
 from pknd.faces.web.pages.threads import build_threads
 from pknd.faces.web.pages.versions import mark_as_read, may_edit, render_item_view
 from pknd.faces.web.questions.conversation import load_question_context, without_preamble
-from pknd.faces.web.questions.model_offer import offered_model_bytes
 from pknd.faces.web.routing import WebRoute, get
+from pknd.faces.web.search.model_offer import offer_for_question
 from pknd.library.links.resolved import PICTURE_TYPES, player_tag_of
 from pknd.library.links.targets import item_id_in_link
 from pknd.library.live.service import Writer
@@ -126,7 +126,7 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
         if detail.from_feed or detail.audience == "public"
         else None,
         threads=await build_threads(face, detail, known_people, text.html),
-        model_offer=await offered_model_bytes(request, detail),
+        model_offer=await offer_for_question(request, detail),
         around=await load_question_context(face, detail),
         replying=request.query.get("reply"),
         paging=Paging(page, detail.comment_count),

@@ -157,7 +157,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         further_filters=further_filters(face, params, known_people),
         filter_types=FILTER_TYPES.values(),
         askable=audience_choices(result.askable if result else (), known_people),
-        model=await face.finding.queries.suggest_model() if result and result.meaning_may_help else "",
+        model=await face.finding.model_offers.suggest_model() if result and result.meaning_may_help else "",
         model_bytes=MODEL_BYTES,
     )
 

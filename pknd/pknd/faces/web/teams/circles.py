@@ -26,6 +26,7 @@ from pknd.faces.web.news.inbox import is_seen_by_user
 from pknd.faces.web.notices.team import team_notices
 from pknd.faces.web.questions.listing import urgent_questions
 from pknd.faces.web.routing import WebRoute, get, post
+from pknd.faces.web.search.model_offer import offer_for_home
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_change_lines
 from pknd.finding.news.people import describe_own_departure
@@ -100,6 +101,7 @@ async def _show_circle_home(
     return face.render(
         request,
         "circle.html",
+        model_offer=await offer_for_home(request) if is_start_page else None,
         pinned=await shelf.pinned(circle.name),
         since=since,
         has_news=bool(news and news.lines),

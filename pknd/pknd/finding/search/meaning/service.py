@@ -23,7 +23,6 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import Config
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import index_totals
-from pknd.storage.store.settings import MODEL_OFFERED
 from pknd.storage.store.store import Store
 
 if TYPE_CHECKING:
@@ -56,6 +55,11 @@ class MeaningSearch:
     def is_off(self) -> bool:
         return self._config.config.meaning == OFF
 
+    @property
+    def is_undecided(self) -> bool:
+        """Whether it is off only by default. A user who has chosen `off` gets no offer."""
+        return self.is_off and not self._config.is_set("meaning")
+
     def on_config_changed(self, config: Config) -> None:
         """Apply the setting `meaning` after a change of the configuration.
 
@@ -73,9 +77,6 @@ class MeaningSearch:
             try:
                 if not self.is_off:
                     tasks.begin(run_with_restarts("meaning", self._new_session().run))
-                    # A user who turns it off again needs no offer.
-                    if await self._store.read(MODEL_OFFERED.get) != b"":
-                        await self._store.write(partial(MODEL_OFFERED.put, value=b""))
                 elif await self._store.read(embeddings.model_fingerprint):
                     await self._store.write(partial(embeddings.choose_model, fingerprint=None), large=True)
                 await self._setting_changed.wait()
