@@ -106,7 +106,8 @@ def test_passages_of_one_paragraph_keep_their_order_and_no_row_is_a_bare_mark(an
     filler = "Nobody has complained about any of this so far, and so it stays as it is. " * 9
     anna.publish(
         f"# Boiler\n\nFirst close the valve, whatever the pressure. {filler}"
-        f"Then check the pressure valve. {filler}\n\n{filler}\n\nThe valve and its pressure:\n\n- open\n- closed\n\n{PARTS}"
+        f"Then check the pressure valve. {filler}\n\n{filler}\n\n"
+        f"The valve and its pressure:\n\n- open\n- closed\n\n{PARTS}"
     )
     settle()
     [hit] = anna.query("pressure valve")
