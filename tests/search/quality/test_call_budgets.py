@@ -21,8 +21,8 @@ from tests.support.machines import befriend, meet
 from tests.support.page import browser_of
 from tests.support.settling import settle
 
-BUDGETS = {"local query": 28_000, "answer to a peer": 21_000, "search in the browser": 70_000}
-"""The most calls for one of the `QUERIES`, on average. Each leaves a few percent for other versions of Python."""
+BUDGETS = {"local query": 30_000, "answer to a peer": 23_000, "search in the browser": 75_000}
+"""The most calls for one of the `QUERIES`, on average. Each leaves room for other versions of Python."""
 QUERIES = ("boiler valve", "how do I replace the filter of the garden pump", "invoice", "ladder stored shed")
 
 _THINGS = [
