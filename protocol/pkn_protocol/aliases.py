@@ -108,7 +108,7 @@ ALIASES: dict[str, dict[str, str]] = {
     "pkn_protocol.search.experts": {"LEAST_SHARE": "MIN_SHARE_OF_BEST"},
     "pkn_protocol.search.fanout": {"MOST_PARTS": "MAX_ANSWER_PARTS"},
     "pkn_protocol.search.meaning": {"LEAST_COSINE": "MIN_COSINE", "MOST_KEYWORDS": "MAX_KEYWORDS"},
-    "pkn_protocol.search.names": {"MOST_WORDS": "MAX_QUERY_WORDS"},
+    "pkn_protocol.search.names": {"MOST_WORDS": "MAX_QUERY_WORDS", "WEIGHTS": "NAME_WEIGHTS"},
     "pkn_protocol.search.news": {"Told": "NewsDigest"},
     "pkn_protocol.search.patience": {"LEAST_PATIENCE_MS": "MIN_TIMEOUT_MS"},
     "pkn_protocol.search.query": {

@@ -2,18 +2,27 @@
 
 import sqlite3
 from pathlib import Path
+from typing import Any
 
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.weights import DEFAULT_WEIGHTS
+from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.judging.ranking_context import Scoring
+from pknd.finding.search.matching.judging.standing import Standing
 from pknd.finding.search.matching.matcher import SPARE_MATCHES, MatcherFactory
+from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.finding.search.matching.query_filters import build_filter, parse_words, read_request
 from pknd.finding.search.matching.reading.texts import TextLoader, no_text
+from pknd.finding.search.matching.sources.index_search import IndexSearch
+from pknd.finding.search.matching.views.statistics import statistics_of
 from pknd.finding.search.passages.item_passages import PassageSelector
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 from tests.support.people import NOW, Person
 
 ME = Person("me")
@@ -30,6 +39,22 @@ def view_of(distances):
     """The view of a user who knows people at these distances."""
     distances = {ME.author: 0, **distances}
     return PeopleView(ME.author, {}, {}, distances, {}, {}, dict.fromkeys(distances, 1.0))
+
+
+def begin_search(
+    db, query, *, view=None, filters=None, limit=10, text_of=no_text, statistics=None, withheld=None
+):
+    """A search for a query as it stands, before any source has been asked."""
+    filters = filters or ItemFilter(now=NOW)
+    scoring = Scoring(ParsedQuery(query), statistics or statistics_of(db, query), text_of)
+    standing = Standing(db, view, DEFAULT_WEIGHTS, filters.now, withheld or {})
+    return IndexSearch(db, IndexReader(db), scoring, standing, filters, limit)
+
+
+def best_matches(db: sqlite3.Connection, query: Query, **options: Any) -> list[LocalHit]:
+    """The candidates of the first source, with the scores of their words and their authors' standing."""
+    search: IndexSearch = begin_search(db, query, **options)
+    return search.load(search.matches)
 
 
 def search(db, words, view, *, limit=10, text_of=no_text):

@@ -17,7 +17,8 @@ from numpy.typing import NDArray
 from pkn_protocol.caches import word_cache
 from pkn_protocol.search.occurrences import Occurrences, in_batches, join_positions
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.scoring import K1, Statistics, saturated
+from pkn_protocol.search.scoring import Statistics, saturated
+from pkn_protocol.search.weights import FULL_PART_SHARE, K1
 from pkn_protocol.values import value_class
 
 LONG_TEXT_STEMS = 400
@@ -29,8 +30,6 @@ MAX_TERMS = 32
 _SENTENCE_STEMS = 20
 _OUTSIZED_MEANS = 4
 """The multiple of the mean length from which BM25 buries a text, as it does an article among bookmarks."""
-_FULL_SCORE_SHARE = 0.5
-"""The share of the weights from which a part scores in full. A book has a part for any single word."""
 _OCCURRENCES_PER_CHUNK = 4096
 """Number of occurrences that are compared at once, which bounds the memory."""
 _TIE_BREAK = 1e-6
@@ -119,7 +118,7 @@ class Part(NamedTuple):
             score += weight * gain
             own_weight += weight * bool(gain)
             findable_weight += weight * bool(gain or frequency)
-        return score * min(1.0, own_weight / findable_weight / _FULL_SCORE_SHARE) if score else 0.0
+        return score * min(1.0, own_weight / findable_weight / FULL_PART_SHARE) if score else 0.0
 
 
 def outsized_length(statistics: Statistics) -> float:

@@ -12,8 +12,8 @@ from pkn_protocol.search.names import MAX_QUERY_WORDS, Name, best_name, name_sco
 from pkn_protocol.search.occurrences import Occurrences, find_occurrences
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics, bm25, bm25_of
+from pkn_protocol.search.weights import HEADING_WEIGHT
 from pkn_protocol.text.analysis import analyse
-from pkn_protocol.text.headings import HEADING_WEIGHT
 from pkn_protocol.text.indexed import IndexedText, index_text, stems_for_index
 from pkn_protocol.text.sketch import (
     BadSketch,
@@ -301,3 +301,9 @@ def has_words(query: Query, terms: Terms, lang: str) -> bool:
         and all(best_class(term, terms.classes) is None for term in query.excluded)
         and all(best_class(term, terms.classes) is not None for term in query.required_in(lang))
     )
+
+
+def has_all_words(record: Record, query: Query) -> bool:
+    """Tell whether a record's summary has every term of the query."""
+    stems = terms_of(record).classes
+    return all(not term.stems.isdisjoint(stems) for term in query.terms)

@@ -1,12 +1,10 @@
-"""Correction of the relevance that a computer with few texts claims (SPEC, Queries, Merging).
+"""Correction of a score that rests on poor statistics (SPEC, Queries, Merging).
 
-Such a computer cannot tell rare words from common ones, nor a long text from a short one. So it sends its
-statistics along, and an asker with more texts replaces their effect by that of its own.
+A computer with few texts cannot tell rare words from common ones, nor a long text from a short one. So it
+sends its statistics along, and an asker with more texts replaces their effect by that of its own.
 """
 
 from __future__ import annotations
-
-from math import ceil
 
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.documents import text_score
@@ -17,18 +15,16 @@ FEW_TEXTS = 100
 """The number of documents from which a computer's own statistics rank as well as those of a large one."""
 
 
-def corrected_relevance(
-    relevance: int, record: Record, query: Query, holder: Statistics, asker: Statistics
-) -> int:
-    """Estimate the relevance that `holder` would have claimed with the statistics of `asker`.
+def relevance_ratio(record: Record, query: Query, used: Statistics, better: Statistics) -> float:
+    """Return the factor by which a record's relevance would differ with `better` statistics.
 
-    The claim also reflects what only the whole text shows, such as the order of words. So it is not replaced,
+    A score also reflects what only the whole text shows, such as the order of words. So it is not replaced,
     but multiplied by the factor by which the two statistics differ on the record's sketch.
     """
-    if asker.documents <= holder.documents or len(holder.frequencies) != len(query.terms):
-        return relevance
-    holder_score = text_score(record, query, holder)
-    asker_score = text_score(record, query, asker)
-    if not holder_score or not asker_score:
-        return relevance
-    return ceil(relevance * (asker_score / sum(asker.weights())) / (holder_score / sum(holder.weights())))
+    if len(used.frequencies) != len(query.terms):
+        return 1.0
+    used_score = text_score(record, query, used)
+    better_score = text_score(record, query, better)
+    if not used_score or not better_score:
+        return 1.0
+    return (better_score / sum(better.weights())) / (used_score / sum(used.weights()))

@@ -3,14 +3,10 @@
 from __future__ import annotations
 
 from pkn_protocol.aliases import add_aliases
+from pkn_protocol.search.weights import KEYWORD_WEIGHT, QUESTION_WEIGHT
 from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.values import value_class
 
-QUESTION_WEIGHT, KEYWORD_WEIGHT = 0.4, 0.1
-"""The share of embedding similarity in the text score, for a question and for a keyword query.
-
-The share is smaller for keywords, because they are often names that the embedding model does not know.
-"""
 MAX_KEYWORDS = 3
 """A query with more words than this counts as a question."""
 SURE_PLACE = 3
@@ -33,6 +29,12 @@ def is_question(text: str) -> bool:
     In a script without spaces, two characters count as one word.
     """
     return sum(max(1, sum(map(is_single_unspaced, word)) // 2) for word in text.split()) > MAX_KEYWORDS
+
+
+def weight_of_meaning(coverage: float, *, is_long: bool) -> float:
+    """Return the share of meaning in the text score, given the share of the hits that have vectors."""
+    # Meaning orders two hits only if both have vectors. While many lack them, it only adds noise.
+    return (QUESTION_WEIGHT if is_long else KEYWORD_WEIGHT) * coverage**2
 
 
 def least_cosine(unrelated: float) -> float:

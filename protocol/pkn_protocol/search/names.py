@@ -14,6 +14,7 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.query import Term, stop_languages
+from pkn_protocol.search.weights import NAME_WEIGHTS
 from pkn_protocol.text.analysis import STEM_BITS, stem_hash
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.whole import BothStems, both_stems, whole_stems
@@ -37,11 +38,6 @@ class Name(IntEnum):
     """The stem is in a title that has only one distinct stem."""
 
 
-WEIGHTS = (2.0, 4.2, 4.6, 5.0)
-"""The score weight of each role in `Name`, indexed by the role's value.
-
-For comparison, a word that occurs only in the text scores at most 2.2.
-"""
 _MAX_TITLE_WORDS = 4
 _ROLE_BY_TITLE_LENGTH = {1: Name.WHOLE_TITLE, 2: Name.HALF_OF_TITLE}
 
@@ -121,7 +117,7 @@ def name_score(names: Sequence[int | None], weights: Sequence[float], words: int
     if words > MAX_QUERY_WORDS or not matched_weight:
         return 0.0
     best_role = max(name for name in names if name is not None)
-    return float(WEIGHTS[best_role] * total_weight * (matched_weight / total_weight) ** (2 * words - 1))
+    return float(NAME_WEIGHTS[best_role] * total_weight * (matched_weight / total_weight) ** (2 * words - 1))
 
 
 add_aliases(globals())

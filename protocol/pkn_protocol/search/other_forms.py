@@ -10,6 +10,7 @@ from itertools import groupby, pairwise
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.search.query import Query, Term, wanted_text
+from pkn_protocol.search.weights import VARIANT_WORTH, WEAK_WORTH
 from pkn_protocol.text.analysis import analyse, stem_hash
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.dates import date_keys, spelt_dates
@@ -18,10 +19,6 @@ from pkn_protocol.text.forms import is_unspaced, part_key
 from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.languages import STEMMERS
 
-VARIANT_WORTH = 0.7
-"""The worth of "colour" for `color`, as a share of the typed form's."""
-WEAK_WORTH = 0.3
-"""The worth of a part of a name, and of a stem that only another language gives."""
 MAX_EXPANDED_TERMS = 64
 """A longer query is a pasted text, which has enough words as they are."""
 MIN_LONG_NUMBER_DIGITS = 7

@@ -2,75 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from dataclasses import field, replace
-from math import isclose
+from collections.abc import Iterable
+from dataclasses import replace
 
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import counted_sketch
+from pkn_protocol.search.weights import COMMENT_SHARE, PASSER_BY_FACTOR
+from pkn_protocol.search.weights import DEFAULT_WEIGHTS as DEFAULT_WEIGHTS
+from pkn_protocol.search.weights import Weights as Weights
 from pkn_protocol.trust.graph import HANDED_ON
 from pkn_protocol.values import value_class
 
 DAY_MS = 86_400_000
-WORDS_SIGNAL = "words"
-"""The name of the first share of a text score: BM25 with the bonus for the title and tags."""
 Shares = tuple[tuple[str, float], ...]
 """The amounts that signals have added to a text score, each with the signal's name."""
 
 
-@value_class
-class Weights:
-    """The factors of the rank.
-
-    - `distance`: by trust distance, with None for strangers.
-    - `claim`: for a stranger's summary of a long, unseen text.
-    - `in_vain`: for a summary whose author lacks the text.
-    - `crowd`: people whom one voucher can give their distance's full factor. More people share that lead.
-    - `ratings`: the largest share that ratings add or remove.
-    - `age_share`: the largest share that age removes.
-    """
-
-    distance: Mapping[int | None, float] = field(
-        default_factory=lambda: {0: 1.0, 1: 1.0, 2: 0.9, 3: 0.8, None: 0.6}
-    )
-    claim: float = 0.001
-    in_vain: float = 0.5
-    crowd: float = 8.0
-    """The number of people whom one person can vouch for before their rank falls.
-
-    If there are more, they divide the advantage over strangers that this many people would have.
-    """
-    ratings: float = 0.2
-    age_share: float = 0.1
-    half_life_days: float = 365.0
-
-    def most(self, *, rated: bool = True) -> float:
-        """Return the largest factor by which a text score can be multiplied.
-
-        `rated` says whether any ratings exist.
-        """
-        return max(self.distance.values()) * (1.0 + self.ratings if rated else 1.0)
-
-    def most_by_supplier(self) -> float:
-        """Return the largest factor for trust that `rank_by_supplier` can give."""
-        return max(factor for distance, factor in self.distance.items() if distance not in (0, 1))
-
-
 MUCH_STEMS = 256
 """The number of distinct stems in about two pages of text. See `claims_much`."""
-COMMENT_SHARE = 0.5
-"""Largest weight of a word in a comment, relative to a word in the item's text."""
-DEFAULT_WEIGHTS = Weights()
-PASSER_BY_FACTOR = 1e-9
-"""Rank factor for a passer-by: a stranger whose item no friend has supplied or shared.
-
-The factor is so small that no text score can lift such a hit above any other hit.
-"""
-SOLVED_FACTOR = 1.5
-"""Rank factor for a solved question by a known person.
-
-The factor is large enough to rank the question above a newer duplicate.
-"""
 _NEUTRAL_RATING, _BEST_RATING = 3, 5
 """The neutral and the best rating."""
 _KINDS_WITHOUT_AGE_PENALTY = frozenset({"page", "file"})
@@ -91,6 +40,8 @@ class Rank:
     solved: float = 1.0
     summary: float = 1.0
     """The factor that places a long text's summary among the other hits of one list."""
+    answer: float = 1.0
+    """The factor that keeps a hit without the rarest word below a friend's answer with all the words."""
     shares: Shares = ()
 
     @property
@@ -99,28 +50,21 @@ class Rank:
 
     @property
     def score(self) -> float:
-        return self.own_score * self.summary
+        return self.own_score * self.summary * self.answer
 
     @property
     def own_score(self) -> float:
-        """The score without the factor `summary`, which says nothing outside its list."""
+        """The score without the factors `summary` and `answer`, which say nothing outside their list."""
         score = self.text * self.distance * self.crowd * self.ratings * self.freshness * self.claim
         return score * self.solved
 
-    def with_text(self, text: float) -> Rank:
-        """Return the same factors with another text score."""
-        return self._with(text, self.shares)
-
-    def credited_to(self, signal: str, earlier_shares: Shares | None = None) -> Rank:
-        """Record as a signal's share whatever part of the text score the earlier shares do not explain."""
-        shares = dict(self.shares if earlier_shares is None else earlier_shares)
-        explained = sum(shares.values())
-        if not isclose(self.text, explained):
-            shares[signal] = shares.get(signal, 0.0) + self.text - explained
-        return self._with(self.text, tuple(shares.items()))
-
-    def _with(self, text: float, shares: Shares) -> Rank:
-        # `replace` takes several times as long, and each signal calls this for each hit.
+    def with_text(self, text: float, signal: str | None = None) -> Rank:
+        """Return the same factors with another text score, and record the change as the share of `signal`."""
+        shares = self.shares
+        if signal is not None:
+            shares = tuple(share for share in shares if share[0] != signal)
+            shares += ((signal, text - self.text_without(signal)),)
+        # `replace` takes several times as long.
         return Rank(
             text,
             self.distance,
@@ -130,8 +74,17 @@ class Rank:
             self.ratings,
             self.solved,
             self.summary,
+            self.answer,
             shares,
         )
+
+    def share_of(self, signal: str) -> float:
+        """Return the amount that a signal has added to the text score."""
+        return dict(self.shares).get(signal, 0.0)
+
+    def text_without(self, signal: str) -> float:
+        """Add up the shares of all other signals."""
+        return sum([amount for name, amount in self.shares if name != signal], 0.0)
 
     def explained(self) -> dict[str, float]:
         """Return the factors by name. Their product is the score."""
@@ -144,6 +97,7 @@ class Rank:
             "claim": self.claim,
             **({} if self.solved == 1.0 else {"solved": self.solved}),
             **({} if self.summary == 1.0 else {"summary": self.summary}),
+            **({} if self.answer == 1.0 else {"answer": self.answer}),
         }
 
 

@@ -7,6 +7,7 @@ from functools import cached_property
 from math import ceil, log1p
 from typing import TYPE_CHECKING, TypeVar
 
+from pkn_protocol.search.weights import K1, B
 from pkn_protocol.text.sketch import CLASS_FREQUENCY
 from pkn_protocol.values import dataclass
 
@@ -15,10 +16,6 @@ if TYPE_CHECKING:
     from numpy.typing import NDArray
 
 _Frequency = TypeVar("_Frequency", float, "NDArray[np.float64]")
-K1 = 1.2
-"""BM25's parameter k1, which limits how much the repetition of a term adds to the score."""
-B = 0.75
-"""BM25's parameter b, which sets how strongly a document's length affects its score."""
 _RELEVANCE_FIXED_POINT_SCALE = 1_000_000
 _FULL_RELEVANCE, _MAX_RELEVANCE = 11.0, 11.5
 """The limits on the relevance that a peer claims for a hit.

@@ -8,8 +8,6 @@ from collections.abc import Collection, Iterable, Iterator
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.text.conflicts import BEGIN_MARKER, END_MARKER, MIDDLE_MARKER
 
-HEADING_WEIGHT = 0.3
-"""The extra weight of a word that is in a heading, on top of the word's weight in the text."""
 _HEADING_KEY_XOR_MASK = 0x696969
 """An arbitrary XOR mask that turns a stem into the index key for its occurrences in headings."""
 _FREQUENCY_BY_HEADING_LENGTH = {1: 8, 2: 3, 3: 2}

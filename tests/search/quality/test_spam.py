@@ -21,7 +21,7 @@ from pkn_cli.demo.people import SAMPLE_NOTES_FOLDER
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.search.rank import PASSER_BY_FACTOR
+from pkn_protocol.search.weights import PASSER_BY_FACTOR
 from pkn_protocol.text.analysis import ANALYSER, analyse
 from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, make_sketch
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest

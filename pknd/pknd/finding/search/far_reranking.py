@@ -8,11 +8,15 @@ from typing import TYPE_CHECKING
 
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.meaning import MAX_EMBEDDED_REMOTE_HITS
+from pkn_protocol.search.weights import DEFAULT_WEIGHTS
 from pknd.finding.search.matching.hits import LocalHit
-from pknd.finding.search.matching.scoring.signals import Meaning, compare_hits
+from pknd.finding.search.matching.judging.ranking_context import Snapshot
+from pknd.finding.search.matching.judging.standing import Standing
+from pknd.finding.search.matching.scoring.signals import LIST_SIGNALS, MEANING_SIGNAL, apply_signals
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.store import Store
 
 if TYPE_CHECKING:
@@ -66,13 +70,16 @@ class FarReranker:
         vectors_by_id = {record.id: vectors.get(record.id) for record in self._remote_records}
 
         def rank_again(db: sqlite3.Connection) -> list[LocalHit]:
-            hits = question.blend_with_far_hits(db, [*state.hits_by_id().values()], vectors_by_id)
-            return compare_hits(db, state.scoring, hits, state.comments)
+            hits = [*state.hits_by_id().values()]
+            question.add_far_vectors(hits, vectors_by_id)
+            # These signals weigh no author.
+            snapshot = Snapshot(db, IndexReader(db), state.scoring, Standing(db, None, DEFAULT_WEIGHTS, 0))
+            return apply_signals(snapshot, hits, (MEANING_SIGNAL, *LIST_SIGNALS))
 
         # Two tabs may resume one query.
         async with self._rerank_lock:
             for hit in await store.read(rank_again):
-                state.add_hit(hit.stored, hit.rank.credited_to(Meaning.name), None, confirmed=False)
+                state.add_hit(hit.stored, hit.rank, None, confirmed=False)
 
 
 def _list_remote_records(state: QueryState, view: PeopleView) -> list[Record]:

@@ -12,16 +12,14 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.search.comments import MAX_ITEMS_FROM_COMMENTS
 from pkn_protocol.search.query import parse_query
 from pknd.finding.search.indexing.background_indexing import analyse_pending_comments, index_comments
-from pknd.finding.search.matching.judging.comments import merge_comment_matches
-from pknd.finding.search.matching.sources.local import search_index
 from pknd.finding.search.matching.views.statistics import statistics_of
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_one_step
+from pknd.storage.store.index.index import is_tidy, tidy_one_step
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
-from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.answering import answered
 from tests.support.homes import forget_deleted_rows, repeat_migration
 from tests.support.people import NOW, Person
+from tests.support.searching import search
 
 ME = Person("me")
 
@@ -49,21 +47,11 @@ def comment(db: sqlite3.Connection, person: Person, item: Record, text: str, **f
 
 def found(db: sqlite3.Connection, asked: str, near: Mapping[Person, int]) -> dict[Cid, float]:
     """The scores of the items that somebody finds, best first."""
-    query, index = parse_query(asked, {"en"}), IndexReader(db)
-    statistics = statistics_of(db, query, index)
     distances = {ME.author: 0, **{person.author: far for person, far in near.items()}}
     weights = {person.author: 0.5 ** (far - 1) for person, far in near.items()}
-    wanted = ItemFilter(now=NOW)
-    hits = search_index(
-        db, query, statistics, wanted, limit=10, text_of=lambda *_: None, distances=distances, weights=weights
-    )
     introducers = {person.author: person.author for person in near}
     view = PeopleView(ME.author, {}, {}, distances, {}, {}, weights, introducers=introducers)
-    every, _ = merge_comment_matches(
-        db, hits, query, statistics, wanted, view, index=index, text_of=lambda *_: None
-    )
-    scores = {hit.stored.record.id: hit.rank.score for hit in every}
-    return dict(sorted(scores.items(), key=lambda one: -one[1]))
+    return {hit.stored.record.id: hit.rank.score for hit in search(db, asked, view).hits}
 
 
 def test_an_answer_brings_up_its_question_below_items_with_the_word(
@@ -149,8 +137,10 @@ def test_a_crowd_that_writes_below_everything_brings_up_nothing(
     items = [stored(db, anna.note(f"Item {number}")) for number in range(MAX_ITEMS_FROM_COMMENTS + 1)]
     for item in items[1:]:
         comment(db, bruno, item, "Turbulent")
-    assert len(found(db, "turbulent", {anna: 1, bruno: 1})) == MAX_ITEMS_FROM_COMMENTS
+    assert len(found(db, "turbulent", {anna: 1, bruno: 2})) == MAX_ITEMS_FROM_COMMENTS
     comment(db, bruno, items[0], "Turbulent")
-    assert found(db, "turbulent", {anna: 1, bruno: 1}) == {}
+    assert found(db, "turbulent", {anna: 1, bruno: 2}) == {}
+    # A friend is no crowd, however often he answers.
+    assert len(found(db, "turbulent", {anna: 1, bruno: 1})) == len(items)
     comment(db, ME, items[0], "Turbulent")
-    assert list(found(db, "turbulent", {anna: 1, bruno: 1})) == [items[0].id]
+    assert list(found(db, "turbulent", {anna: 1, bruno: 2})) == [items[0].id]

@@ -12,16 +12,11 @@ from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.finding.search.matching.reading.full_texts import (
-    MAX_RESCORED_HITS,
-    MAX_TEXT_BYTES,
-    rescore_by_full_texts,
-)
-from pknd.finding.search.matching.sources.local import search_index
-from pknd.finding.search.matching.views.statistics import statistics_of
+from pknd.finding.search.matching.reading.full_texts import MAX_TEXT_BYTES
+from pknd.finding.search.matching.scoring.text_signals import MAX_RESCORED_HITS, score_full_texts
 from pknd.storage.store.records.admission.ingest import ingest
-from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.people import NOW, Person
+from tests.support.searching import begin_search, best_matches
 
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
 
@@ -42,28 +37,13 @@ def scores(
 ) -> tuple[dict[Cid, float], dict[Cid, float]]:
     """By summaries, and then by texts."""
     query = parse_query(asked, {"en"})
-    statistics = statistics_of(db, query)
-    hits = search_index(
-        db,
-        query,
-        statistics,
-        ItemFilter(now=NOW),
-        limit=200,
-        text_of=lambda _db, _held: None,
-        distances={},
-    )
-    after = rescore_by_full_texts(
-        db,
-        hits,
-        query,
-        statistics,
-        text_of=lambda _db, one: held.get(one.record.id),
-        doubted=doubted,
-    )
-    assert all(hit.rank.text == hit.text_score for hit in after)
+    hits = best_matches(db, query, limit=200)
+    search = begin_search(db, query, text_of=lambda _db, stored: held.get(stored.record.id))
+    search.scoring.doubted = frozenset(doubted)
+    rescored = zip(hits, score_full_texts(search, hits) or (), strict=True)
     return (
         {hit.stored.record.id: hit.rank.score for hit in hits},
-        {hit.stored.record.id: hit.rank.score for hit in after},
+        {hit.stored.record.id: hit.with_score(score).rank.score for hit, score in rescored},
     )
 
 

@@ -18,7 +18,6 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.reading.texts import PartialText
-from pknd.finding.search.matching.sources.local import search_index
 from pknd.finding.search.matching.views.statistics import statistics_for_peers, statistics_of
 from pknd.storage.store.index.index import IndexReader, index_totals, languages
 from pknd.storage.store.records.admission.ingest import ingest
@@ -27,7 +26,7 @@ from pknd.storage.store.social.people import set_opinion
 from tests.support.answering import answered
 from tests.support.indexing import texts
 from tests.support.people import NOW, Person
-from tests.support.searching import select_passage
+from tests.support.searching import best_matches, select_passage, view_of
 
 DAY = 86_400_000
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
@@ -56,15 +55,8 @@ def find(
     held: Mapping[Cid, str] | None = None,
 ) -> list[LocalHit]:
     query = parse_query(asked, languages(db) | {"en"})
-    return search_index(
-        db,
-        query,
-        statistics_of(db, query),
-        wanted or ItemFilter(now=NOW),
-        limit=limit,
-        text_of=texts(held or {}),
-        distances={person.author: distance for person, distance in (near or {}).items()},
-    )
+    view = view_of({person.author: distance for person, distance in near.items()}) if near else None
+    return best_matches(db, query, view=view, filters=wanted, limit=limit, text_of=texts(held or {}))[:limit]
 
 
 def titles(hits: list[LocalHit]) -> list[str]:
@@ -86,10 +78,10 @@ def test_each_hit_says_what_its_score_is_made_of(db: sqlite3.Connection, anna: P
     ingest(db, record, now=NOW)
     (hit,) = find(db, "wing", near={anna: 2})
     query = parse_query("wing", {"en"})
-    assert hit.text_score == text_score(record, query, statistics_of(db, query))
+    assert hit.rank.text == text_score(record, query, statistics_of(db, query))
     factors = hit.rank.explained()
     assert (factors["distance"], round(factors["freshness"], 3)) == (0.9, 0.95)
-    assert hit.rank.score == pytest.approx(hit.text_score * 0.9 * 0.95)
+    assert hit.rank.score == pytest.approx(hit.rank.text * 0.9 * 0.95)
 
 
 def test_what_is_replaced_retracted_hidden_or_of_a_blocked_author_is_not_found(
@@ -220,7 +212,7 @@ def test_a_peer_gets_the_best_by_text_of_what_it_may_see(
 
     def ask(author: bytes | None) -> list[str]:
         hits = answered(db, "wing", may_read=lambda group: author in (None, group.author))
-        assert [hit.text_score for hit in hits] == [hit.rank.score for hit in hits]
+        assert [hit.rank.text for hit in hits] == [hit.rank.score for hit in hits]
         return titles(hits)
 
     assert ask(None) == ["Wing", "Wing of a swift"]
@@ -235,8 +227,7 @@ def test_what_is_withheld_counts_half(db: sqlite3.Connection, anna: Person, brun
     statistics = replace(statistics_of(db, query), documents=1000)
 
     def both(withheld: dict[int, Cid]) -> tuple[list[LocalHit], list[str]]:
-        asked = db, query, statistics, ItemFilter(now=NOW)
-        own = search_index(*asked, limit=10, text_of=texts({}), distances={}, withheld=withheld)
+        own = best_matches(db, query, statistics=statistics, withheld=withheld)
         return own, titles(answered(db, "wings", withheld=withheld))
 
     before, answer = both({})

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import replace
 
 import pytest
 
@@ -13,11 +14,10 @@ from pkn_protocol.records.model import Comment, Rating, Record
 from pkn_protocol.search.query import parse_query
 from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.judging.ratings import Ratings
-from pknd.finding.search.matching.sources.local import search_index
-from pknd.finding.search.matching.views.statistics import statistics_of
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
-from pknd.storage.store.records.lookup import ItemFilter, decode_stored, get_record
+from pknd.storage.store.records.lookup import decode_stored, get_record
 from tests.support.people import NOW, Person
+from tests.support.searching import best_matches, view_of
 
 pytestmark = pytest.mark.slow
 
@@ -46,23 +46,17 @@ def found(
 ) -> list[LocalHit]:
     query = parse_query("wing", {"en"})
     given = {person: 1.0 for person, far in near.items() if far == 1} if weights is None else weights
-    return search_index(
-        db,
-        query,
-        statistics_of(db, query),
-        ItemFilter(now=NOW),
-        limit=10,
-        text_of=lambda _db, _held: None,
-        distances={ME.author: 0, **{person.author: far for person, far in near.items()}},
-        weights={person.author: weight for person, weight in given.items()},
-    )
+    view = view_of({person.author: far for person, far in near.items()})
+    weights_by_author = {person.author: weight for person, weight in given.items()}
+    view = replace(view, weights=weights_by_author)
+    return best_matches(db, query, view=view)
 
 
 def factor(
     db: sqlite3.Connection, near: Mapping[Person, int], weights: Mapping[Person, float] | None = None
 ) -> float:
     (hit,) = found(db, near, weights)
-    assert hit.rank.score == pytest.approx(hit.rank.explained()["ratings"] * hit.text_score)
+    assert hit.rank.score == pytest.approx(hit.rank.explained()["ratings"] * hit.rank.text)
     return hit.rank.explained()["ratings"]
 
 

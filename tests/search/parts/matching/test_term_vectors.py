@@ -14,18 +14,17 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.term_vector import term_vector
 from pkn_protocol.text.whole import read_stems, tokens_with, whole_stems
 from pknd.finding.search.indexing.unread_documents import PendingDocument, apply_changes, compute_changes
-from pknd.finding.search.matching.reading.full_texts import rescore_by_full_texts
 from pknd.finding.search.matching.reading.texts import TextLoader
-from pknd.finding.search.matching.sources.local import search_index
+from pknd.finding.search.matching.scoring.text_signals import score_full_texts
 from pknd.finding.search.matching.views.statistics import statistics_of
 from pknd.formats.capture.syntax.markdown_stripping import visible_words
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.records.admission.ingest import ingest
-from pknd.storage.store.records.lookup import ItemFilter, get_by_rowid
+from pknd.storage.store.records.lookup import get_by_rowid
 from tests.support.indexing import WORDS, texts, written
 from tests.support.people import NOW, Person
-from tests.support.searching import select_passage
+from tests.support.searching import begin_search, select_passage
 
 pytestmark = pytest.mark.slow
 
@@ -91,11 +90,12 @@ def test_a_home_answers_the_same_before_and_after_it_has_vectors(
     def answer(words: str, for_scores: TextLoader) -> list[object]:
         query = parse_query(words, {"en"})
         asked = query, statistics_of(db, query)
-        hits = search_index(db, *asked, ItemFilter(now=NOW), limit=12, text_of=for_scores, distances={})
+        search = begin_search(db, query, limit=12, text_of=for_scores)
+        hits = search.load(search.matches)
         assert hits
         return [
-            (hit, select_passage(db, hit.stored, *asked, texts(held)) is None)
-            for hit in rescore_by_full_texts(db, hits, *asked, text_of=for_scores)
+            (hit, score, select_passage(db, hit.stored, *asked, texts(held)) is None)
+            for hit, score in zip(hits, score_full_texts(search, hits) or (), strict=True)
         ]
 
     # As the migration leaves them.

@@ -292,7 +292,7 @@ class AnswerSearch:
 
 
 def _as_hit(note: StoredRecord, score: float) -> LocalHit:
-    return LocalHit(note, score, True, Rank(score, 1.0, 1.0, 1.0))
+    return LocalHit(note, True, Rank(score, 1.0, 1.0, 1.0))
 
 
 def _parse_title(title: str, langs: Collection[str]) -> Query | None:

@@ -7,9 +7,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from pkn_protocol.search.experts import find_full_matches, partial_match_factor
-from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.hits import BEST_PART, LocalHit
 from pknd.finding.search.matching.judging.ranking_context import Scoring
-from pknd.finding.search.matching.scoring.long_texts import score_by_best_part
 from pknd.storage.store.records.lookup import StoredRecord
 
 
@@ -63,7 +62,7 @@ def weigh_for_question(
             continue
         coverage = check.of(db, hit.stored)
         if (coverage.is_long and coverage.has_most) or fits_title(hit.stored):
-            yield hit.with_score(score_by_best_part(db, scoring, hit))
+            yield hit.with_score(max(hit.rank.text, check.examine(db, hit.stored).part_score), BEST_PART)
         elif not coverage.is_scattered:
             yield hit
 
@@ -71,7 +70,7 @@ def weigh_for_question(
 def _scored_whole(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit) -> LocalHit:
     """Take back what a long text owes to a part with few of the words, or to its place as a summary."""
     whole_share = 1.0
-    part_gain = scoring.part_gains.get(hit.stored.record.id)
+    part_gain = hit.rank.share_of(BEST_PART)
     if part_gain:
         whole_share -= part_gain / max(hit.rank.text, scoring.coverage.examine(db, hit.stored).part_score)
     return replace(hit, rank=replace(hit.rank, text=hit.rank.text * whole_share, summary=1.0))

@@ -2,29 +2,47 @@
 
 from __future__ import annotations
 
-from pkn_protocol.search.rank import Rank, Shares
+from typing import NamedTuple
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.search.rank import Rank
+from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import (
-    StoredRecord,
-)
+from pknd.storage.store.records.lookup import StoredRecord
+
+# The names of the shares of a text score that other steps read.
+WORDS = "words"
+BEST_PART = "best_part"
+MEANING = "meaning"
+
+
+class Receipt(NamedTuple):
+    """The circumstances in which a hit has come from a peer."""
+
+    supplier: AuthorId | None
+    """The nearest person who has sent the hit in this query."""
+    claimant: AuthorId | None = None
+    """The peer whose claimed score the hit begins with."""
+    holder_statistics: Statistics | None = None
+    """The statistics behind that claim, if they rest on few texts."""
 
 
 @value_class
 class LocalHit:
-    """Item that matches a query in the local index."""
+    """Item that matches a query. One that is not stored here has the row number 0."""
 
     stored: StoredRecord
-    text_score: float
     confirmed: bool
     """False if the query's quoted phrases could not be checked, as when the item's text is missing."""
     rank: Rank
-    """The final score. It includes trust, age and ratings, unless the query comes from a peer."""
+    receipt: Receipt | None = None
 
-    def with_score(self, score: float) -> LocalHit:
-        if score == self.rank.text == self.text_score:
-            return self
-        return LocalHit(self.stored, score, self.confirmed, self.rank.with_text(score))
+    @property
+    def is_claimed(self) -> bool:
+        return self.receipt is not None and self.receipt.claimant is not None
 
-    def credited_to(self, signal: str, earlier_shares: Shares | None = None) -> LocalHit:
-        hit_rank = self.rank.credited_to(signal, earlier_shares)
-        return LocalHit(self.stored, self.text_score, self.confirmed, hit_rank)
+    def with_rank(self, rank: Rank) -> LocalHit:
+        return LocalHit(self.stored, self.confirmed, rank, self.receipt)
+
+    def with_score(self, score: float, signal: str | None = None) -> LocalHit:
+        return self if score == self.rank.text else self.with_rank(self.rank.with_text(score, signal))

@@ -3,27 +3,24 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Collection, Mapping, Sequence
 from statistics import fmean
 
 import numpy as np
 
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.meaning import (
-    KEYWORD_WEIGHT,
-    QUESTION_WEIGHT,
     SURE_PLACE,
     Blend,
     is_question,
+    weight_of_meaning,
 )
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
-from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.hits import MEANING, LocalHit
 from pknd.finding.search.matching.reading.texts import TextLoader
 from pknd.finding.search.matching.views.filtering import filter_documents
 from pknd.finding.search.meaning.vectors import Floats, VectorIndex, sentence_dtype
@@ -33,11 +30,6 @@ from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 
-Ranker = Callable[[Sequence[tuple[int, float]]], list[LocalHit]]
-"""Function that turns (document, keyword score) pairs into hits.
-
-It checks the query's quoted phrases, and includes the trust in each author in the rank.
-"""
 _MIN_FRACTION_WITH_VECTORS = 0.9
 _TIE_BREAK_FACTOR = 1.0001
 _MIN_COSINE = -1.0
@@ -75,88 +67,56 @@ class QueryEmbedding:
         self._indexed_query_word_fraction = 1.0
         self._cosines: dict[int, float] = {}
         self._remote_cosines: dict[Cid, float] = {}
-        self._keyword_scores: dict[tuple[Cid, float], float] = {}
-        """The original keyword score of each hit, by (record id, blended score).
-
-        The blended score is part of the key because several peers may give the same hit different scores.
-        """
+        self._new_scale: tuple[float, float] | None = None
+        """The share of hits with vectors and the mean cosine, by which the next hits set the blend."""
         self.score_parts: dict[Cid, tuple[float, float]] = {}
         """The (keyword score, meaning score) of each hit, by record id."""
 
-    def blend_hits(
-        self,
-        db: sqlite3.Connection,
-        hits: Sequence[LocalHit],
-        query: Query,
-        statistics: Statistics,
-        filters: ItemFilter,
-        *,
-        matches: RankedMatches,
-        ranker: Ranker,
-        doubted: Collection[AuthorId],
-        limit: int,
-    ) -> list[LocalHit]:
-        """Add items that are near in meaning to the keyword `hits`, and rank all by keywords and meaning.
-
-        At most `limit` items are added.
-
-        `doubted` are the authors who published a false sketch (list of a text's words). Their items are not
-        added, since their excerpts may be false too.
-        """
+    def begin_search(self, db: sqlite3.Connection, docs: Collection[int], statistics: Statistics) -> None:
+        """Forget any earlier search. `docs` are the hits by words."""
         self._cosines = {}
         self.score_parts = {}
         self._score_blend = None
-        keyword_docs = {hit.stored.rowid for hit in hits}
-        nearest = self._find_nearest(db, matches, filters, limit)
-        added = ranker(
-            sorted((pair for pair in nearest if pair[0] not in keyword_docs), key=lambda pair: -pair[1])
-        )
-        hits = [*hits, *(hit for hit in added if hit.confirmed and hit.stored.record.author not in doubted)]
-        self._cache_cosines(db, keyword_docs)
+        self._cache_cosines(db, docs)
         if self._may_be_other_language:
-            self._indexed_query_word_fraction = max(1, sum(map(bool, statistics.frequencies))) / len(
-                query.terms
-            )
-        coverage = (1 + len(keyword_docs & self._cosines.keys())) / (1 + len(keyword_docs))
-        return self._rank_by_blended_score(db, hits, coverage, float(self._vector @ self.index.mean()))
+            frequencies = statistics.frequencies
+            self._indexed_query_word_fraction = max(1, sum(map(bool, frequencies))) / len(frequencies)
+        coverage = (1 + len(self._cosines)) / (1 + len(docs))
+        self._new_scale = coverage, float(self._vector @ self.index.mean())
 
-    def has_vector(self, stored: StoredRecord) -> bool:
-        """Tell whether a hit has stored vectors that have been compared with the query."""
-        return stored.rowid in self._cosines
-
-    def blend_with_far_hits(
-        self, db: sqlite3.Connection, hits: Sequence[LocalHit], far_vectors: Mapping[Cid, Floats | None]
-    ) -> list[LocalHit]:
-        """Rank all hits again, now that the vectors of the remote hits (`far_vectors`) are known.
-
-        A remote hit whose vector is None gets no score for meaning.
-        """
+    def add_far_vectors(self, hits: Sequence[LocalHit], far_vectors: Mapping[Cid, Floats | None]) -> None:
+        """Take the vectors of remote hits, before all `hits` are blended again. None earns no meaning."""
         cosines = {
             cid: float(vector @ self._vector) for cid, vector in far_vectors.items() if vector is not None
         }
         self._remote_cosines = dict.fromkeys(far_vectors, _MIN_COSINE) | cosines
-        keyword_hits = [
-            hit.with_score(self._keyword_scores.get((hit.stored.record.id, hit.rank.text), hit.rank.text))
-            for hit in hits
-        ]
         coverage = (1 + sum(self._cosine(hit.stored) is not None for hit in hits)) / (1 + len(hits))
         # The user's own texts may be few, or on other subjects than all these hits.
-        mean = max(fmean(cosines.values()), float(self._vector @ self.index.mean()))
-        return self._rank_by_blended_score(db, keyword_hits, coverage, mean)
+        self._new_scale = coverage, max(fmean(cosines.values()), float(self._vector @ self.index.mean()))
 
-    def _rank_by_blended_score(
-        self, db: sqlite3.Connection, hits: Sequence[LocalHit], coverage: float, mean_cosine: float
-    ) -> list[LocalHit]:
-        """Set the weights of keyword score and meaning score, and rank `hits` by the weighted sum.
+    def blend_scores(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[float]:
+        """Combine each hit's keyword score with its score for meaning."""
+        self._cache_cosines(db, [hit.stored.rowid for hit in hits if hit.stored.rowid])
+        hits = [hit.with_score(hit.rank.text_without(MEANING)) for hit in hits]
+        is_nearest_sure = self._set_blend(hits, *self._new_scale) if self._new_scale else False
+        self._new_scale = None
+        if self._score_blend is None:
+            return [hit.rank.text for hit in hits]
+        all_parts = [self._score_blend.parts(hit.rank.text, self._cosine(hit.stored)) for hit in hits]
+        scores = [sum(parts) for parts in all_parts]
+        if is_nearest_sure:
+            self._lift_nearest(hits, scores)
+        for hit, score, (keyword_part, _) in zip(hits, scores, all_parts, strict=True):
+            self.score_parts[hit.stored.record.id] = keyword_part, score - keyword_part
+        return scores
 
-        `coverage` is the share of the hits that have vectors.
-        """
+    def _set_blend(self, hits: Sequence[LocalHit], coverage: float, mean_cosine: float) -> bool:
+        """Set the weights of keywords and meaning. Tell whether the nearest hit has earned `SURE_PLACE`."""
         cosines = [cosine for hit in hits if (cosine := self._cosine(hit.stored)) is not None]
         if not cosines:
-            return [*hits]
+            return False
         self._score_blend = Blend(
-            # Meaning orders two hits only if both have vectors. While many lack them, it only adds noise.
-            (QUESTION_WEIGHT if self.is_long else KEYWORD_WEIGHT) * coverage**2,
+            weight_of_meaning(coverage, is_long=self.is_long),
             # Not the greatest text score, which a stranger's list of words could set.
             max(hits, key=lambda hit: hit.rank.own_score).rank.text or 1.0,
             # In a home about one subject, an item below the mean may still answer.
@@ -164,22 +124,19 @@ class QueryEmbedding:
             max(cosines),
             self._indexed_query_word_fraction,
         )
-        ranked = [replace(hit, rank=self._blend_rank(db, hit.stored, hit.rank)) for hit in hits]
-        if self.is_long and coverage >= _MIN_FRACTION_WITH_VECTORS and max(cosines) >= self._min_cosine:
-            self._boost_nearest(ranked)
-        return sorted(ranked, key=lambda hit: -hit.rank.score)
+        return self.is_long and coverage >= _MIN_FRACTION_WITH_VECTORS and max(cosines) >= self._min_cosine
 
-    def blend_score(self, db: sqlite3.Connection, stored: StoredRecord, keyword_score: float) -> float:
-        """Combine an item's keyword score with its score for meaning. Call `blend_hits` first."""
-        if self._score_blend is None:
-            return keyword_score
-        if stored.rowid:
-            self._cache_cosines(db, [stored.rowid])
-        self.score_parts[stored.record.id] = parts = self._score_blend.parts(
-            keyword_score, self._cosine(stored)
-        )
-        self._keyword_scores[stored.record.id, sum(parts)] = keyword_score
-        return sum(parts)
+    def _lift_nearest(self, hits: Sequence[LocalHit], scores: list[float]) -> None:
+        """Raise the score of the hit nearest in meaning to `SURE_PLACE`. Little trust can still lower it."""
+        order = sorted(range(len(hits)), key=lambda at: -hits[at].rank.with_text(scores[at]).score)
+        nearest = max(order, key=lambda at: self._cosine(hits[at].stored) or _MIN_COSINE)
+        if order.index(nearest) >= SURE_PLACE:
+            above, below = order[SURE_PLACE - 2 : SURE_PLACE]
+            scores[nearest] = max(scores[nearest], (scores[above] + scores[below]) / 2 * _TIE_BREAK_FACTOR)
+
+    def has_vector(self, stored: StoredRecord) -> bool:
+        """Tell whether a hit has stored vectors that have been compared with the query."""
+        return stored.rowid in self._cosines
 
     def cosines(self, db: sqlite3.Connection, docs: Collection[int]) -> Mapping[int, float]:
         """Return the cosine similarities between the query and some documents, by document number.
@@ -243,31 +200,12 @@ class QueryEmbedding:
         best = np.argmax(np.unpackbits(rows["signs"], axis=1, count=width) @ self._vector)
         return int(rows["start"][best])
 
-    def _boost_nearest(self, hits: list[LocalHit]) -> None:
-        """Raise the text score of the hit nearest in meaning, so that it ranks third (`SURE_PLACE`).
-
-        The hit can still rank lower if the user has little trust in its author.
-        """
-        hits.sort(key=lambda hit: -hit.rank.score)
-        position = max(range(len(hits)), key=lambda at: self._cosine(hits[at].stored) or _MIN_COSINE)
-        if position >= SURE_PLACE:
-            hit, (above, below) = hits[position], hits[SURE_PLACE - 2 : SURE_PLACE]
-            text_score = max(hit.rank.text, (above.rank.text + below.rank.text) / 2 * _TIE_BREAK_FACTOR)
-            cid = hit.stored.record.id
-            keyword_score, _ = self.score_parts[cid]
-            self.score_parts[cid] = keyword_score, text_score - keyword_score
-            self._keyword_scores[cid, text_score] = self._keyword_scores[cid, hit.rank.text]
-            hits[position] = replace(hit, rank=hit.rank.with_text(text_score))
-
     def _cosine(self, stored: StoredRecord) -> float | None:
         return self._cosines.get(stored.rowid, self._remote_cosines.get(stored.record.id))
 
-    def _blend_rank(self, db: sqlite3.Connection, stored: StoredRecord, rank: Rank) -> Rank:
-        return rank.with_text(self.blend_score(db, stored, rank.text))
-
-    def _find_nearest(
+    def find_nearest(
         self, db: sqlite3.Connection, matches: RankedMatches, filters: ItemFilter, limit: int
-    ) -> list[tuple[int, float]]:
+    ) -> dict[int, float]:
         """Return the documents nearest in meaning that qualify as hits, each with its keyword score."""
         candidates: dict[int, float] = {}
         for docs in self.index.nearest(db, self._vector):
@@ -277,7 +215,7 @@ class QueryEmbedding:
             if len(candidates) >= limit:
                 break
         nearest = sorted(candidates.items(), key=lambda pair: -self._cosines[pair[0]])[:limit]
-        return [(doc, score) for doc, score in nearest if score or self._cosines[doc] >= self._min_cosine]
+        return {doc: score for doc, score in nearest if score or self._cosines[doc] >= self._min_cosine}
 
     def _cache_cosines(self, db: sqlite3.Connection, docs: Collection[int]) -> None:
         """Cache each document's highest cosine similarity to the query. Skip documents without vectors."""

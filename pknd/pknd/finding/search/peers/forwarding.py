@@ -10,10 +10,9 @@ from dataclasses import replace
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.budget import Budget, SeenQueries
-from pkn_protocol.search.documents import text_score
-from pkn_protocol.search.scoring import relevance_to_score
 from pknd.finding.search.hit_source import HitSource
 from pknd.finding.search.matching.query_filters import find_obsolete_ids
+from pknd.finding.search.matching.sources.received import relayed_score
 from pknd.finding.search.peers.peer_query import PeerHit, query_of, seen_hash
 from pknd.finding.search.peers.recent_hits import RecentHits, add_hit_sources
 from pknd.finding.search.peers.sent_passages import best_hits, build_answer_hit
@@ -165,15 +164,9 @@ def _score_hits(
     """
     query, statistics = query_of(ask)
     obsolete_ids = find_obsolete_ids(db, (hit.record for hit in peer_hits))
-    weight = sum(statistics.weights())
     scored_hits = []
     for hit in peer_hits:
         if hit.record.audience is None and hit.record.id not in obsolete_ids:
-            detail = hit.detail
-            score = (
-                relevance_to_score(detail.relevance, weight)
-                if detail
-                else text_score(hit.record, query, statistics)
-            )
+            score = relayed_score(hit.record, hit.detail, query, statistics)
             scored_hits += [] if score is None else [(hit, score)]
     return sorted(scored_hits, key=lambda pair: (pair[0].confirmed, pair[1]))

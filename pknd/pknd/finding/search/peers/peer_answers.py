@@ -1,7 +1,7 @@
 """Ranking of peers' hits among the user's own (SPEC, Queries, Merging).
 
-`PeerHitMerger` drops untrusted claims and updates the query's state. `_AnswerRanker` passes each hit
-through the signals, beginning with the text score that `_Scorer` gives it.
+`PeerHitMerger` drops untrusted claims and updates the query's state. `_AnswerRanker` passes an answer's
+hits through the signals, and decides which of the new ranks count.
 """
 
 from __future__ import annotations
@@ -13,37 +13,31 @@ from dataclasses import replace
 from pkn_protocol.channel.messages import HitDetail
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.model import Record
 from pkn_protocol.search.best_part import Part
-from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.documents import text_score, without_sketch
-from pkn_protocol.search.few_texts import corrected_relevance
-from pkn_protocol.search.rank import WORDS_SIGNAL, Rank, Weights
-from pkn_protocol.search.scoring import Statistics, relevance_to_score
-from pkn_protocol.text.sketch import Sketch
-from pknd.finding.search.matching.hits import LocalHit
+from pkn_protocol.search.scoring import Statistics
+from pknd.finding.search.matching.hits import LocalHit, Receipt
 from pknd.finding.search.matching.judging.coverage import HolderReport
-from pknd.finding.search.matching.judging.outsiders import OutsiderRanker
-from pknd.finding.search.matching.judging.ranking_context import Receipt
-from pknd.finding.search.matching.judging.ratings import Ratings
+from pknd.finding.search.matching.judging.ranking_context import Snapshot
+from pknd.finding.search.matching.judging.standing import Standing
 from pknd.finding.search.matching.query_filters import find_obsolete_ids
-from pknd.finding.search.matching.reading.exact_matches import check_phrases
-from pknd.finding.search.matching.reading.full_texts import load_term_vector
-from pknd.finding.search.matching.reading.hash_collisions import CollisionCheck
-from pknd.finding.search.matching.reading.texts import FIRST_READ_BYTES, TextLoader, is_searchable, no_text
-from pknd.finding.search.matching.scoring.signals import OwnStatistics, compare_hits, rank_received_hit
-from pknd.finding.search.matching.sources.local import is_withheld
+from pknd.finding.search.matching.reading.texts import is_searchable
+from pknd.finding.search.matching.scoring.signals import (
+    HIT_SIGNALS,
+    LIST_SIGNALS,
+    STANDING_SIGNAL,
+    apply_signals,
+)
+from pknd.finding.search.matching.sources.received import ReceivedHits
 from pknd.finding.search.peers.peer_query import PeerHit
 from pknd.finding.search.query_state import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.items.versions import PUBLIC_SCOPE
 from pknd.storage.store.records.lookup import StoredRecord, get_record, passes_filter
-from pknd.storage.store.sources.web_pages import web_page_stems
-
-_CLAIM_SIGNAL = "peer"
 
 
 class PeerHitMerger:
@@ -72,11 +66,10 @@ class PeerHitMerger:
 
         def rank_hits(db: sqlite3.Connection) -> tuple[dict[Cid, LocalHit], list[LocalHit]]:
             weights = self._config.config.rank_weights
-            matches = _AnswerRanker(db, state, view, peer, now, weights, self._withheld).rank_hits(
-                hits_to_rank
-            )
-            all_hits = [*(state.hits_by_id() | matches).values()]
-            return matches, compare_hits(db, state.scoring, all_hits, state.comments)
+            standing = Standing(db, view, weights, now, self._withheld.demoted_records)
+            snapshot = Snapshot(db, IndexReader(db), state.scoring, standing)
+            matches = _AnswerRanker(snapshot, state, view, peer, now).rank_hits(hits_to_rank)
+            return matches, apply_signals(snapshot, (state.hits_by_id() | matches).values(), LIST_SIGNALS)
 
         matches: dict[Cid, LocalHit] = {}
         placed_hits: list[LocalHit] = []
@@ -142,57 +135,99 @@ class _AnswerRanker:
     """Ranker of the hits in one answer of `peer`. It runs in a database reader thread."""
 
     def __init__(
-        self,
-        db: sqlite3.Connection,
-        state: QueryState,
-        view: PeopleView,
-        peer: AuthorId,
-        now: int,
-        weights: Weights,
-        withheld: WithheldTexts,
+        self, snapshot: Snapshot, state: QueryState, view: PeopleView, peer: AuthorId, now: int
     ) -> None:
-        self._db = db
+        self._snapshot = snapshot
+        self._db = snapshot.db
         self._state = state
         self._view = view
         self._peer = peer
         self._now = now
-        self._rank_weights = weights
-        self._withheld = withheld
-        self._ratings = Ratings(db, view.search_distances, view.weights, now, view.colleagues)
-        self._outsider_ranker = OutsiderRanker(db, view, weights)
-        self._scorer = _Scorer(db, state, view)
+        self._source = ReceivedHits(snapshot, state.sent_terms_weight())
+        self._earlier_reports: dict[Cid, HolderReport | None] = {}
 
     def rank_hits(self, hits: Sequence[PeerHit]) -> dict[Cid, LocalHit]:
         """Return the hits that match the query and may be shown, unless they rank as high already."""
+        current = self._drop_unshowable(hits)
+        matches = self._improve_by_suppliers([stored for _, stored in current.values()])
+        candidates = filter(None, (self._make_candidate(hit, stored) for hit, stored in current.values()))
+        for match in apply_signals(self._snapshot, candidates, HIT_SIGNALS):
+            cid = match.stored.record.id
+            known_rank = matches[cid].rank if cid in matches else self._state.ranks.get(cid)
+            is_better = known_rank is None or match.rank.score > known_rank.own_score
+            if is_better or self._replaces_estimate(current[cid][0], match):
+                matches[cid] = match
+        for cid, report in self._earlier_reports.items():
+            author = current[cid][0].record.author
+            # A report on a known person's item would count by the trust in her, and not in the peer.
+            may_speak_for_author = author == self._peer or author not in self._view.search_distances
+            if cid not in matches and (report or not may_speak_for_author):
+                self._state.scoring.coverage.swap_report(cid, report)
+        return matches
+
+    def _drop_unshowable(self, hits: Sequence[PeerHit]) -> dict[Cid, tuple[PeerHit, StoredRecord]]:
         db = self._db
         stored_by_id = {hit.record.id: get_record(db, hit.record.id) for hit in hits}
         obsolete_ids = find_obsolete_ids(db, (hit.record for hit in hits if not stored_by_id[hit.record.id]))
-        matches = {}
+        current = {}
         for hit in hits:
             cid = hit.record.id
             stored = self._make_rankable_record(hit.record, stored_by_id[cid])
             is_current = cid not in obsolete_ids and stored.head and stored.shown
-            if not is_current or hit.record.author in self._view.blocked:
-                continue
-            if self._was_searched_locally(stored):
-                self._state.locally_searched.add(cid)
-            claim = self._claimed_score_if_usable(hit)
-            match = self._rank_claim(hit, stored, claim) if claim else self._improve_rank(stored, None)
-            if match is not None:
-                matches[cid] = match
-        return matches
+            if is_current and hit.record.author not in self._view.blocked:
+                current[cid] = hit, stored
+                if self._was_searched_locally(stored):
+                    self._state.locally_searched.add(cid)
+        return current
 
-    def _rank_claim(self, hit: PeerHit, stored: StoredRecord, claim: HitDetail) -> LocalHit | None:
-        """Rank a hit by a claim. The peer's report on the text stays if the claim wins."""
-        record = hit.record
-        coverage = self._state.scoring.coverage
-        earlier_report = coverage.swap_report(record.id, self._report_in(hit, stored, claim))
-        match = self._improve_rank(stored, claim)
-        # A report on a known person's item would count by the trust in her, and not in the peer.
-        may_speak_for_author = record.author == self._peer or record.author not in self._view.search_distances
-        if match is None and (earlier_report or not may_speak_for_author):
-            coverage.swap_report(record.id, earlier_report)
-        return match
+    def _improve_by_suppliers(self, items: Sequence[StoredRecord]) -> dict[Cid, LocalHit]:
+        """Return those known hits by strangers that rank higher now, since a nearer person has sent them."""
+        ranks = self._state.ranks
+        supplied_hits = [
+            LocalHit(stored, False, ranks[stored.record.id], Receipt(supplier))
+            for stored in items
+            if stored.record.id in ranks
+            and stored.record.author not in self._view.search_distances
+            and (supplier := self._supplier_of(stored.record.id)) in self._view.neighbours
+        ]
+        return {
+            hit.stored.record.id: hit
+            for hit in apply_signals(self._snapshot, supplied_hits, [STANDING_SIGNAL])
+            if hit.rank.own_score > ranks[hit.stored.record.id].own_score
+        }
+
+    def _make_candidate(self, hit: PeerHit, stored: StoredRecord) -> LocalHit | None:
+        """Return a hit with its first score, unless it is nothing new or does not match."""
+        cid = hit.record.id
+        claim = self._claimed_score_if_usable(hit)
+        if claim is None and cid in self._state.ranks:
+            return None
+        if not passes_filter(self._db, self._state.filters, hit.record):
+            return None
+        receipt = Receipt(self._supplier_of(cid))
+        if claim:
+            report = self._report_in(hit, stored, claim)
+            self._earlier_reports[cid] = self._state.scoring.coverage.swap_report(cid, report)
+            counts = claim.statistics
+            statistics = (
+                Statistics(counts.documents, counts.mean_length, counts.frequencies) if counts else None
+            )
+            receipt = Receipt(receipt.supplier, self._peer, statistics)
+        return self._source.candidate(stored, receipt, claim)
+
+    def _replaces_estimate(self, hit: PeerHit, match: LocalHit) -> bool:
+        """Tell whether a first claim replaces a summary's score even if it is lower."""
+        if not match.is_claimed or hit.record.id in self._state.peer_claims:
+            return False
+        # A summary knows nothing of scattered words. A lead's gives only an estimate.
+        is_authors_report = (
+            hit.detail is not None and bool(hit.detail.part) and self._peer == hit.record.author
+        )
+        return is_authors_report or hit.record.author in self._view.leads
+
+    def _supplier_of(self, cid: Cid) -> AuthorId | None:
+        hit_source = self._state.hit_sources.get(cid)
+        return hit_source.supplier if hit_source else None
 
     def _report_in(self, hit: PeerHit, stored: StoredRecord, claim: HitDetail) -> HolderReport | None:
         """Return what a peer says of a text. A peer with only the summary quotes the excerpt, or nothing."""
@@ -223,123 +258,6 @@ class _AnswerRanker:
         if hit.record.id in self._state.locally_searched or hit.record.author in self._view.doubted_authors:
             return None
         return hit.detail
-
-    def _improve_rank(self, stored: StoredRecord, claim: HitDetail | None) -> LocalHit | None:
-        """Return a hit with its new rank, or None if this answer does not change its rank."""
-        cid = stored.record.id
-        hit_source = self._state.hit_sources.get(cid)
-        supplier = hit_source.supplier if hit_source else None
-        best_rank = self._state.ranks.get(cid)
-        improved_hit = None
-        if best_rank and supplier in self._view.neighbours:
-            adjusted_rank = self._outsider_ranker.adjust_rank(best_rank, stored, supplier)
-            if adjusted_rank.score > best_rank.score:
-                best_rank = adjusted_rank
-                improved_hit = LocalHit(stored, adjusted_rank.text, False, adjusted_rank)
-        if best_rank and not claim:
-            return improved_hit
-        match = self._scorer.match(stored, claim)
-        if match is None:
-            return improved_hit
-        match = rank_received_hit(self._make_receipt(stored, supplier, is_claimed=bool(claim)), match)
-        # A lead's summary gives only an estimate. The first holder's score replaces it, also a lower one.
-        is_estimate = stored.record.author in self._view.leads and cid not in self._state.peer_claims
-        # A summary knows nothing of scattered words, so a report on the text replaces its score too.
-        is_first_report = (
-            claim and claim.part and cid not in self._state.peer_claims and self._peer == stored.record.author
-        )
-        if (
-            best_rank is None
-            or match.rank.score > best_rank.own_score
-            or (claim and is_estimate)
-            or is_first_report
-        ):
-            return match
-        return improved_hit
-
-    def _make_receipt(self, stored: StoredRecord, supplier: AuthorId | None, *, is_claimed: bool) -> Receipt:
-        return Receipt(
-            db=self._db,
-            scoring=self._state.scoring,
-            view=self._view,
-            weights=self._rank_weights,
-            ratings=self._ratings,
-            now=self._now,
-            peer=self._peer,
-            supplier=supplier,
-            is_claimed=is_claimed,
-            is_withheld=is_withheld(self._db, stored, self._withheld.demoted_records),
-            is_solved=stored.record.item_id in self._state.solved,
-        )
-
-
-class _Scorer:
-    """Scorer of peers' hits. It uses the score that the peer claims, or else the text or sketch."""
-
-    def __init__(self, db: sqlite3.Connection, state: QueryState, view: PeopleView) -> None:
-        self._db = db
-        self._state = state
-        self._view = view
-        self._collision_check = CollisionCheck(state.query)
-
-    def match(self, stored: StoredRecord, claim: HitDetail | None) -> LocalHit | None:
-        """Return a hit with its text score, or None if it fails the filters, words or phrases."""
-        db = self._db
-        state = self._state
-        if not passes_filter(self._db, state.filters, stored.record):
-            return None
-        text_of = state.text_of if stored.rowid else no_text
-        rank = self._claimed_rank(stored.record, claim) if claim else self._rank_by_words(stored, text_of)
-        if rank is None:
-            return None
-        # None means that the phrases could not be checked.
-        verdict = check_phrases(db, stored, state.query, text_of)
-        if verdict is False:
-            return None
-        return LocalHit(stored, rank.text, bool(verdict), rank)
-
-    def _claimed_rank(self, record: Record, claim: HitDetail) -> Rank:
-        weight = self._state.sent_terms_weight()
-        rank = Rank(relevance_to_score(claim.relevance, weight), 1.0, 1.0, 1.0).credited_to(_CLAIM_SIGNAL)
-        corrected_score = relevance_to_score(self._relevance_of(record, claim), weight)
-        return rank.with_text(corrected_score).credited_to(OwnStatistics.name)
-
-    def _relevance_of(self, record: Record, claim: HitDetail) -> int:
-        """Return the claimed relevance, corrected by the user's statistics if the peer has few texts."""
-        state = self._state
-        if (counts := claim.statistics) is None:
-            return claim.relevance
-        holder = Statistics(counts.documents, counts.mean_length, counts.frequencies)
-        query = state.multilingual_query or state.query
-        return corrected_relevance(claim.relevance, record, query, holder, state.statistics)
-
-    def _rank_by_words(self, stored: StoredRecord, text_of: TextLoader) -> Rank | None:
-        db = self._db
-        state = self._state
-        record = stored.record
-        scored_record = without_sketch(record) if record.author in self._view.doubted_authors else record
-        stems = None if has_page(record) else _sketch_from_text(db, stored, state)
-        query = state.multilingual_query or state.query
-        score = text_score(scored_record, query, state.statistics, stems, web_page_stems(db, record))
-        if score is None:
-            return None
-        if stored.rowid and not self._collision_check.is_real_match(db, stored, text_of):
-            return None
-        return Rank(score, 1.0, 1.0, 1.0).credited_to(WORDS_SIGNAL)
-
-
-def _sketch_from_text(db: sqlite3.Connection, stored: StoredRecord, state: QueryState) -> Sketch | None:
-    """Build a sketch of all word stems in an item's text, or return None if the text is large or not stored.
-
-    The item is then scored by this sketch instead of the one that its author published.
-    """
-    item = stored.record.body
-    if not stored.rowid or not isinstance(item, Item):
-        return None
-    if item.payload is None or item.payload.size > FIRST_READ_BYTES:
-        return None
-    vector = load_term_vector(db, stored, state.text_of)
-    return None if vector is None else vector.sketch()
 
 
 def _wrap_as_stored_record(record: Record, now: int) -> StoredRecord:

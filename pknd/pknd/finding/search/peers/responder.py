@@ -20,7 +20,7 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import BadQuery, has_phrase, rebuild_query_text
 from pkn_protocol.search.scoring import Statistics, relevance_to_score, score_to_relevance
 from pkn_protocol.sync.common_texts import CommonTexts
-from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.hits import BEST_PART, LocalHit
 from pknd.finding.search.matching.judging.ranking_context import Scoring
 from pknd.finding.search.matching.matcher import Matcher, MatcherFactory, MatchResult
 from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
@@ -266,14 +266,14 @@ def _build_hits(
         cid = hit.stored.record.id
         passage = passages.get(cid)
         # An asker corrects by the statistics as if the whole length had counted.
-        is_scored_whole = cid not in result.scoring.part_gains
+        is_scored_whole = not hit.rank.share_of(BEST_PART)
         detail = m.HitDetail(
             score_to_relevance(hit.rank.own_score, result.statistics),
             corrected=tuple(pair for pair, docs in docs_by_correction.items() if hit.stored.rowid in docs),
             statistics=statistics if is_scored_whole else None,
             part=_describe_best_part(db, ask, result.scoring, hit),
         )
-        score = hit.text_score
+        score = hit.rank.text
         if cid in lead_summary_ids:
             # A lead's hit is compared with forwarded ones, which are on the asker's scale.
             score = relevance_to_score(detail.relevance, asker_weight)

@@ -1,4 +1,4 @@
-"""The hits that a query shows, in their order. The signals choose them, with the help of their passages."""
+"""The hits that a query shows, in their order. They are chosen with the help of their passages."""
 
 from __future__ import annotations
 
@@ -11,8 +11,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.search.repetition import Match, Spread, count_terms, has_repeats, spread_repeats
 from pkn_protocol.search.strong_hits import are_strong
 from pkn_protocol.search.variants import Ranked
-from pknd.finding.search.matching.arranging.listing import Listing
-from pknd.finding.search.matching.scoring.signals import arrange_hits
+from pknd.finding.search.matching.arranging.listing import Listing, arrange_hits
 from pknd.finding.search.passages.item_passages import has_sentences
 from pknd.finding.search.query_state import Arrangement, QueryState
 from pknd.social.trust.view import PeopleView

@@ -28,6 +28,9 @@ from pknd.storage.store.index.postings import (
     postings_of_comments,
 )
 
+_MAX_QUERY_TERMS = 64
+"""No comment has all the terms of a longer query, and each term costs a lookup."""
+
 
 def add_comments(db: sqlite3.Connection, comments: Sequence[IndexedTerms]) -> None:
     """Make comments findable by their stems, in the caller's transaction.
@@ -45,6 +48,8 @@ class CommentScore:
 
     score: float
     has_all_words: bool
+    term_bits: int
+    """The query's terms that the comment has, each as the bit of its position."""
 
 
 def matching_comments(index: IndexReader, query: Query, statistics: Statistics) -> dict[int, CommentScore]:
@@ -54,7 +59,7 @@ def matching_comments(index: IndexReader, query: Query, statistics: Statistics) 
     short comment is scored as if it had the mean length, so that its brevity gives it no advantage over
     items.
     """
-    if not index.has_comments():
+    if len(query.terms) > _MAX_QUERY_TERMS or not index.has_comments():
         return {}
     index.prefetch(map(comment_key, query.stems))
     term_matches = [_find_comments_with_stems(index, term.stems) for term in query.terms]
@@ -70,13 +75,17 @@ def matching_comments(index: IndexReader, query: Query, statistics: Statistics) 
     non_stop_word_counts = np.bincount(doc_indices, np.repeat(non_stop_word_flags, match_counts), len(docs))
     lengths = [max(length_of_code(code), round(statistics.mean_length)) for code in range(LENGTH_CODES)]
     gains = np.array([saturated(1.0, norm_of(length, statistics.mean_length)) for length in lengths])
+    term_bits = np.zeros(len(docs), np.uint64)
+    bits = np.uint64(1) << np.arange(len(query.terms), dtype=np.uint64)
+    np.bitwise_or.at(term_bits, doc_indices, bits.repeat(match_counts))
     eligible_doc_mask = _eligible_mask(index, query, docs)
     return {
-        doc: CommentScore(score, has_all_words)
-        for doc, score, has_all_words in zip(
+        doc: CommentScore(score, has_all_words, terms)
+        for doc, score, has_all_words, terms in zip(
             docs[eligible_doc_mask].tolist(),
             (scores * gains[length_codes])[eligible_doc_mask].tolist(),
             (non_stop_word_counts == sum(non_stop_word_flags))[eligible_doc_mask].tolist(),
+            term_bits[eligible_doc_mask].tolist(),
             strict=True,
         )
     }

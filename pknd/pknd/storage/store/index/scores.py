@@ -21,10 +21,10 @@ from numpy.typing import NDArray
 
 from pkn_protocol.number_sets import are_among
 from pkn_protocol.search.best_part import MAX_TERMS
-from pkn_protocol.search.names import MAX_QUERY_WORDS, WEIGHTS, naming_terms
+from pkn_protocol.search.names import MAX_QUERY_WORDS, naming_terms
 from pkn_protocol.search.query import Query, stop_languages
-from pkn_protocol.search.scoring import K1, Statistics, norm_of, saturated
-from pkn_protocol.text.headings import HEADING_WEIGHT
+from pkn_protocol.search.scoring import Statistics, norm_of, saturated
+from pkn_protocol.search.weights import HEADING_WEIGHT, K1, NAME_WEIGHTS
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, LENGTH_CODES, length_code, length_of_code
 from pkn_protocol.values import dataclass, value_class
 from pknd.storage.store.index.index import IndexReader, in_other_languages
@@ -320,7 +320,7 @@ class RankedMatches:
         total_weight = sum(term.weight for term in plan)
         docs = docs[is_last]
         class_codes = class_codes[is_last]
-        role_weights = np.array(WEIGHTS)[class_codes >> _LENGTH_CODE_BITS]
+        role_weights = np.array(NAME_WEIGHTS)[class_codes >> _LENGTH_CODE_BITS]
         self._scores[docs] = (
             role_weights * total_weight * (matched_weights / total_weight) ** (2 * len(plan) - 1)
         )

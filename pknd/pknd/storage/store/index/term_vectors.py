@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import replace
 
@@ -146,3 +146,18 @@ def vector_of(db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None
         (stored.rowid, stored.record.id),
     ).fetchone()
     return None if row is None else TermVector(*row)
+
+
+def vectors_of(
+    db: sqlite3.Connection, items: Sequence[StoredRecord]
+) -> Iterator[tuple[StoredRecord, TermVector | None]]:
+    """Yield each item with its `vector_of`. One query reads them all, as far as the caller goes."""
+    if not items:
+        return
+    statement = (
+        "SELECT record.id, length, tokens, stems, sizes FROM json_each(?) AS wanted"
+        " LEFT JOIN term_vector ON doc = wanted.value LEFT JOIN record ON record.rowid = doc"
+    )
+    with closing(db.execute(statement, (json.dumps([stored.rowid for stored in items]),))) as rows:
+        for stored, row in zip(items, rows, strict=True):
+            yield stored, TermVector(*row[1:]) if row[0] == stored.record.id else None

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.best_part import Coverage
-from pkn_protocol.search.documents import without_sketch
-from pkn_protocol.search.rank import PASSER_BY_FACTOR, Rank
+from pkn_protocol.search.documents import has_all_words, without_sketch
+from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.repetition import Spread
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
-from pknd.finding.search.matching.judging.outsiders import has_all_words
+from pkn_protocol.search.weights import PASSER_BY_FACTOR
 from pknd.finding.search.matching.judging.ranking_context import Scoring
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
@@ -41,10 +41,38 @@ class Listing:
     wants_more: bool = False
     """A result: whether further matches could take the places of hits that repeat one line."""
     moves: dict[Cid, dict[str, int]] = field(default_factory=dict)
-    """A result for `--explain`: the places by which each signal has moved a hit up."""
+    """A result for `--explain`: the places by which each step has moved a hit up."""
 
 
-def list_by_score(listing: Listing) -> list[VariantGroup]:
+def arrange_hits(listing: Listing) -> list[VariantGroup]:
+    """Return the hits to show, in their order and with their variants."""
+    steps = {
+        "versions": _drop_outdated,
+        "repeats": _move_repeats_back,
+        "variants": _fold_variants,
+        "undecided": _admit_undecided,
+        "passer_by": _admit_passer_by,
+    }
+    groups = _list_by_score(listing)
+    for name, step in steps.items():
+        new_groups = step(listing, groups)
+        if listing.request.explain:
+            _record_moves(listing, name, groups, new_groups)
+        groups = new_groups
+    return groups[: listing.request.limit]
+
+
+def _record_moves(
+    listing: Listing, step: str, old_groups: Sequence[VariantGroup], new_groups: Sequence[VariantGroup]
+) -> None:
+    old_places = {group.shown.record.id: place for place, group in enumerate(old_groups)}
+    for place, group in enumerate(new_groups):
+        cid = group.shown.record.id
+        if place != old_places[cid]:
+            listing.moves.setdefault(cid, {})[step] = old_places[cid] - place
+
+
+def _list_by_score(listing: Listing) -> list[VariantGroup]:
     """List the hits best first, each in a group of its own."""
     view = listing.view
     groups = []
@@ -58,7 +86,8 @@ def list_by_score(listing: Listing) -> list[VariantGroup]:
     return groups
 
 
-def drop_outdated(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+def _drop_outdated(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+    """List an item once, in its current version."""
     stored_ids = {cid for cid, stored in listing.records.items() if stored.rowid}
     records = [stored.record for stored in listing.records.values()]
     outdated_ids = outdated(records, listing.view.trust_network, stored_ids)
@@ -77,7 +106,7 @@ def drop_outdated(listing: Listing, groups: list[VariantGroup]) -> list[VariantG
     return current
 
 
-def move_repeats_back(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+def _move_repeats_back(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
     """Let repeats follow the hits that differ. Private hits that will be hidden take no part in this."""
 
     def is_fixed(group: VariantGroup) -> bool:
@@ -88,7 +117,7 @@ def move_repeats_back(listing: Listing, groups: list[VariantGroup]) -> list[Vari
     return [group if is_fixed(group) else next(moved) for group in groups]
 
 
-def fold_variants(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+def _fold_variants(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
     """Fold copies into the hits that will be shown. The hits beyond the limit follow unfolded."""
     if listing.request.each or len(groups) < 2:
         return groups
@@ -99,7 +128,7 @@ def fold_variants(listing: Listing, groups: list[VariantGroup]) -> list[VariantG
     return [*folded, *(group for group in groups if group.shown.record.id not in placed_ids)]
 
 
-def admit_undecided(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+def _admit_undecided(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
     """Give the last shown place to a long summary with all the words, unless a shown hit is as promising."""
     limit = listing.request.limit
     if limit < _MIN_PLACES_TO_SPARE_ONE:
@@ -114,7 +143,7 @@ def admit_undecided(listing: Listing, groups: list[VariantGroup]) -> list[Varian
     return groups
 
 
-def admit_passer_by(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
+def _admit_passer_by(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
     """Give the last shown place to a passer-by's hit that has all the words together.
 
     A long summary with all the words stays in the list, if a less promising hit before it can give way.

@@ -6,51 +6,15 @@ A text that has such a word with its dash is the one that the user seeks, so it 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
-from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.reading.exact_matches import ExactPattern, item_has_pattern, option_patterns
 from pknd.finding.search.matching.reading.texts import TextLoader
-from pknd.finding.search.matching.sources.local import Ranker
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.scores import RankedMatches
-from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
-
-_MAX_EXAMINED_TEXTS = 100
-"""Maximum number of excluded matches whose texts are checked for an option. The best are checked."""
-
-
-def find_option_hits(
-    db: sqlite3.Connection,
-    index: IndexReader,
-    query: Query,
-    statistics: Statistics,
-    ranker: Ranker,
-    text_of: TextLoader,
-    rescore: Callable[[list[LocalHit]], list[LocalHit]],
-) -> list[LocalHit]:
-    """Find the matches that have each of their excluded words as an option.
-
-    An option adds its weight to the score that `rescore` gives, as a word does that occurs once.
-    """
-    if not option_patterns(query):
-        return []
-    exclusions = Exclusions(index, query)
-    wanted_query = replace(query, excluded=())
-    scores = RankedMatches(db, wanted_query, statistics, index).scores_of(exclusions.documents)
-    best_docs = sorted(filter(scores.get, scores), key=lambda doc: -scores[doc])[:_MAX_EXAMINED_TEXTS]
-    scored = [
-        (doc, scores[doc])
-        for doc in best_docs
-        if (stored := get_by_rowid(db, doc)) and not exclusions.applies_to(db, stored, text_of)
-    ]
-    hits = rescore(ranker(wanted_query, scored=scored)) if scored else []
-    return [
-        hit.with_score(hit.rank.text + exclusions.option_weight(hit.stored.rowid, statistics)) for hit in hits
-    ]
+from pknd.storage.store.records.lookup import StoredRecord
 
 
 class Exclusions:

@@ -1,8 +1,6 @@
-"""Search in comments and answers (SPEC, Search).
+"""Judging which comments match a query, and what they count for their items (SPEC, Search, Comments).
 
-An item is found if one of its comments matches, and the comment is shown below it in the results.
-Only comments on this machine are searched. A peer's query never searches them, since the peer may not be
-allowed to read them.
+A peer's query never searches comments, since the peer may not be allowed to read them.
 """
 
 from __future__ import annotations
@@ -10,61 +8,34 @@ from __future__ import annotations
 import sqlite3
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from heapq import nlargest
-from itertools import islice
 from typing import TypeAlias, cast
 
-from pkn_protocol.control.verdicts import mark_note
-from pkn_protocol.pages.history import body_of
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
+from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.records.model import Comment
 from pkn_protocol.records.quotes import text_without_quote
-from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.comments import may_bring_up
 from pkn_protocol.search.phrases import has_any_phrase, has_phrases
 from pkn_protocol.search.query import Query, Term
-from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, comment_share
+from pkn_protocol.search.rank import comment_share
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.weights import Weights
 from pkn_protocol.values import value_class
-from pknd.finding.search.matching.hits import LocalHit
-from pknd.finding.search.matching.judging.command_options import Exclusions
-from pknd.finding.search.matching.judging.outsiders import OutsiderRanker
-from pknd.finding.search.matching.judging.ratings import Ratings
-from pknd.finding.search.matching.reading.exact_matches import (
-    ExactPattern,
-    check_phrases,
-    code_patterns,
-    option_patterns,
-)
-from pknd.finding.search.matching.reading.hash_collisions import CollisionCheck
-from pknd.finding.search.matching.reading.texts import TextLoader
-from pknd.finding.search.matching.sources.local import rank_hit
+from pknd.finding.search.matching.reading.exact_matches import ExactPattern, code_patterns, option_patterns
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.comments import CommentScore, comments_with_any, matching_comments
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_clauses, get_by_rowid
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
 from pknd.storage.store.rows import select_in
 
 _MAX_COMMENT_LOOKUPS = 1000
-"""Maximum number of matching comments to look up one by one.
-
-Strangers can write more matching comments than that. It is then quicker to scan all comments by the people
-within the horizon (the user's network of trust).
-"""
-_MAX_QUERY_TERMS = 64
-"""Maximum number of terms in a query for which comments are searched.
-
-No comment has all the terms of a longer query, and each term costs a lookup.
-"""
-_MAX_COMMENT_MATCHED_ITEMS = 100
-"""Maximum number of items that are added to the results, or ranked higher, because of a comment.
-
-The items with the best comments are taken.
-"""
-_MAX_COMMENTS_READ = 100
-"""Maximum number of comments that are read to find one identifier or option. The best are read."""
+"""Number of matching comments above which it is quicker to scan all comments by known people."""
+MAX_COMMENTS_READ = 100
+"""Maximum number of comments that are read for one purpose, such as finding a code. The best are read."""
 _SELECT_VISIBLE_COMMENTS = (
     "SELECT rowid, author, item, time, expires, audience FROM record WHERE kind = 'comment' AND shown AND"
 )
@@ -81,114 +52,110 @@ class ScoredComment:
     trust_factor: float
     """Factor for the user's trust in the comment's author. It is already included in `score`."""
     has_all_words: bool
+    term_bits: int
     introducer: AuthorId | None
-    """The trusted person through whom the user knows the comment's author.
-
-    If the user trusts the author directly, this is the author. It is None for the user's own comments, and
-    for comments written in the user's circles.
-    """
+    """The trusted person whose vouches lead to the author. None unless the author may be one of a crowd."""
     codes: frozenset[tuple[str, ...]] = frozenset()
     """The query's identifiers that the comment has exactly and may lift its item by, each as its words."""
 
+    def may_count(self, item_counts: Mapping[AuthorId | None, int]) -> bool:
+        """Tell whether the comment may raise its item, given how many each introducer's people would."""
+        return self.introducer is None or may_bring_up(self.trust_factor, item_counts[self.introducer])
+
 
 CommentsByItem: TypeAlias = Mapping[Cid, Sequence[ScoredComment]]
-"""Matching comments by item id, the best first."""
+"""Matching comments by item id, the best first. They are not checked for quoted phrases."""
 
 
-def has_full_comment(comments: CommentsByItem, record: Record) -> bool:
-    """Tell whether a comment on an item has all the words of the query."""
-    return any(comment.has_all_words for comment in comments.get(record.item_id, ()))
+@dataclass
+class MatchingComments:
+    """The comments that have a word of one query."""
+
+    by_item: CommentsByItem = field(default_factory=dict)
+    answers: dict[Cid, ScoredComment] = field(default_factory=dict)
+    """Each item's best comment that has all the words or a code, and may bring the item up."""
+    _item_counts: Counter[AuthorId | None] = field(default_factory=Counter)
+
+    def begin(self, by_item: CommentsByItem) -> None:
+        self.by_item = by_item
+        self._item_counts = Counter(
+            introducer for comments in by_item.values() for introducer in {c.introducer for c in comments}
+        )
+
+    def shares_by_term(self, item: Cid) -> dict[int, float]:
+        """Map each term in an item's comments to the share of its weight that it earns, 0 for a crowd's."""
+        shares: dict[int, float] = {}
+        for comment in self.by_item.get(item, ()):
+            counts = comment is self.answers.get(item) or comment.may_count(self._item_counts)
+            for term in range(comment.term_bits.bit_length()):
+                if comment.term_bits >> term & 1:
+                    shares[term] = max(shares.get(term, 0.0), comment.trust_factor if counts else 0.0)
+        return shares
 
 
-def merge_comment_matches(
+def find_comments(
     db: sqlite3.Connection,
-    hits: Sequence[LocalHit],
+    index: IndexReader,
     query: Query,
     statistics: Statistics,
-    item_filter: ItemFilter,
     view: PeopleView,
-    *,
-    index: IndexReader,
-    text_of: TextLoader,
-    rank_weights: Weights = DEFAULT_WEIGHTS,
-) -> tuple[list[LocalHit], CommentsByItem]:
-    """Search the comments, and merge the items that they are on into `hits`.
-
-    An item that is not yet a hit is added. An item that is already a hit gets its comment's score, if that is
-    higher.
-
-    Return the merged hits, and for each item the comments that have a query word. These comments are not
-    checked for quoted phrases.
-    """
-    if len(query.terms) > _MAX_QUERY_TERMS:
-        return list(hits), {}
+    weights: Weights,
+    now: int,
+) -> CommentsByItem:
+    """Find the comments that have a word of the query, by people whose comments count."""
     # Only a comment's text tells an option from an excluded word.
     options = option_patterns(query)
-    excluded = tuple(term for term in query.excluded if term not in options)
-    scores = matching_comments(index, replace(query, excluded=excluded), statistics)
+    wanted_query = query
+    if options:
+        wanted_query = replace(query, excluded=tuple(term for term in query.excluded if term not in options))
+    scores = matching_comments(index, wanted_query, statistics)
     if not scores:
-        return list(hits), {}
-    by_item = _group_by_item(db, scores, item_filter.now, view, rank_weights)
-    by_item = _drop_excluded(db, index, by_item, options)
-    by_item = _with_codes(db, index, by_item, query)
-    exclusions = Exclusions(index, query)
-    by_id = {hit.stored.record.id: hit for hit in hits}
-    colleagues = view.colleagues
-    collision_check = CollisionCheck(query)
-    ratings = Ratings(db, view.distances, view.weights, item_filter.now, colleagues)
-    for item, best in islice(_best_comment_per_item(by_item, hits), _MAX_COMMENT_MATCHED_ITEMS):
-        version = _newest_visible_version(db, item, item_filter)
-        if version is None or (comment := load_if_matching(db, best, query)) is None:
-            continue
-        body = cast(Comment, comment.record.body)
-        lang = analysed_as(body_of(version.record))
-        if not collision_check.text_has_word(mark_note(text_without_quote(body), body.mark), lang):
-            continue
-        existing_hit = by_id.get(version.record.id)
-        if existing_hit is not None:
-            if existing_hit.rank.text < best.score:
-                by_id[version.record.id] = replace(existing_hit, rank=existing_hit.rank.with_text(best.score))
-        elif not _is_excluded(db, exclusions, version, query, text_of):
-            hit = LocalHit(version, best.score, True, Rank(best.score, 1.0, 1.0, 1.0))
-            rank = rank_hit(
-                db,
-                hit,
-                item_filter.now,
-                view.search_distances,
-                view.weights,
-                colleagues,
-                ratings,
-                rank_weights,
-                text_withheld=False,
-            )
-            by_id[version.record.id] = replace(
-                hit, rank=OutsiderRanker(db, view, rank_weights).adjust_rank(rank, version)
-            )
-    return list(by_id.values()), by_item
+        return {}
+    by_item = _drop_excluded(db, index, _group_by_item(db, scores, now, view, weights), options)
+    return _with_codes(db, index, by_item, query)
 
 
 def _group_by_item(
-    db: sqlite3.Connection,
-    scores: Mapping[int, CommentScore],
-    now: int,
-    view: PeopleView,
-    rank_weights: Weights,
+    db: sqlite3.Connection, scores: Mapping[int, CommentScore], now: int, view: PeopleView, weights: Weights
 ) -> CommentsByItem:
-    """Group matching comments by item. Drop strangers' comments, unless written in the user's circles."""
     by_item: dict[Cid, list[ScoredComment]] = defaultdict(list)
     for rowid, author_key, item, time, expires, audience in _read_comment_rows(db, scores, view):
+        if time > now + MAX_AHEAD_MS or (expires is not None and expires <= now):
+            continue
         author = AuthorId(author_key)
         distance = view.distance(author, audience)
-        if distance is None or time > now + MAX_AHEAD_MS or (expires is not None and expires <= now):
+        if distance is not None:
+            trust_factor = comment_share(distance, view.weights.get(author), weights)
+        elif _is_by_fellow_reader(db, view, Cid(item), audience):
+            # The sender has chosen her, as if he vouched for her on this item alone.
+            trust_factor = comment_share(2, None, weights)
+        else:
             continue
-        trust_factor = comment_share(distance, view.weights.get(author), rank_weights)
-        score = scores[rowid].score * trust_factor
-        has_all_words = scores[rowid].has_all_words
-        introducer = None if audience in view.circles else view.introducers.get(author)
-        by_item[Cid(item)].append(ScoredComment(rowid, score, trust_factor, has_all_words, introducer))
+        may_be_in_crowd = distance is not None and distance > 1
+        introducer = view.introducers.get(author) if may_be_in_crowd else None
+        match = scores[rowid]
+        by_item[Cid(item)].append(
+            ScoredComment(
+                rowid,
+                match.score * trust_factor,
+                trust_factor,
+                match.has_all_words,
+                match.term_bits,
+                introducer,
+            )
+        )
     for comments in by_item.values():
         comments.sort(key=lambda comment: (-comment.score, comment.rowid))
-    return by_item
+    return dict(by_item)
+
+
+def _is_by_fellow_reader(db: sqlite3.Connection, view: PeopleView, item: Cid, audience: str | None) -> bool:
+    """Tell whether a comment is sealed for the readers whom a known person has chosen for its item."""
+    # Anybody can seal a record for one person, but only a reader has the key of several.
+    if audience is None or only_member(audience):
+        return False
+    state = state_of(db, item)
+    return state.audience == audience and state.owner in view.search_distances
 
 
 def _drop_excluded(
@@ -220,7 +187,7 @@ def _with_codes(
         pairs = {(item, comment.introducer) for item, comment in matches}
         item_counts = Counter(introducer for _, introducer in pairs)
         for _, comment in matches:
-            if _may_count(comment, item_counts):
+            if comment.may_count(item_counts):
                 codes_by_rowid[comment.rowid].add(code.words)
     if not codes_by_rowid:
         return by_item
@@ -245,7 +212,7 @@ def _having(
         for comment in comments
         if comment.rowid in rowids
     ]
-    best = nlargest(_MAX_COMMENTS_READ, candidates, key=lambda pair: pair[1].score)
+    best = nlargest(MAX_COMMENTS_READ, candidates, key=lambda pair: pair[1].score)
     return [
         (item, comment)
         for item, comment in best
@@ -255,35 +222,6 @@ def _having(
     ]
 
 
-def _may_count(comment: ScoredComment, item_counts: Mapping[AuthorId | None, int]) -> bool:
-    """Tell whether a comment may raise its item, given how many items each introducer's people would."""
-    return comment.introducer is None or may_bring_up(comment.trust_factor, item_counts[comment.introducer])
-
-
-def _best_comment_per_item(
-    by_item: CommentsByItem, hits: Sequence[LocalHit]
-) -> list[tuple[Cid, ScoredComment]]:
-    """List (item id, best comment) for each item with a comment that has all query words, or a code.
-
-    The list is sorted by score, the best first. To keep spam out, a comment that has an `introducer` (the
-    friend who connects the user to its author) must also pass `may_bring_up`.
-    """
-    hit_items = {hit.stored.record.item_id for hit in hits}
-    new_item_counts = Counter(
-        introducer
-        for item, comments in by_item.items()
-        if item not in hit_items
-        for introducer in {comment.introducer for comment in comments if comment.has_all_words}
-    )
-    best = []
-    for item, comments in by_item.items():
-        for comment in comments:
-            if comment.codes or (comment.has_all_words and _may_count(comment, new_item_counts)):
-                best.append((item, comment))
-                break
-    return sorted(best, key=lambda entry: (-entry[1].score, entry[0]))
-
-
 def _read_comment_rows(
     db: sqlite3.Connection, scores: Mapping[int, CommentScore], view: PeopleView
 ) -> Iterator[_CommentRow]:
@@ -291,23 +229,10 @@ def _read_comment_rows(
         return cast(
             Iterator[_CommentRow], select_in(db, f"{_SELECT_VISIBLE_COMMENTS} rowid IN", list(scores))
         )
-    rows = cast(
-        Iterator[_CommentRow],
-        select_in(db, f"{_SELECT_VISIBLE_COMMENTS} author IN", list(view.neighbours | view.former_contacts)),
-    )
+    authors = {*view.neighbours, *view.former_contacts}
+    authors.update(*(reader_set.readers for reader_set in view.reader_sets.values()))
+    rows = cast(Iterator[_CommentRow], select_in(db, f"{_SELECT_VISIBLE_COMMENTS} author IN", list(authors)))
     return (row for row in rows if row[0] in scores)
-
-
-def _newest_visible_version(
-    db: sqlite3.Connection, item: Cid, item_filter: ItemFilter
-) -> StoredRecord | None:
-    """Return the newest version of an item that may be shown and passes the filter `item_filter`."""
-    clause, values = filter_clauses(item_filter)
-    row = db.execute(
-        f"SELECT rowid FROM record WHERE item = ? AND {clause} ORDER BY time DESC, id DESC LIMIT 1",  # noqa: S608
-        (item, *values),
-    ).fetchone()
-    return None if row is None else get_by_rowid(db, row[0])
 
 
 def load_if_matching(db: sqlite3.Connection, scored: ScoredComment, query: Query) -> StoredRecord | None:
@@ -318,17 +243,3 @@ def load_if_matching(db: sqlite3.Connection, scored: ScoredComment, query: Query
     text = text_without_quote(stored.record.body)
     matches = has_phrases(text, query.phrases) and not has_any_phrase(text, query.excluded_phrases)
     return stored if matches else None
-
-
-def _is_excluded(
-    db: sqlite3.Connection, exclusions: Exclusions, stored: StoredRecord, query: Query, text_of: TextLoader
-) -> bool:
-    """Tell whether the item itself has a word or phrase that the query excludes."""
-    item = stored.record.body
-    if not isinstance(item, Item):
-        return True
-    if exclusions.applies_to(db, stored, text_of):
-        return True
-    if not query.excluded_phrases:
-        return False
-    return check_phrases(db, stored, replace(query, phrases=()), text_of) is False

@@ -1,12 +1,13 @@
-"""Judging which words of a query each hit has together (SPEC, Search, Long texts).
+"""Judging which words of a query each hit has, and which of them together (SPEC, Search, Long texts).
 
-The evidence is the text if it is here, or else a holder's report, or else what the summary shows.
+The evidence is the text if it is here, or else a holder's report, or else what the summary shows. The words
+of names, folders, comments and a saved page count too. Ranks, folding and "No result mentions" all ask here.
 """
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 from enum import IntEnum, auto
 from functools import partial
@@ -15,9 +16,9 @@ from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.recognised import recognition_kind_of
-from pkn_protocol.search.believed import analysed_as
+from pkn_protocol.search.believed import analysed_as, counted_sketch, is_text
 from pkn_protocol.search.best_part import (
     MAX_TERMS,
     Coverage,
@@ -27,7 +28,7 @@ from pkn_protocol.search.best_part import (
     outsized_length,
     terms_among,
 )
-from pkn_protocol.search.bookmarks import has_page, page_words
+from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.documents import (
     item_stems,
     length_of,
@@ -40,11 +41,12 @@ from pkn_protocol.search.names import Name, names_of
 from pkn_protocol.search.occurrences import Occurrences, find_occurrences
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
-from pkn_protocol.text.sketch import stated_length
+from pkn_protocol.search.weights import IN_COMPOUND_WORTH
+from pkn_protocol.text.sketch import MAX_STEMS, BadSketch, decode_sketch, stated_length
 from pkn_protocol.text.term_vector import TermVector, term_vector
 from pkn_protocol.text.whole import whole_stems
 from pknd.base.memo import Memo, Slot
-from pknd.finding.search.matching.parsing.compound_parts import IN_COMPOUND_SCORE_FACTOR
+from pknd.finding.search.matching.judging.comments import MatchingComments
 from pknd.finding.search.matching.parsing.compounds import SplitCompound
 from pknd.finding.search.matching.reading.full_texts import (
     MAX_ANALYSED_TEXT_BYTES,
@@ -52,9 +54,11 @@ from pknd.finding.search.matching.reading.full_texts import (
     ScannedText,
     indexed_vector,
 )
-from pknd.finding.search.matching.reading.texts import PartialText, TextLoader
+from pknd.finding.search.matching.reading.texts import PartialText, TextLoader, TextPrefix
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.storage.store.index.folder_words import folder_of
 from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.sources.web_pages import web_page_stems
 
 _SHEET_TYPE_ENDINGS = ("/csv", "/tab-separated-values", ".sheet", ".spreadsheet")
 _MAX_HEADER_CHARS = 400
@@ -74,6 +78,8 @@ class Finding(NamedTuple):
     """An item's coverage of a query. An outsized text also has its best part, and the text score by that."""
 
     coverage: Coverage
+    terms: Collection[int]
+    """The positions of the terms that the item is known to have."""
     part: Part | None = None
     part_score: float = 0.0
     is_in_compound: bool = False
@@ -81,6 +87,7 @@ class Finding(NamedTuple):
     visible: Coverage | None = None
     """For the summary of an outsized text, the coverage that its names, excerpt or passage show."""
     seen: Seen = Seen.TEXT
+    is_by_summary: bool = False
 
 
 class HolderReport(NamedTuple):
@@ -91,7 +98,7 @@ class HolderReport(NamedTuple):
 
 
 class _Text(NamedTuple):
-    id: Cid
+    record: Record
     found: Occurrences
     names: Mapping[int, int]
     everywhere: set[int]
@@ -113,7 +120,10 @@ class CoverageCheck:
         widened_query: Query | None = None,
         split_compounds: Sequence[SplitCompound] = (),
         scanned: Mapping[Cid, ScannedText] = MappingProxyType({}),
+        comments: MatchingComments | None = None,
     ) -> None:
+        self._comments = comments or MatchingComments()
+        self._outsized_by_id: dict[Cid, bool] = {}
         self._scanned = scanned
         self._query = query
         self._statistics = statistics
@@ -140,12 +150,16 @@ class CoverageCheck:
 
     def may_be_outsized(self, stored: StoredRecord) -> bool:
         """Rule out a short text by its record, which spares most notes all further work."""
-        if len(self._query.terms) > MAX_TERMS:
-            return False
-        item = body_of(stored.record)
-        if has_page(stored.record):
+        cid = stored.record.id
+        if cid not in self._outsized_by_id:
+            self._outsized_by_id[cid] = len(self._query.terms) <= MAX_TERMS and self._is_long(stored.record)
+        return self._outsized_by_id[cid]
+
+    def _is_long(self, record: Record) -> bool:
+        item = body_of(record)
+        if has_page(record):
             return True
-        if item.sketch is None or recognition_kind_of(stored.record):
+        if item.sketch is None or recognition_kind_of(record):
             return item.payload is not None
         return stated_length(item.sketch) > self._outsized_length
 
@@ -157,6 +171,25 @@ class CoverageCheck:
         if coverage.has_all or not coverage.is_long:
             return False
         return coverage.is_known or None
+
+    def lacking_terms(self, db: sqlite3.Connection, stored: StoredRecord) -> set[int]:
+        """Return the terms that an item is known to lack: none if it may have words unknown here."""
+        if len(self._query.terms) > MAX_TERMS:
+            return set()
+        finding = self.examine(db, stored)
+        terms = set(range(len(self._query.terms))).difference(finding.terms)
+        return terms if terms and self._knows_all_words(db, stored, finding) else set()
+
+    def _knows_all_words(self, db: sqlite3.Connection, stored: StoredRecord, finding: Finding) -> bool:
+        item = body_of(stored.record)
+        if finding.is_by_summary:
+            has_sketch = stored.record.author not in self._doubted and counted_sketch(item) is not None
+            return has_sketch and not has_page(stored.record) and _has_room_for_all(item)
+        text = self._text_of(db, stored)
+        if isinstance(text, TextPrefix) and item.payload and is_text(item.payload):
+            # A query reads only the start of a large text, but the index has read on.
+            return item.payload.size <= MAX_ANALYSED_BYTES
+        return bool(text) and not isinstance(text, PartialText)
 
     def of(self, db: sqlite3.Connection, stored: StoredRecord) -> Coverage:
         return self.examine(db, stored).coverage
@@ -182,12 +215,13 @@ class CoverageCheck:
             names = _names_and_folders(item, folder_of(db, stored.rowid) if stored.rowid else item.path or "")
             vector = self._load_vector(db, stored)
             if vector is None:
-                self._findings[cid] = self._examine_summary(stored, names)
+                self._findings[cid] = self._examine_summary(db, stored, names)
             elif has_compounds:
                 self._findings[cid] = self._examine_with_compounds(db, stored, vector, names, query)
             else:
                 texts.append(self._prepare(db, stored, find_occurrences([vector], query)[0], names))
-        self._findings.update(self._judge(texts, self._query))
+        if texts:
+            self._findings.update(self._judge(texts, self._query))
 
     def _load_vector(self, db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
         if not stored.rowid or self._stems_left <= 0:
@@ -204,6 +238,8 @@ class CoverageCheck:
         return slot.value or slot.store(term_vector(item_stems(body_of(stored.record), text)), len(text))
 
     def _query_for(self, stored: StoredRecord) -> Query:
+        if not self._split_compounds:
+            return self._query
         # Where a text writes a word as two, the first marks its place.
         first_halves = {
             word.word: frozenset(word.stems[:1])
@@ -222,16 +258,17 @@ class CoverageCheck:
     ) -> Finding:
         def judge_by(query: Query) -> Finding:
             text = self._prepare(db, stored, find_occurrences([vector], query)[0], names)
-            return self._judge([text], query)[text.id]
+            return self._judge([text], query)[stored.record.id]
 
         finding = judge_by(query)
         if self._widened_query is None or finding.coverage.has_all:
             return finding
         widened = judge_by(self._widened_query)
+        terms = {*finding.terms, *widened.terms}
         if widened.coverage.share <= finding.coverage.share:
-            return finding
-        part_score = max(finding.part_score, IN_COMPOUND_SCORE_FACTOR * widened.part_score)
-        return widened._replace(part_score=part_score, is_in_compound=True)
+            return finding._replace(terms=terms)
+        part_score = max(finding.part_score, IN_COMPOUND_WORTH * widened.part_score)
+        return widened._replace(terms=terms, part_score=part_score, is_in_compound=True)
 
     def _prepare(
         self, db: sqlite3.Connection, stored: StoredRecord, found: Occurrences, names: Mapping[int, int]
@@ -243,7 +280,7 @@ class CoverageCheck:
         self._stems_left -= found.length + has_parts * len(found.stems) * term_count
         # The column names belong to each row, as the title does to each part.
         everywhere = terms_among(self._query, (*names, *self._column_names(db, stored)))
-        return _Text(stored.record.id, found, names, everywhere, length, has_parts)
+        return _Text(stored.record, found, names, everywhere, length, has_parts)
 
     def _judge(self, texts: Sequence[_Text], query: Query) -> dict[Cid, Finding]:
         outsized = [(text.found, text.everywhere) for text in texts if text.has_parts]
@@ -251,53 +288,71 @@ class CoverageCheck:
         findings = {}
         for text in texts:
             part = next(parts) if text.has_parts else None
+            anywhere = terms_among(query, text.found.counts)
+            in_comments, trusted_terms = self._terms_in_comments(text.record)
+            in_part = (part.terms if part else text.everywhere) | trusted_terms
             coverage = judge_coverage(
                 query,
                 self._statistics,
                 length=text.length,
-                anywhere=terms_among(query, text.found.counts),
-                in_part=part.terms if part else text.everywhere,
+                anywhere=anywhere,
+                in_part=in_part,
                 is_best_part=True,
             )
-            findings[text.id] = self._with_part(coverage, part, text.names)
+            finding = Finding(coverage, anywhere | text.everywhere | in_comments)
+            findings[text.record.id] = self._with_part(finding, part, text.names)
         return findings
 
-    def _examine_summary(self, stored: StoredRecord, names: Mapping[int, int]) -> Finding:
+    def _terms_in_comments(self, record: Record) -> tuple[set[int], set[int]]:
+        """Return the terms in an item's comments, and those of them that may change its rank."""
+        shares = self._comments.shares_by_term(record.item_id)
+        return set(shares), {term for term, share in shares.items() if share}
+
+    def _examine_summary(
+        self, db: sqlite3.Connection, stored: StoredRecord, names: Mapping[int, int]
+    ) -> Finding:
         record = stored.record
         item = body_of(record)
-        query = self._query if stored.rowid else self.received_query
+        query = (self._widened_query or self._query) if stored.rowid else self.received_query
         is_doubted = record.author in self._doubted
-        terms = terms_of(without_sketch(record)) if is_doubted else terms_of(record, page=page_words(record))
+        terms = (
+            terms_of(without_sketch(record))
+            if is_doubted
+            else terms_of(record, page=web_page_stems(db, record))
+        )
         part, passage = self._reports.get(record.id, HolderReport(None, ""))
         visible_parts = (
             terms_among(query, (*names, *whole_stems(text, analysed_as(item))))
             for text in (passage, "" if is_doubted else item.excerpt)
         )
-        in_part = part.terms if part else max(visible_parts, key=len)
+        in_comments, trusted_terms = self._terms_in_comments(record)
+        in_part = (part.terms if part else max(visible_parts, key=len)) | trusted_terms
         anywhere = terms_among(query, terms.classes)
         judge = partial(
             judge_coverage, query, self._statistics, in_part=in_part, is_best_part=part is not None
         )
         coverage = judge(length=terms.length, anywhere=anywhere)
+        known_terms = anywhere | in_part | in_comments | terms_among(query, names)
+        finding = Finding(coverage, known_terms, is_by_summary=True)
         if part is not None:
-            return self._with_part(coverage, part, names)
+            return self._with_part(finding, part, names)
         seen = Seen.SUMMARY
         if passage:
             seen = Seen.TEXT if coverage.is_known else Seen.PASSAGE
         if terms.length <= self._outsized_length:
-            return Finding(coverage, seen=seen)
+            return finding._replace(seen=seen)
         # Among very short items, even a list of a few hundred words must not rank as if it were one part.
         # So only the words in sight count as together, whatever the length or the number of terms.
         visible = replace(
             judge(length=terms.length, anywhere=()), share_anywhere=coverage.share_anywhere, is_known=False
         )
-        return Finding(coverage, visible=visible, seen=seen)
+        return finding._replace(visible=visible, seen=seen)
 
-    def _with_part(self, coverage: Coverage, part: Part | None, names: Mapping[int, int]) -> Finding:
+    def _with_part(self, finding: Finding, part: Part | None, names: Mapping[int, int]) -> Finding:
         if part is None:
-            return Finding(coverage)
+            return finding
         name_bonus = title_and_tag_bonus(names, self._query, self._statistics)
-        return Finding(coverage, part, part.score(self._statistics) + name_bonus)
+        return finding._replace(part=part, part_score=part.score(self._statistics) + name_bonus)
 
     def _column_names(self, db: sqlite3.Connection, stored: StoredRecord) -> Sequence[int]:
         item = body_of(stored.record)
@@ -307,6 +362,14 @@ class CoverageCheck:
         # A sheet's name or caption may stand above its first row.
         header = next((line for line in lines if any(separator in line for separator in ",;|\t")), "")
         return whole_stems(header, analysed_as(item))
+
+
+def _has_room_for_all(item: Item) -> bool:
+    """Tell whether an item's sketch is valid, and so short that it has left out no stem."""
+    try:
+        return len(decode_sketch(item.sketch or b"").classes) < MAX_STEMS
+    except BadSketch:
+        return False
 
 
 def _is_sheet(item: Item) -> bool:

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Protocol
 
-from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
@@ -19,23 +18,16 @@ from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 class Embedding(Protocol):
     """Embedding of one query. `meaning.ranking.QueryEmbedding` implements it."""
 
-    def blend_hits(
-        self,
-        db: sqlite3.Connection,
-        hits: Sequence[LocalHit],
-        query: Query,
-        statistics: Statistics,
-        filters: ItemFilter,
-        *,
-        matches: RankedMatches,
-        ranker: Callable[[Sequence[tuple[int, float]]], list[LocalHit]],
-        doubted: Collection[AuthorId],
-        limit: int,
-    ) -> list[LocalHit]:
-        """Extend the keyword `hits` by the items nearest in meaning, and rank all by both scores."""
+    def begin_search(self, db: sqlite3.Connection, docs: Collection[int], statistics: Statistics) -> None:
+        """Forget any earlier search. `docs` are the hits by words."""
 
-    def blend_score(self, db: sqlite3.Connection, stored: StoredRecord, keyword_score: float) -> float:
-        """Combine an item's keyword score with its score for meaning. Call `blend_hits` first."""
+    def find_nearest(
+        self, db: sqlite3.Connection, matches: RankedMatches, filters: ItemFilter, limit: int
+    ) -> dict[int, float]:
+        """Return the documents nearest in meaning that qualify as hits, each with its keyword score."""
+
+    def blend_scores(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[float]:
+        """Combine each hit's keyword score with its score for meaning."""
 
     def cosines(self, db: sqlite3.Connection, docs: Collection[int]) -> Mapping[int, float]:
         """Return the query's cosine similarity to the nearest documents, and to `docs` with vectors."""

@@ -1,38 +1,35 @@
-"""The inputs of the signals: `Scoring` for any hit, `IndexSearch` for local ones, `Receipt` for a peer's."""
+"""The inputs of sources and signals: `Scoring` for a whole query, and `Snapshot` for one read."""
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterable
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.rank import Weights
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.hits import LocalHit
-from pknd.finding.search.matching.judging.comments import CommentsByItem
+from pknd.finding.search.matching.judging.command_options import Exclusions
+from pknd.finding.search.matching.judging.comments import MatchingComments
 from pknd.finding.search.matching.judging.coverage import CoverageCheck
 from pknd.finding.search.matching.judging.embedding import Embedding
-from pknd.finding.search.matching.judging.ratings import Ratings
-from pknd.finding.search.matching.judging.typed_order import WordOrderBooster
+from pknd.finding.search.matching.judging.standing import Standing
+from pknd.finding.search.matching.judging.typed_forms import FormCheck
+from pknd.finding.search.matching.judging.typed_order import ExactCheck
 from pknd.finding.search.matching.judging.typed_spelling import SpellingCheck
 from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
-from pknd.finding.search.matching.reading.full_texts import ScannedText
+from pknd.finding.search.matching.reading.full_texts import TextScans
 from pknd.finding.search.matching.reading.texts import TextLoader
-from pknd.finding.search.matching.sources.local import Ranker
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.scores import RankedMatches
-from pknd.storage.store.records.lookup import ItemFilter
 
 
 @dataclass
 class Scoring:
-    """One query, as the signals need it to score a hit. It lasts until the last peer has answered."""
+    """One query, with all that is known of its hits. It lasts until the last peer has answered."""
 
     parsed_query: ParsedQuery
     statistics: Statistics
@@ -41,12 +38,22 @@ class Scoring:
     doubted: frozenset[AuthorId] = frozenset()
     """The authors who have published a false sketch."""
     hides_private: bool = False
-    scanned: dict[Cid, ScannedText] = field(default_factory=dict, kw_only=True)
-    """What the rescored texts have of the query, so that no later step reads their vectors again."""
-    part_gains: dict[Cid, float] = field(default_factory=dict)
-    """A result: the hits that are scored by their best parts, each with the amount that this has added."""
+    rescore: bool = True
+    """Whether hits are judged by their texts, and not by the index alone."""
+    favours_solved: bool = False
+    own_statistics: Statistics | None = None
+    """The statistics without the items of leads, if these dominate `statistics`."""
+    comments: MatchingComments = field(default_factory=MatchingComments)
+    split_scores: Mapping[int, float] = field(default_factory=dict)
+    """The scores of the documents that write a word of the query as two, as if they had that word."""
+    compound_scores: Mapping[int, float] = field(default_factory=dict)
+    """The scores of the documents that have a word only inside a compound, as if they had that word."""
+    compound_docs: set[int] = field(default_factory=set)
+    """The hits that owe their scores to a word inside a compound."""
+    solved: set[Cid] = field(default_factory=set)
+    """The matching questions that are solved, by item."""
 
-    @property
+    @cached_property
     def query(self) -> Query:
         return self.parsed_query.query
 
@@ -55,80 +62,55 @@ class Scoring:
         return self.hides_private and record.audience == PRIVATE
 
     @cached_property
+    def scanned(self) -> TextScans:
+        return TextScans(self.query, self.text_of)
+
+    @cached_property
     def coverage(self) -> CoverageCheck:
-        parsed_query = self.parsed_query
         return CoverageCheck(
             self.query,
             self.statistics,
             self.text_of,
             doubted=self.doubted,
-            widened_query=parsed_query.widened_query,
-            split_compounds=parsed_query.split_compounds,
-            scanned=self.scanned,
+            widened_query=self.parsed_query.widened_query,
+            split_compounds=self.parsed_query.split_compounds,
+            scanned=self.scanned.texts,
+            comments=self.comments,
         )
 
     @cached_property
-    def word_order(self) -> WordOrderBooster:
-        return WordOrderBooster(self.query, self.statistics)
+    def exact(self) -> ExactCheck:
+        return ExactCheck(self.query, self.statistics, self.text_of)
 
     @cached_property
     def spelling(self) -> SpellingCheck:
-        return SpellingCheck(self.query, self.statistics, self.text_of, self.scanned)
+        return SpellingCheck(self.query, self.statistics, self.text_of, self.scanned.texts)
+
+    @cached_property
+    def forms(self) -> FormCheck:
+        return FormCheck(self.parsed_query, self.statistics, self.scanned)
 
 
-@dataclass(kw_only=True)
-class IndexSearch:
-    """One search in one snapshot of the index, from which a signal can take further hits."""
+@dataclass
+class Snapshot:
+    """One read of the store for a query: the local search, or the scoring of a peer's answer."""
 
     db: sqlite3.Connection
     index: IndexReader
     scoring: Scoring
-    filters: ItemFilter
-    limit: int
-    ranker_for: Callable[[int], Ranker]
-    """Function that makes a ranker which returns at most so many hits."""
-    view: PeopleView | None
-    weights: Weights
-    rescore: bool
-    """Whether the best hits are scored again by their texts."""
-    in_comments: bool
-    favours_solved: bool
-    without_leads: IndexSearch | None = None
-    """The same search without the items of leads, if these would distort the statistics."""
-    compound_docs: set[int] = field(default_factory=set)
-    """A result: the documents that have a query word only inside a compound."""
-    comments: CommentsByItem = field(default_factory=dict)
-    """A result: the matching comments."""
-    solved: set[Cid] = field(default_factory=set)
-    """A result: the matching questions that are solved, by item."""
+    standing: Standing
 
     @cached_property
-    def ranker(self) -> Ranker:
-        return self.ranker_for(self.limit)
+    def exclusions(self) -> Exclusions:
+        return Exclusions(self.index, self.scoring.query)
 
-    @cached_property
-    def matches(self) -> RankedMatches:
-        return RankedMatches(self.db, self.scoring.query, self.scoring.statistics, self.index)
+    def stems_of(self, hits: Sequence[LocalHit]) -> list[frozenset[int]]:
+        """List the query's stems that each hit has in its text, summary, names or folders."""
+        return self.scoring.scanned.stems_of(self.index, [hit.stored for hit in hits])
 
-    def rank(self, scored: Iterable[tuple[int, float]]) -> list[LocalHit]:
-        """Turn (document, text score) pairs into hits, and return the best that pass the filters."""
-        return self.ranker(self.scoring.query, scored=scored)
-
-
-@dataclass(kw_only=True)
-class Receipt:
-    """The circumstances in which one hit has come from `peer`."""
-
-    db: sqlite3.Connection
-    scoring: Scoring
-    view: PeopleView
-    weights: Weights
-    ratings: Ratings
-    now: int
-    peer: AuthorId
-    supplier: AuthorId | None
-    """The nearest person who has sent the hit in this query."""
-    is_claimed: bool
-    """Whether the hit begins with the score that the peer claims."""
-    is_withheld: bool
-    is_solved: bool
+    def examine(self, hits: Sequence[LocalHit]) -> None:
+        """Scan the texts of hits and find the best parts of the long ones, each in one batch."""
+        items = [hit.stored for hit in hits]
+        self.scoring.scanned.scan(self.db, self.index, items)
+        coverage = self.scoring.coverage
+        coverage.examine_all(self.db, filter(coverage.may_be_outsized, items))

@@ -1,4 +1,4 @@
-"""Ranking of the typed spelling first, as of "zählen" before "zahlen" (SPEC, Search, The typed spelling).
+"""Judging whether a hit has the typed spelling, "zählen" or "zahlen" (SPEC, Search, The typed spelling).
 
 The index has stems without accents, so only an item's text tells the two apart. An item loses score if its
 text has a word only in another spelling. An item whose text is missing loses nothing.
@@ -20,6 +20,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.weights import NEAR_SPELLING_PENALTY, OTHER_ACCENTS_PENALTY
 from pkn_protocol.text.affixes import HEBREW_WORD
 from pkn_protocol.text.forms import without_points
 from pkn_protocol.text.languages import primary
@@ -29,19 +30,12 @@ from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.reading.exact_matches import is_indexed_text
 from pknd.finding.search.matching.reading.full_texts import ScannedText
 from pknd.finding.search.matching.reading.texts import PartialText, TextLoader, indexed_item
-from pknd.finding.search.matching.sources.local import Ranker
 from pknd.formats.capture.syntax.excerpts import MARKDOWN
 from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
 from pknd.storage.store.records.lookup import StoredRecord
 
-MAX_EXAMINED_MATCHES = 200
-"""Number of matches that are searched for the typed spelling, if the first ones have another."""
-_FULL_PENALTY = 0.9
-"""Loss for the typed letters with other accents. It outweighs a match in the title."""
-_MILD_PENALTY = 0.5
-"""Loss for a spelling that may well be the same word, as "Haus" for `Häuser` or "café" for `cafe`."""
-_MAX_TERMS = 4
-"""In a longer query, the other words tell which word is meant."""
+MAX_TERMS_FOR_FORMS = 4
+"""In a longer query, the other words tell which form or spelling is meant."""
 _MAX_SCANNED_CHARS = 1024 * 1024
 """Total length of the texts that one query scans, which takes some tens of milliseconds."""
 _MAX_WHOLLY_SCANNED_CHARS = 2000
@@ -68,42 +62,32 @@ class SpellingCheck:
         self._penalties_by_doc: dict[int, dict[Term, float]] = {}
         self._chars_left = _MAX_SCANNED_CHARS
 
-    def add_displaced_hits(
-        self, db: sqlite3.Connection, hits: list[LocalHit], wide_ranker: Ranker, limit: int
-    ) -> list[LocalHit]:
-        """Add the matches with the typed spelling that other spellings have kept out of the best `limit`."""
-        free_places = sum(factor < 1 for factor in self._factors(db, hits))
-        if not free_places or not limit <= len(hits) < MAX_EXAMINED_MATCHES:
-            return hits
-        known_docs = {hit.stored.rowid for hit in hits}
-        displaced_hits: list[LocalHit] = []
-        for hit in wide_ranker(self._query):
-            if len(displaced_hits) == free_places or self._chars_left <= 0:
-                break
-            if hit.stored.rowid not in known_docs and self.factor_for(db, hit.stored) == 1:
-                displaced_hits.append(hit)
-        return hits + displaced_hits
-
-    def demote_other_spellings(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[LocalHit]:
-        return [
-            hit.with_score(hit.rank.text * factor) if factor < 1 else hit
-            for hit, factor in zip(hits, self._factors(db, hits), strict=True)
-        ]
+    @property
+    def is_exhausted(self) -> bool:
+        """Whether the query has scanned as much text as it may."""
+        return self._chars_left <= 0
 
     def factor_for(self, db: sqlite3.Connection, stored: StoredRecord) -> float:
         """Return the factor of an item's text score, which is 1 unless the item has another spelling."""
         penalties = self._penalties(db, stored).items()
         return 1 - sum(self._shares[term] * penalty for term, penalty in penalties if term in self._intended)
 
-    def _factors(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[float]:
-        could_differ = any(_may_have_other_spellings(body_of(hit.stored.record)) for hit in hits)
-        if self._query.text.isascii() and not could_differ:
+    def factors(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[float]:
+        """Return `factor_for` each hit, after all of them have shown which spellings are intended."""
+        if not self._shares or not self._may_differ(db, hits):
             return [1.0] * len(hits)
         for hit in hits:
             self._intended.update(
                 term for term, penalty in self._penalties(db, hit.stored).items() if not penalty
             )
         return [self.factor_for(db, hit.stored) for hit in hits]
+
+    def _may_differ(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> bool:
+        """Tell whether any hit may lose. For a query in ASCII, only texts with accents in sight are read."""
+        if not self._query.text.isascii():
+            return True
+        accented = (hit.stored for hit in hits if _may_have_other_spellings(body_of(hit.stored.record)))
+        return any(any(self._penalties(db, stored).values()) for stored in accented)
 
     def _penalties(self, db: sqlite3.Connection, stored: StoredRecord) -> dict[Term, float]:
         if stored.rowid not in self._penalties_by_doc:
@@ -112,7 +96,7 @@ class SpellingCheck:
 
     def _compare_spellings(self, db: sqlite3.Connection, stored: StoredRecord) -> dict[Term, float]:
         """Map each term that an item's text has to the penalty of its best spelling there."""
-        if not (self._shares and stored.rowid) or self._chars_left <= 0:
+        if not (self._shares and stored.rowid) or self.is_exhausted:
             return {}
         item = indexed_item(db, stored)
         names = " ".join((item.title, *item.tags, item.name or ""))
@@ -130,7 +114,7 @@ class SpellingCheck:
             term for term in self._shares if not (is_plain and term.word.isascii() and term in self._intended)
         ]
         if scanned := self._scanned.get(stored.record.id):
-            stems = scanned.keys
+            stems = {*scanned.found.counts, *scanned.names}
             terms = [term for term in terms if not term.stems.isdisjoint(stems)]
             # Most texts have the word just as it was typed.
             penalties = {term: 0.0 for term in terms if f" {term.word} " in text}
@@ -173,7 +157,7 @@ def _parts_by_term(
 def _weight_shares(query: Query, statistics: Statistics) -> dict[Term, float]:
     """Map each term that may match another spelling to its share of the query's weight."""
     terms = set(query.content_terms or query.terms)
-    if len(terms) > _MAX_TERMS:
+    if len(terms) > MAX_TERMS_FOR_FORMS:
         return {}
     weights = dict(zip(query.terms, statistics.weights(), strict=True))
     total_weight = sum(weights.values())
@@ -212,13 +196,17 @@ def _least_penalty(term: Term, text: str, lang: str) -> float | None:
 def _penalty(typed: str, written: str) -> float:
     """Judge a written word that matches a typed one but differs from it."""
     if HEBREW_WORD.fullmatch(typed):
-        return _MILD_PENALTY
+        return NEAR_SPELLING_PENALTY
     if without_accents(typed) == without_accents(written):
-        return _FULL_PENALTY if _has_accents(typed) else _MILD_PENALTY
+        return OTHER_ACCENTS_PENALTY if _has_accents(typed) else NEAR_SPELLING_PENALTY
     # Another form of the word: "zählt" leaves `zählen` at its ending, and "zahlt" at an accent.
     for typed_letter, written_letter in zip(typed, written, strict=False):
         if typed_letter != written_letter:
-            return _MILD_PENALTY if without_accents(typed_letter) == without_accents(written_letter) else 0.0
+            return (
+                NEAR_SPELLING_PENALTY
+                if without_accents(typed_letter) == without_accents(written_letter)
+                else 0.0
+            )
     return 0.0
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator
 from itertools import islice
 
 from pkn_protocol.search.names import MAX_QUERY_WORDS
@@ -14,17 +14,11 @@ from pkn_protocol.text.languages import primary
 from pkn_protocol.text.vocabulary import listed_form
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.indexing.unread_documents import has_unindexed
-from pknd.finding.search.matching.hits import LocalHit
-from pknd.finding.search.matching.reading.hash_collisions import CollisionCheck
-from pknd.finding.search.matching.reading.texts import TextLoader
-from pknd.finding.search.matching.sources.local import Ranker
-from pknd.finding.search.matching.views.statistics import statistics_of
 from pknd.storage.store.index.changes import index_change_count
 from pknd.storage.store.index.index import IndexReader, in_other_languages
-from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.index.vocabulary import long_words, stems_of_words
 
-_COMPOUNDING_LANGUAGES = frozenset({"da", "de", "fi", "fo", "is", "nb", "nl", "nn", "no", "sv"})
+COMPOUNDING_LANGUAGES = frozenset({"da", "de", "fi", "fo", "is", "nb", "nl", "nn", "no", "sv"})
 _MIN_PART_CHARS, _MIN_STEM_CHARS = 3, 5
 """Minimum lengths of a compound's part, and of a stem that is searched for inside compounds.
 
@@ -36,8 +30,6 @@ _MAX_COMPOUNDS = 40
 _INDEX_CHANGES_PER_RELOAD = 32
 """Number of index changes after which the cached long words are reloaded, while texts await indexing."""
 _MAX_EXAMINED_WORDS = 2000
-IN_COMPOUND_SCORE_FACTOR = 0.5
-"""Score of a match inside a compound, as a share of the score of a match of the whole word."""
 
 
 class CompoundFinder:
@@ -56,7 +48,7 @@ class CompoundFinder:
 
         Return None if the extended query could find nothing new.
         """
-        compounding_langs = _COMPOUNDING_LANGUAGES.intersection(map(primary, langs))
+        compounding_langs = COMPOUNDING_LANGUAGES.intersection(map(primary, langs))
         if not (compounding_langs and query.content_terms and query.unquoted):
             return None
         terms = [term for term in query.unquoted if term.word.isalpha() and not stop_languages(term.word)]
@@ -110,52 +102,3 @@ def _find_compounds(word_list: str, word: str, langs: Collection[str], index: In
     for compound in islice(index.filter_words(sorted(sorted(remainders), key=len)), _MAX_EXAMINED_WORDS):
         if not remainders[compound] or index.indexed_stems(word_stems(remainders[compound], langs)):
             yield compound
-
-
-def find_compound_hits(
-    db: sqlite3.Connection,
-    index: IndexReader,
-    hits: Sequence[LocalHit],
-    query: Query,
-    widened_query: Query,
-    ranker: Ranker,
-    *,
-    text_of: TextLoader,
-    limit: int,
-) -> dict[int, LocalHit]:
-    """Find the hits that match a query word only inside a compound. Return them by document number.
-
-    Only new hits and hits whose score rises are returned. Their scores stay below those of the hits that have
-    the query's words as whole words.
-    """
-    whole_word_docs = set(index.documents_with_all(term.stems for term in query.content_terms))
-    compound_docs = (
-        set(index.documents_with_any(widened_query.stems - query.stems).tolist()) - whole_word_docs
-    )
-    if not (
-        compound_docs := compound_docs.difference(
-            in_other_languages(db, [*compound_docs], _COMPOUNDING_LANGUAGES)
-        )
-    ):
-        return {}
-    widened_scores = RankedMatches(
-        db, widened_query, statistics_of(db, widened_query, index), index
-    ).scores_of(compound_docs)
-    scores = {hit.stored.rowid: hit.text_score for hit in hits}
-    best_score = max(widened_scores.values(), default=1.0)
-    score_factor = IN_COMPOUND_SCORE_FACTOR * min(
-        [1.0, *(scores[doc] / best_score for doc in whole_word_docs & scores.keys())]
-    )
-    min_score = min(hit.rank.score for hit in hits) if len(hits) >= limit else 0.0
-    improved_doc_scores = [
-        (doc, score_factor * score)
-        for doc, score in widened_scores.items()
-        if score_factor * score > scores.get(doc, min_score)
-    ]
-    collision_check = CollisionCheck(widened_query)
-    compound_hits = ranker(query, scored=improved_doc_scores) if improved_doc_scores else []
-    return {
-        hit.stored.rowid: hit
-        for hit in compound_hits
-        if collision_check.is_real_match(db, hit.stored, text_of)
-    }

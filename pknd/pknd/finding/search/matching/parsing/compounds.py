@@ -21,9 +21,7 @@ from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.term_vector import TermVector, packed_stems
 from pkn_protocol.text.whole import whole_stems
 from pkn_protocol.values import value_class
-from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.reading.texts import TextLoader
-from pknd.finding.search.matching.sources.local import Ranker
 from pknd.finding.search.matching.views.filtering import filter_documents
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.term_vectors import documents_with_stem_sequence, vector_of
@@ -164,26 +162,7 @@ def _find_phrasal_verb(
     return SplitCompound(word, tuple(stems), tuple(docs), pattern) if docs else None
 
 
-def add_split_compound_hits(
-    db: sqlite3.Connection,
-    hits: list[LocalHit],
-    compounds: Sequence[SplitCompound],
-    query: Query,
-    statistics: Statistics,
-    ranker: Ranker,
-) -> list[LocalHit]:
-    """Add to `hits` the documents that write a query word as two: "wind tunnel" for "windtunnel".
-
-    `compounds` lists such query words, each with its documents. `ranker` turns (document, score) pairs into
-    ranked hits, by the same rules that ranked `hits`.
-    """
-    if not compounds:
-        return hits
-    added = ranker(query, scored=_score_split_compounds(db, compounds, query, statistics))
-    return sorted({hit.stored.rowid: hit for hit in hits + added}.values(), key=lambda hit: -hit.rank.score)
-
-
-def _score_split_compounds(
+def score_split_compounds(
     db: sqlite3.Connection, compounds: Sequence[SplitCompound], query: Query, statistics: Statistics
 ) -> Iterator[tuple[int, float]]:
     """Yield (document, score), scoring "wind tunnel" in a text as if it were the query's "windtunnel".

@@ -1,45 +1,37 @@
-"""Rescoring of the best matches by their full texts, if stored locally (SPEC, Search, The text score).
-
-The first score comes from an item's sketch, a compact list of its words. A sketch gives only a rough count of
-a word, such as "three or four" or "five or more". The text gives the exact count, which decides the order of
-the top results.
-"""
+"""Scanning of texts for a query's stems, by the term vectors of the index (SPEC, Search, The text score)."""
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
 from typing import NamedTuple
 
+import numpy as np
+
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.recognised import recognition_kind_of
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.documents import full_text_scores, text_vector
+from pkn_protocol.search.documents import terms_of, text_vector
 from pkn_protocol.search.occurrences import Occurrences, find_occurrences
+from pkn_protocol.search.other_forms import languages_by_stem
 from pkn_protocol.search.query import Query
-from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.term_vector import TermVector
-from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.reading.texts import TextLoader
 from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.index.term_vectors import vector_of
+from pknd.storage.store.index.term_vectors import vector_of, vectors_of
 from pknd.storage.store.records.lookup import StoredRecord
 
-MAX_RESCORED_HITS = 20
-"""Number of top matches to rescore.
-
-On two test collections, rescoring 40 or 100 matches gave the same top ten results.
-"""
 MAX_TEXT_BYTES = 64 * 1024
-"""Size of the largest text that is rescored before the index has read it, which takes a few milliseconds."""
+"""Size of the largest text that is scanned before the index has read it, which takes a few milliseconds."""
 MAX_ANALYSED_TEXT_BYTES = 512 * 1024
-"""Maximum total size of the texts without a vector that a signal analyses, in some tens of milliseconds."""
+"""Maximum total size of the texts without a vector that a query analyses, in some tens of milliseconds."""
 MAX_SCANNED_STEMS = 8_000_000
-"""Maximum total length of the vectors that a signal scans: a hundred books, in some tens of milliseconds."""
+"""Maximum total length of the vectors that a query scans: a hundred books, in some tens of milliseconds."""
 
 
 class ScannedText(NamedTuple):
@@ -48,80 +40,103 @@ class ScannedText(NamedTuple):
     found: Occurrences
     names: Mapping[int, int]
 
-    @property
-    def keys(self) -> set[int]:
-        return {*self.found.counts, *self.names}
 
+class TextScans:
+    """The stems of one query that its hits have. Each text is scanned at most once."""
 
-def rescore_by_full_texts(
-    db: sqlite3.Connection,
-    hits: Sequence[LocalHit],
-    query: Query,
-    statistics: Statistics,
-    *,
-    text_of: TextLoader,
-    doubted: Collection[AuthorId] = (),
-    index: IndexReader | None = None,
-    scanned: dict[Cid, ScannedText] | None = None,
-) -> list[LocalHit]:
-    """Rescore the top `hits` by their full texts instead of their summaries.
+    def __init__(self, query: Query, text_of: TextLoader) -> None:
+        self._query = query
+        self._text_of = text_of
+        self.texts: dict[Cid, ScannedText] = {}
+        self._tried = set[Cid]()
+        self._stems: dict[Cid, frozenset[int]] = {}
+        self._bytes_left = MAX_ANALYSED_TEXT_BYTES
+        self._stems_left = MAX_SCANNED_STEMS
 
-    `hits` must be sorted, the best first. `doubted` are the authors who published a false sketch (list of a
-    text's words). Their items are not rescored. `scanned` gets the findings, for the later steps.
-    """
-    bytes_left = MAX_ANALYSED_TEXT_BYTES
-    stems_left = MAX_SCANNED_STEMS
-    vectors = dict[int, TermVector]()
-    for position, hit in enumerate(hits[:MAX_RESCORED_HITS]):
-        record = hit.stored.record
-        item = body_of(record)
-        size = item.payload.size if item.payload else 0
-        if not size or has_page(record) or record.author in doubted or stems_left <= 0:
-            continue
-        vector = indexed_vector(db, hit.stored)
-        if vector is None and size <= min(bytes_left, MAX_TEXT_BYTES):
-            vector = _analyse_text(db, hit.stored, text_of)
-            bytes_left -= size if vector else 0
-        if vector is not None:
-            stems_left -= vector.length
-            vectors[position] = vector
-    rescored_hits = list(hits)
-    docs = [hits[position].stored.rowid for position in vectors]
-    texts = scan_texts(index or IndexReader(db), docs, vectors.values(), query)
-    if scanned is not None:
-        ids = [hits[position].stored.record.id for position in vectors]
-        scanned.update(zip(ids, texts, strict=True))
-    for position, score in zip(vectors, full_text_scores(texts, query, statistics), strict=True):
-        rescored_hits[position] = hits[position].with_score(score)
-    return rescored_hits
+    def scan(self, db: sqlite3.Connection, index: IndexReader, items: Iterable[StoredRecord]) -> None:
+        """Add to `texts` those of the items whose texts are here, as far as the budgets go."""
+        new_items = [stored for stored in items if stored.rowid and stored.record.id not in self._tried]
+        self._tried.update([stored.record.id for stored in new_items])
+        new_items = [stored for stored in new_items if _payload_size(stored) and not has_page(stored.record)]
+        scannable = []
+        vectors = []
+        for stored, vector in vectors_of(db, new_items):
+            if self._stems_left <= 0:
+                break
+            if vector is None or _has_words_outside_vector(db, stored):
+                vector = self._analyse(db, stored)
+            if vector is not None:
+                self._stems_left -= vector.length
+                scannable.append(stored)
+                vectors.append(vector)
+        if not scannable:
+            return
+        names = index.name_roles(self._query.stems, [stored.rowid for stored in scannable])
+        for stored, found in zip(scannable, find_occurrences(vectors, self._query), strict=True):
+            self.texts[stored.record.id] = ScannedText(found, names[stored.rowid])
 
+    def _analyse(self, db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
+        size = _payload_size(stored)
+        if size > min(self._bytes_left, MAX_TEXT_BYTES):
+            return None
+        vector = _analyse_text(db, stored, self._text_of)
+        self._bytes_left -= size if vector else 0
+        return vector
 
-def scan_texts(
-    index: IndexReader, docs: Sequence[int], vectors: Iterable[TermVector], query: Query
-) -> list[ScannedText]:
-    """Scan the vector of each of the `docs`."""
-    names = index.name_roles(query.stems, docs)
-    return [
-        ScannedText(found, names[doc])
-        for doc, found in zip(docs, find_occurrences(vectors, query), strict=True)
-    ]
+    def stems_of(self, index: IndexReader, items: Sequence[StoredRecord]) -> list[frozenset[int]]:
+        """List each item's stems of the query: by its scan, else by the index, else by its summary."""
+        unscanned: dict[int, Cid] = {}
+        for stored in items:
+            cid = stored.record.id
+            if cid in self._stems:
+                continue
+            if text := self.texts.get(cid):
+                self._stems[cid] = self._query.stems.intersection((*text.found.counts, *text.names))
+            elif stored.rowid:
+                unscanned[stored.rowid] = cid
+            else:
+                self._stems[cid] = self._stems_in_any_language.intersection(terms_of(stored.record).classes)
+        if unscanned:
+            self._look_up(index, unscanned)
+        return [self._stems[stored.record.id] for stored in items]
+
+    @cached_property
+    def _stems_in_any_language(self) -> frozenset[int]:
+        """A peer's hit may have matched by a stem that the local query lacks."""
+        return self._query.stems.union(*(languages_by_stem(term.word) for term in self._query.terms))
+
+    def _look_up(self, index: IndexReader, ids_by_doc: Mapping[int, Cid]) -> None:
+        docs = np.array(sorted(ids_by_doc), np.uint32)
+        stems_by_doc: dict[int, list[int]] = {doc: [] for doc in ids_by_doc}
+        index.prefetch(self._query.stems)
+        for stem in filter(index.posting_list, self._query.stems):
+            has_stem, _ = index.posting_list(stem).probe(docs)
+            for doc in docs[has_stem].tolist():
+                stems_by_doc[doc].append(stem)
+        self._stems.update({ids_by_doc[doc]: frozenset(stems) for doc, stems in stems_by_doc.items()})
 
 
 def indexed_vector(db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
-    """Return an item's term vector from the index, unless the item is also found by words outside it.
-
-    Those are the words of a bookmark's web page, and the typed pages of a scan whose file is not here.
-    """
-    record = stored.record
-    may_have_typed_pages = recognition_kind_of(record) and body_of(record).sketch
-    if has_page(record) or (may_have_typed_pages and not is_complete(db, stored.rowid)):
-        return None
-    return vector_of(db, stored)
+    """Return an item's term vector from the index, unless the item is also found by words outside it."""
+    return None if _has_words_outside_vector(db, stored) else vector_of(db, stored)
 
 
 def load_term_vector(db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> TermVector | None:
     """Return a text's term vector from the index, or compute it if the text is stored but not yet indexed."""
     return indexed_vector(db, stored) or _analyse_text(db, stored, text_of)
+
+
+def _has_words_outside_vector(db: sqlite3.Connection, stored: StoredRecord) -> bool:
+    """Tell whether an item is a bookmark with a web page, or a scan whose typed pages are not here."""
+    record = stored.record
+    if recognition_kind_of(record) and body_of(record).sketch:
+        return not is_complete(db, stored.rowid)
+    return has_page(record)
+
+
+def _payload_size(stored: StoredRecord) -> int:
+    payload = body_of(stored.record).payload
+    return payload.size if payload else 0
 
 
 def _analyse_text(db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> TermVector | None:

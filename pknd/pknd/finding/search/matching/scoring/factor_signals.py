@@ -1,0 +1,156 @@
+"""The recipes of the signals that set the factors of text scores (SPEC, Search, The final rank).
+
+Each returns the new ranks of the hits, or None if it has nothing to do.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from math import inf
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.search.rank import Rank
+from pkn_protocol.search.weights import COMMENT_SHARE, JUST_BELOW, SOLVED_FACTOR
+from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.judging.answering import is_solved
+from pknd.finding.search.matching.judging.coverage import Seen
+from pknd.finding.search.matching.judging.ranking_context import Snapshot
+
+_MAX_LISTED_PER_AUTHOR = 3
+"""Limit on the summaries of one author that are raised, since lists of frequent words look the same."""
+_MIN_CEILING_RELEVANCE = 0.1
+"""A hit that scores less was lowered for another reason, or by a peer, and must drag no other along."""
+
+Ranks = list[Rank] | None
+
+
+def weigh_standing(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Iterator[Rank]:
+    """Trust, ratings and age weigh a hit. The index's hits have these factors, since they were chosen so."""
+    for hit in hits:
+        if hit.receipt is None:
+            yield hit.rank
+        else:
+            rank = snapshot.standing.rank_of(hit.stored, hit.rank.text, hit.receipt)
+            yield replace(rank, solved=hit.rank.solved, shares=hit.rank.shares)
+
+
+def weigh_solved(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
+    """A solved question stands above its duplicates, also in a version that only a peer has."""
+    solved = snapshot.scoring.solved
+    view = snapshot.standing.view
+    if not snapshot.scoring.favours_solved or view is None:
+        return None
+    questions = [hit.stored for hit in hits if hit.stored.record.kind == "question" and hit.stored.rowid]
+    solved.update(stored.record.item_id for stored in questions if is_solved(snapshot.db, stored, view))
+    if not solved:
+        return None
+    return [
+        replace(hit.rank, solved=SOLVED_FACTOR) if hit.stored.record.item_id in solved else hit.rank
+        for hit in hits
+    ]
+
+
+def place_long_summaries(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
+    """A long text's summary cannot tell whether its words stand together, so other hits decide its place.
+
+    A summary that shows most of the words together counts like a text. Any other is raised if it has them
+    all, but past no hit that has most together. It falls below such a hit if more has been seen of that one.
+    """
+    if not snapshot.scoring.rescore:
+        return None
+    check = snapshot.scoring.coverage
+    total_weight = sum(snapshot.scoring.statistics.weights())
+    ranks = [_without_list_factors(hit.rank) for hit in hits]
+    unproven = []
+    for place, hit in enumerate(hits):
+        if not check.may_be_outsized(hit.stored):
+            continue
+        finding = check.examine(snapshot.db, hit.stored)
+        rank = ranks[place]
+        if finding.visible is None or not rank.score:
+            continue
+        if finding.visible.has_most:
+            ranks[place] = replace(rank, summary=max(1.0, finding.visible.share * total_weight / rank.text))
+        else:
+            unproven.append((place, finding, finding.visible))
+    if not unproven:
+        return ranks
+    ceilings = _lowest_scores_with_most_words(snapshot, hits, ranks)
+    raised_counts = Counter[AuthorId]()
+    for place, finding, visible in sorted(unproven, key=lambda entry: -ranks[entry[0]].score):
+        author = hits[place].stored.record.author
+        rank = ranks[place]
+        factor = 1.0
+        if visible.is_undecided and raised_counts[author] < _MAX_LISTED_PER_AUTHOR:
+            raised_counts[author] += 1
+            # A note that has each word once scores the total weight.
+            factor = max(1.0, 1 + JUST_BELOW * (total_weight / rank.text - 1))
+        factor = max(1.0, _squeezed(factor, min(ceilings.values(), default=inf) / rank.score))
+        if finding.coverage.share < finding.coverage.share_anywhere:
+            ceiling = min((score for seen, score in ceilings.items() if seen > finding.seen), default=inf)
+            factor = _squeezed(factor, ceiling / rank.score)
+        ranks[place] = replace(rank, summary=factor)
+    return ranks
+
+
+def place_below_answers(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
+    """A hit that lacks the rarest word falls below each friend's answer that has all the words."""
+    scoring = snapshot.scoring
+    answered_items = {
+        item
+        for item, answer in scoring.comments.answers.items()
+        if answer.has_all_words and answer.trust_factor >= COMMENT_SHARE
+    }
+    subjects = scoring.query.subject_positions
+    if not answered_items or not scoring.rescore or len(subjects) < 2:
+        return None
+    answered_hits = [hit for hit in hits if hit.stored.record.item_id in answered_items]
+    ceiling = min(
+        (hit.rank.score for hit in answered_hits if _sets_ceiling(snapshot, hit, hit.rank)), default=inf
+    )
+    weights = scoring.statistics.weights()
+    greatest_weight = max(weights[term] for term in subjects)
+    rarest_terms = {term for term in subjects if weights[term] == greatest_weight}
+    ranks = []
+    for hit in hits:
+        score = hit.rank.score
+        is_too_high = score > JUST_BELOW * ceiling
+        if is_too_high and rarest_terms & scoring.coverage.lacking_terms(snapshot.db, hit.stored):
+            ranks.append(replace(hit.rank, answer=_squeezed(score, ceiling) / score))
+        else:
+            ranks.append(hit.rank)
+    return ranks
+
+
+def _without_list_factors(rank: Rank) -> Rank:
+    return rank if rank.summary == rank.answer == 1.0 else replace(rank, summary=1.0, answer=1.0)
+
+
+def _lowest_scores_with_most_words(
+    snapshot: Snapshot, hits: Sequence[LocalHit], ranks: Sequence[Rank]
+) -> dict[Seen, float]:
+    """Find the lowest score with most words together for each kind of evidence, up to the first text."""
+    scores: dict[Seen, float] = {}
+    for hit, rank in sorted(zip(hits, ranks, strict=True), key=lambda pair: pair[1].score):
+        if not _sets_ceiling(snapshot, hit, rank):
+            continue
+        finding = snapshot.scoring.coverage.examine(snapshot.db, hit.stored)
+        if (finding.visible or finding.coverage).has_most:
+            scores.setdefault(finding.seen, rank.score)
+            if finding.seen is Seen.TEXT:
+                break
+    return scores
+
+
+def _sets_ceiling(snapshot: Snapshot, hit: LocalHit, rank: Rank) -> bool:
+    min_score = _MIN_CEILING_RELEVANCE * sum(snapshot.scoring.statistics.weights())
+    # A passer-by must not drag a friend's item down with it.
+    return rank.score > min_score and rank.claim == 1.0 and not snapshot.scoring.is_hidden(hit.stored.record)
+
+
+def _squeezed(value: float, ceiling: float) -> float:
+    """Keep values below a ceiling, and in their order."""
+    start = JUST_BELOW * ceiling
+    return value if value <= start else ceiling - (ceiling - start) * start / value

@@ -1,0 +1,81 @@
+"""The ordered list of sources, which find a query's candidates in the local index (SPEC, Search, Sources).
+
+The first yields the best matches by their words. Each other one yields items that a signal will raise, and
+that would have stayed out of sight. No source changes a candidate that is known already.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+
+from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.sources.commented_items import find_commented_items
+from pknd.finding.search.matching.sources.exact_wordings import (
+    find_codes,
+    find_options,
+    find_stemless_phrases,
+    find_typed_order,
+)
+from pknd.finding.search.matching.sources.index_search import IndexSearch
+from pknd.finding.search.matching.sources.long_texts import find_buried_texts
+from pknd.finding.search.matching.sources.word_forms import (
+    find_compounds,
+    find_split_words,
+    find_typed_forms,
+    find_typed_spellings,
+)
+from pknd.storage.store.index.scores import RankedMatches
+
+
+def _find_best_matches(search: IndexSearch) -> list[LocalHit]:
+    return search.load(search.matches)
+
+
+def _find_own_matches(search: IndexSearch) -> list[LocalHit]:
+    """Find the best items of a small home by its own statistics, since those of its leads may bury them."""
+    scoring = search.scoring
+    if scoring.own_statistics is None:
+        return []
+    matches = RankedMatches(search.db, scoring.query, scoring.own_statistics, search.index_without_leads)
+    return search.with_word_scores(search.load(matches))
+
+
+def _find_nearest_in_meaning(search: IndexSearch) -> list[LocalHit]:
+    scoring = search.scoring
+    if scoring.embedding is None:
+        return []
+    scoring.embedding.begin_search(search.db, search.hits.keys(), scoring.statistics)
+    limit = search.limit // 2 if scoring.rescore else search.limit
+    nearest = scoring.embedding.find_nearest(search.db, search.matches, search.filters, limit)
+    # An author whose sketches lied may have false excerpts too.
+    return [
+        hit
+        for hit in search.load(search.unknown(nearest))
+        if hit.confirmed and hit.stored.record.author not in scoring.doubted
+    ]
+
+
+SOURCES: Sequence[Callable[[IndexSearch], Iterable[LocalHit]]] = (
+    _find_best_matches,
+    _find_own_matches,
+    # Before any text is judged, since the words of its comments count as present.
+    find_commented_items,
+    find_typed_forms,
+    find_options,
+    find_split_words,
+    find_buried_texts,
+    find_typed_spellings,
+    find_compounds,
+    find_stemless_phrases,
+    find_typed_order,
+    find_codes,
+    _find_nearest_in_meaning,
+)
+
+
+def find_candidates(search: IndexSearch) -> list[LocalHit]:
+    """Ask each source in turn. Each candidate has the score of its words."""
+    for source in SOURCES:
+        for hit in source(search):
+            search.hits.setdefault(hit.stored.rowid, hit)
+    return [*search.hits.values()]
