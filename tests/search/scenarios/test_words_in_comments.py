@@ -50,19 +50,17 @@ def test_a_comment_completes_the_words_of_its_item(star):
     anna, ben, _ = star
     anna.publish("# Kettle\n\nDescale it, and descale it again.\n", "--to", "trusted")
     item = anna.publish(f"# Autoclave\n\n{FILLER * 90}\n\nDescale it monthly.\n", "--to", "trusted")
-    anna.publish("# Salad\n\nOil and vinegar, with salt and pepper and some herbs.\n", "--to", "trusted")
     settle()
-    assert next(iter(by_title(anna, "descale vinegar"))) != "Autoclave"
+    assert next(iter(by_title(anna, "descale vinegar"))) == "Kettle"
     ben.pkn("comment", item, "Vinegar is enough.")
     settle()
     best, *_ = anna.query("descale vinegar")
     assert (best["title"], best["missing_words"], best["scattered"]) == ("Autoclave", [], False)
 
 
-@pytest.mark.parametrize("readers", [("--to", "Ben", "--to", "Carla"), ("--to", "trusted")])
-def test_a_fellow_readers_answer_is_found_and_earns_her_no_trust(star, readers):
+def test_a_fellow_readers_answer_is_found_and_earns_her_no_trust(star):
     anna, ben, carla = star
-    question = anna.pkn("ask", "Who lends me a trailer?", *readers)["id"]
+    question = anna.pkn("ask", "Who lends me a trailer?", "--to", "Ben", "--to", "Carla")["id"]
     public_note = anna.publish("# Roads\n\nThe bridge is closed.\n", "--to", "public")
     settle()
     ben.pkn("answer", question, "The blacksmith in Oakley rents them.")

@@ -13,7 +13,6 @@ from heapq import nlargest
 from typing import TypeAlias, cast
 
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
-from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment
 from pkn_protocol.records.quotes import text_without_quote
@@ -126,7 +125,7 @@ def _group_by_item(
         distance = view.distance(author, audience)
         if distance is not None:
             trust_factor = comment_share(distance, view.weights.get(author), weights)
-        elif _is_by_fellow_reader(db, view, Cid(item), audience):
+        elif _is_fellow_reader(db, view, author, Cid(item)):
             # The sender has chosen her, as if he vouched for her on this item alone.
             trust_factor = comment_share(2, None, weights)
         else:
@@ -149,13 +148,14 @@ def _group_by_item(
     return dict(by_item)
 
 
-def _is_by_fellow_reader(db: sqlite3.Connection, view: PeopleView, item: Cid, audience: str | None) -> bool:
-    """Tell whether a comment is sealed for the readers whom a known person has chosen for its item."""
-    # Anybody can seal a record for one person, but only a reader has the key of several.
-    if audience is None or only_member(audience):
+def _is_fellow_reader(db: sqlite3.Connection, view: PeopleView, person: AuthorId, item: Cid) -> bool:
+    """Tell whether a known sender has named a person among the readers of an item."""
+    if not view.reader_sets:
         return False
-    state = state_of(db, item)
-    return state.audience == audience and state.owner in view.search_distances
+    reader_set = view.reader_set(state_of(db, item).audience)
+    return (
+        reader_set is not None and person in reader_set.readers and reader_set.owner in view.search_distances
+    )
 
 
 def _drop_excluded(
