@@ -39,6 +39,7 @@ BY_NAME = (
     "asleep",
     "leads",
     "may_know",
+    "office",
     "recognition",
     "large_team",
 )

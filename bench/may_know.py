@@ -26,7 +26,11 @@ from bench.dealt import NOW, dealt
 from bench.report import Figure, Skipped
 from bench.sizes import sized
 from pkn_protocol.records.ids import Cid
-from pknd.finding.search.experts.answer_candidates import AnswerSearch
+from pkn_protocol.search.experts import HINT_THRESHOLD, NEWS_THRESHOLD
+from pkn_protocol.search.meaning import MIN_COSINE
+from pknd.finding.search.experts.evidence import find_evidence, parse_question, take_passing
+from pknd.finding.search.matching.matcher import MatcherFactory
+from pknd.finding.search.matching.reading.texts import no_text
 from pknd.finding.search.meaning.indexer import first_passage, split_sentences
 from pknd.finding.search.meaning.ranking import Calibration, QueryEmbedding
 from pknd.finding.search.meaning.vectors import Floats, VectorIndex, pack_vector
@@ -34,7 +38,6 @@ from pknd.formats.capture.syntax.excerpts import excerpt_of
 from pknd.formats.embedding.embedder import Embedder
 from pknd.formats.embedding.models import fingerprint
 from pknd.storage.store.index import embeddings
-from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.models import english_model
 
@@ -141,9 +144,8 @@ class _Vectors:
         )
         width = len(self._of_question(""))
         index = VectorIndex(self._fingerprint, width)
-        # Suggestions have a fixed threshold.
-        unused = Calibration(np.zeros(width, np.float32), 0.0, False)
-        return lambda text: QueryEmbedding(text, self._of_question(text), index, unused)
+        calibration = Calibration(np.zeros(width, np.float32), MIN_COSINE, False)
+        return lambda text: QueryEmbedding(text, self._of_question(text), index, calibration)
 
     def close(self) -> None:
         self._embedder.worker.close()
@@ -196,11 +198,16 @@ def _suggester(
 ) -> Callable[[str], list[str]]:
     meaning_of = vectors.store(db, texts) if vectors else lambda _: None
 
+    factory = MatcherFactory()
+    matcher = factory.for_subset(db, factory.catalogue.readable_subset(db, lambda _: True), no_text)
+    wanted = ItemFilter(now=NOW)
+
     def suggest(question: str) -> list[str]:
-        wanted = ItemFilter(now=NOW)
-        hits = AnswerSearch(db, IndexReader(db), question, "en", meaning_of(question)).find_notes(
-            wanted, lambda _: True
-        )
-        return [names[hit.stored.record.id] for hit in hits]
+        parsed_query = parse_question(matcher, question, "en", wanted)
+        if parsed_query is None:
+            return []
+        embedding = meaning_of(question)
+        evidence = find_evidence(matcher, parsed_query, wanted, embedding=embedding, threshold=NEWS_THRESHOLD)
+        return [names[entry.stored.record.id] for entry in take_passing(evidence, HINT_THRESHOLD)]
 
     return suggest

@@ -63,6 +63,11 @@ def limit(default: int, maximum: int) -> _Decorator:
     )
 
 
+def is_limit_given() -> bool:
+    """Tell whether the user has typed --limit, and so wants that many rows even beyond the screen."""
+    return click.get_current_context().get_parameter_source("limit") is not click.core.ParameterSource.DEFAULT
+
+
 def item_filters() -> _Decorator:
     """Add the filters that choose items, without --limit."""
     return combined(

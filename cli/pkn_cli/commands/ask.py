@@ -74,8 +74,9 @@ def ask(
     """Ask the people around you a question.
 
     The question is an item that everybody in its audience can find. Readers who have written about the
-    subject see it first in their news. With --onward all readers do, and can pass it on to people who may
-    know. The answer comes back to you. Anybody may pass on a public question to one person.
+    subject see it first in their news. With --onward its readers can pass it on to people who may know, and
+    the answer comes back to you. All friends then see it first, and so do the colleagues who know such a
+    person. Anybody may pass on a public question to one person.
 
     TEXT is the question, or - for standard input. Without TEXT your editor opens. Undo: pkn retract.
     """

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import groupby
 
 import click
@@ -16,9 +17,11 @@ from pkn_cli.output.references import item_ref, worded
 from pkn_cli.output.referrals import next_commands, solved_line
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import accent, bold, clip, dim, display_width, terminal_width
+from pkn_cli.output.wrapping import count_free_rows, count_rows
 from pkn_protocol.control.questions import (
     CLOSE,
     GROUP_TITLES,
+    LINK,
     PASS_ON,
     QUESTIONS,
     REOPEN,
@@ -52,35 +55,65 @@ def questions() -> None:
 @options.team()
 @options.limit(_DEFAULT_LIMIT, _MAX_LIMIT)
 def list_questions(app: App, every: bool, circle: str | None, limit: int) -> None:
-    """List the questions that wait, the last active first."""
+    """List the questions that wait, the last active first.
+
+    A terminal shows as many as fit, unless you give --limit or --all.
+    """
     listing = app.call_for_result(QUESTIONS, QuestionFilter(every, circle, limit))
     if not listing.questions:
         app.note("there are no questions" if every else "no question waits; --all lists the others")
-    for number, (group, rows) in enumerate(groupby(listing.questions, key=lambda question: question.group)):
-        if number:
-            click.echo()
-        click.echo(bold(GROUP_TITLES.get(group, sanitized(group))))
-        for question in rows:
-            _print_row(question)
-    if listing.more:
-        app.note(f"--limit N shows {count(listing.more, 'more question')}")
+    lines = _list_lines(listing.questions)
+    free_rows = None if every or options.is_limit_given() else count_free_rows([_fold_line(_MAX_LIMIT)])
+    if free_rows is None or count_rows(lines) <= free_rows:
+        footer = f"--limit N shows {count(listing.more, 'more question')}" if listing.more else ""
+    else:
+        lines = _fit_lines(listing.questions, free_rows)
+        footer = _fold_line(len(listing.questions) + listing.more)
+    for line in lines:
+        click.echo(line)
+    if footer:
+        app.note(footer)
 
 
-def _print_row(question: Question) -> None:
+def _fold_line(total: int) -> str:
+    return f"{total} in all; --limit {min(total, _MAX_LIMIT)} shows them with their next steps"
+
+
+def _fit_lines(questions: Sequence[Question], free_rows: int) -> list[str]:
+    """List the first questions that fit. Those that do not wait for the user get one line each."""
+    shown_count = 1
+    while shown_count < len(questions):
+        if count_rows(_list_lines(questions[: shown_count + 1], is_brief=True)) > free_rows:
+            break
+        shown_count += 1
+    return _list_lines(questions[:shown_count], is_brief=True)
+
+
+def _list_lines(questions: Sequence[Question], *, is_brief: bool = False) -> list[str]:
+    lines = []
+    for group, members in groupby(questions, key=lambda question: question.group):
+        lines += ["", bold(GROUP_TITLES.get(group, sanitized(group)))]
+        for question in members:
+            lines.append(_format_headline(question))
+            if question.needs_user or not is_brief:
+                solved = solved_line(question.solved) if question.solved else ""
+                hints = filter(None, (solved, _format_hint(question), *next_commands(question)))
+                lines += [dim(f"  {sanitized(hint)}") for hint in hints]
+    return lines[1:]
+
+
+def _format_headline(question: Question) -> str:
     reference = item_ref(question.item)
     asker = "" if question.conversation.own else f"{worded(question.asker_name)}, "
     details_text = sanitized(f"({question.state}, {asker}{format_age(question.active)})")
     title = title_of(question.title)
     if width := terminal_width():
         title = clip(title, max(width - display_width(f"{reference}    {details_text}"), _MIN_TITLE_WIDTH))
-    click.echo(f"{accent(reference)}  {title}  {dim(details_text)}")
-    solved = solved_line(question.solved) if question.solved else ""
-    for line in filter(None, (solved, _format_hint(question), *next_commands(question))):
-        click.echo(dim(f"  {sanitized(line)}"))
+    return f"{accent(reference)}  {title}  {dim(details_text)}"
 
 
 def _format_hint(question: Question) -> str:
-    if question.act not in (PASS_ON, SEND_NOTE):
+    if question.act not in (PASS_ON, SEND_NOTE, LINK):
         return question.hint
     notes = question.passing.because if question.passing and question.act == PASS_ON else ()
     reasons = " and ".join(f'{note.verb} "{note.title}"' for note in notes)

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Callable
+from collections.abc import Sequence
+from typing import NamedTuple
 
 import click
 
+from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.line_numbers import remember_people
@@ -17,10 +19,11 @@ from pkn_cli.output.hits import describe_correction
 from pkn_cli.output.items import ref_of, title_of
 from pkn_cli.output.people import relationship_label
 from pkn_cli.output.references import key_ref, name_of, worded
-from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import line_number
-from pkn_cli.output.terminal import dim, is_piped, is_terminal
+from pkn_cli.output.terminal import clip, dim, is_piped, is_terminal, terminal_width
+from pkn_cli.output.wrapping import count_free_rows, count_rows
 from pkn_cli.query_words import advice_lines, join_query_words
+from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.discovering import (
     DEFAULT_EXPERTS,
     MAX_EXPERTS,
@@ -31,11 +34,20 @@ from pkn_protocol.control.discovering import (
     WhoRequest,
 )
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.naming import name_by_id, name_far_expert
 from pkn_protocol.search.typed_query import read_query
 
 _ITEM_REFERENCE = re.compile(r"(?=.*\d)[a-z2-7]{10}|\d{1,2}")
 """A short reference or a line number. A word of ten letters is neither."""
+
+
+class _Layout(NamedTuple):
+    """The people who are shown, and the number of items that each but the first gets."""
+
+    people: Sequence[Expert]
+    far_people: Sequence[FarExpert]
+    max_items: int = 3
 
 
 @command(
@@ -58,36 +70,80 @@ def who(app: App, words: tuple[str, ...], limit: int) -> None:
 
     The order depends on how well their items match, and how near they are to you. Your daemon uses the
     summaries on this computer and asks no other, so nobody learns your question.
+
+    A terminal shows as many people as fit, and leaves out weak matches, unless you give --limit.
     """
     query = join_query_words(words)
-    for line in advice_lines(read_query(query)):
+    advice = list(advice_lines(read_query(query)))
+    for line in advice:
         app.note(line)
     result = app.call_for_result(WHO, WhoRequest(query, limit))
+    notes = _list_notes(result)
     people = result.people if is_piped() else result.nearer_people
-    numbered = remember_people(app.home, [expert.author for expert in people])
-    for number, expert in enumerate(people, 1):
-        if number > 1:
-            app.say()
-        _print_expert(app, expert, dim(line_number(number, len(people))) if numbered else "")
-    if result.friends_friends:
-        # Scripts read every row of standard output as a person or an item.
-        say = app.note if is_piped() else app.say
-        if people:
-            say("")
-        say("Friends' friends")
-        for far_expert in result.friends_friends:
-            _print_far_expert(say, far_expert)
-    for correction in result.corrected:
-        app.note(describe_correction(correction))
-    is_empty = not (people or result.friends_friends)
+    layout = _Layout(people, result.friends_friends)
+    free_rows = None if options.is_limit_given() else count_free_rows([*advice, *notes])
+    if free_rows is not None:
+        layout = _fit_layout(layout, free_rows)
+    is_numbered = remember_people(app.home, [expert.author for expert in layout.people])
+    for line in _people_lines(layout, is_numbered=is_numbered):
+        app.say(line)
+    # Scripts read every row of standard output as a person or an item.
+    say = app.note if is_piped() else app.say
+    for line in _far_lines(layout):
+        say(line)
+    if left_out := len(people) + len(result.friends_friends) - len(layout.people) - len(layout.far_people):
+        weak_count = sum(expert.weak for expert in people[1:])
+        app.say()
+        app.say(dim(f"{_describe_left_out(left_out, weak_count)}; --limit {limit} shows them"))
+    for line in notes:
+        app.note(line)
+
+
+def _list_notes(result: Experts) -> list[str]:
+    notes = [describe_correction(correction) for correction in result.corrected]
+    is_empty = not (result.people or result.friends_friends)
     if is_empty:
-        app.note(f"no item on this computer is about {result.query!r}")
+        notes.append(f"no item on this computer is about {result.query!r}")
+    elif result.unknown_words:
+        notes.append(f"nobody has written {' or '.join(result.unknown_words)} in an item on this computer")
     if is_empty or is_terminal(sys.stdout):
-        app.note(f"no other computer was asked; {typed('query')} asks them")
+        notes.append(f"no other computer was asked; {_describe_query(result.query_would_ask)}")
     if _names_own_item(result):
-        app.note(f"to see who can read your item, and who has it: {typed('show {}', result.query)}")
+        notes.append(f"to see who can read your item, and who has it: {typed('show {}', result.query)}")
     if result.meaning_problem:
-        app.note(sanitized(result.meaning_problem))
+        notes.append(result.meaning_problem)
+    return notes
+
+
+def _describe_query(names: Sequence[str] | None) -> str:
+    """Say whom a search would ask. An older daemon does not tell."""
+    if names is None:
+        return f"{typed('query')} may ask them"
+    return f"{typed('query')} would ask {summarise_names(names) if names else 'none either'}"
+
+
+def _describe_left_out(total: int, weak_count: int) -> str:
+    parts = [count(total - weak_count, "more person", "more people")] if total > weak_count else []
+    if weak_count:
+        parts.append(count(weak_count, "weaker match", "weaker matches"))
+    return " and ".join(parts)
+
+
+def _fit_layout(layout: _Layout, free_rows: int) -> _Layout:
+    """Leave out weak matches, then further items, and then the last people, until the rest fits."""
+    best, others = layout.people[:1], layout.people[1:]
+    layout = layout._replace(people=(*best, *(expert for expert in others if not expert.weak)))
+    # The line about the rest takes one row, after a gap.
+    while count_rows([*_people_lines(layout, is_numbered=True), *_far_lines(layout), "", ""]) > free_rows:
+        if layout.max_items > 1:
+            layout = layout._replace(max_items=layout.max_items - 1)
+        elif len(layout.far_people) > 1:
+            layout = layout._replace(far_people=layout.far_people[:-1])
+        elif len(layout.people) > 1:
+            layout = layout._replace(people=layout.people[:-1])
+        else:
+            break
+    return layout
 
 
 def _names_own_item(result: Experts) -> bool:
@@ -97,22 +153,32 @@ def _names_own_item(result: Experts) -> bool:
     return is_reference or any(item.title == result.query for item in own_items)
 
 
-def _print_expert(app: App, expert: Expert, prefix: str) -> None:
-    is_self = expert.trust is Trust.SELF
-    name = name_of(expert)
-    details = "" if is_self else f"  {key_ref(expert.author)}, {relationship_label(expert)}"
-    app.say(f"{prefix}{name}{details}, {count(expert.matching, 'item')}")
-    for item in expert.items:
-        app.say(f"    {ref_of(item)}  {title_of(item.title)}")
+def _people_lines(layout: _Layout, *, is_numbered: bool) -> list[str]:
+    lines = []
+    for number, expert in enumerate(layout.people, 1):
+        prefix = dim(line_number(number, len(layout.people))) if is_numbered else ""
+        is_self = expert.trust is Trust.SELF
+        details = "" if is_self else f"  {key_ref(expert.author)}, {relationship_label(expert)}"
+        lines += ["", f"{prefix}{name_of(expert)}{details}, {count(expert.matching, 'item')}"]
+        lines += map(_item_line, expert.items if number == 1 else expert.items[: layout.max_items])
+    return lines[1:]
 
 
-def _print_far_expert(say: Callable[[str], None], expert: FarExpert) -> None:
-    go_between = worded(name_by_id(expert.through, expert.through_name, claimed=expert.through_claimed))
-    name = worded(name_far_expert(expert))
-    key = f"{key_ref(expert.author)}, " if expert.author else ""
-    say(f"{name}  {key}{count(expert.matching, 'item')}")
-    for item in expert.items:
-        say(f"    {ref_of(item)}  {title_of(item.title)}")
-    audience = expert.through if expert.through_claimed else expert.through_name
-    ask_command = typed("ask QUESTION --to {} --onward", audience)
-    say(f"    to ask through {go_between}: {ask_command}")
+def _far_lines(layout: _Layout) -> list[str]:
+    if not layout.far_people:
+        return []
+    lines = ["", "Friends' friends"] if layout.people else ["Friends' friends"]
+    for expert in layout.far_people:
+        go_between = worded(name_by_id(expert.through, expert.through_name, claimed=expert.through_claimed))
+        key = f"{key_ref(expert.author)}, " if expert.author else ""
+        lines.append(f"{worded(name_far_expert(expert))}  {key}{count(expert.matching, 'item')}")
+        lines += map(_item_line, expert.items[: layout.max_items])
+        audience = expert.through if expert.through_claimed else expert.through_name
+        lines.append(f"    to ask through {go_between}: {typed('ask QUESTION --to {} --onward', audience)}")
+    return lines
+
+
+def _item_line(item: ItemSummary) -> str:
+    line = f"    {ref_of(item)}  {title_of(item.title)}"
+    width = terminal_width()
+    return line if width is None else clip(line, width)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from itertools import accumulate
@@ -10,13 +9,11 @@ from typing import NamedTuple
 
 from pkn_cli.output.amounts import count
 from pkn_cli.output.hits import head_rows, hit_rows, quoted_rows, tail_rows
-from pkn_cli.output.terminal import dim, terminal_height
-from pkn_cli.output.wrapping import wrap_for_stream
+from pkn_cli.output.terminal import dim
+from pkn_cli.output.wrapping import count_free_rows
 from pkn_protocol.control.query import Hit
 
 _MIN_HITS = 3
-_RESERVED_ROWS = 3
-"""The rows of the typed command, of the gap below the results, and of the next prompt."""
 _MIN_PASSAGE_ROWS, _MAX_PASSAGE_ROWS = 2, 16
 _ROW_DISCOUNT = 0.93
 """The worth of each further row of a passage, as a share of the row before."""
@@ -63,11 +60,9 @@ def first_screen(hits: Sequence[Hit], notes: Sequence[str], option_for_all: str)
 
     Weak hits are left out, and the first three others always stay. Passages compete for the remaining rows.
     """
-    height = terminal_height()
-    if height is None:
+    free_rows = count_free_rows(notes)
+    if free_rows is None:
         return all_hits(hits)
-    note_rows = sum(wrap_for_stream(sys.stdout, note).count("\n") + 1 for note in notes if note)
-    free_rows = height - note_rows - _RESERVED_ROWS
     painter = _Painter(hits, option_for_all)
     limits = {_Slot(number, 0): 1 for number, _ in enumerate(painter.hits[:_MIN_HITS])}
     screen = painter.paint(limits)

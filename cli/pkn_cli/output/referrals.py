@@ -8,7 +8,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import item_ref, name_of
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.comments import Comment
-from pkn_protocol.control.questions import ANSWER, PASS_ON, READ, SEND_NOTE, Question
+from pkn_protocol.control.questions import ANSWER, LINK, PASS_ON, READ, SEND_NOTE, Question
 from pkn_protocol.control.referrals import Conversation, MatchingNote, NoteOrigin, Passing, SentCopy
 from pkn_protocol.control.summaries import Contributor
 
@@ -63,6 +63,8 @@ def next_commands(question: Question) -> Iterator[str]:
 def _main_command(question: Question) -> str:
     reference = item_ref(question.item)
     passing = question.passing or Passing()
+    if question.act == LINK and passing.page_to_link:
+        return _advise_link(reference, passing.page_to_link)
     if question.act == SEND_NOTE and passing.notes:
         preview = typed("answer {} --with {}", reference, item_ref(passing.notes[0].id))
         return f"to see what would go: {preview}"
@@ -74,6 +76,10 @@ def _main_command(question: Question) -> str:
     if question.act == ANSWER:
         return f"to answer: {typed('answer {} --onward' if question.carrier else 'answer {}', reference)}"
     return f"to read: {typed('show {}', reference)}" if question.act == READ else ""
+
+
+def _advise_link(reference: str, page: MatchingNote) -> str:
+    return f"to answer with a link: {typed('answer {} --link {}', reference, item_ref(page.id))}"
 
 
 def _recipient_argument(person: Contributor) -> str:
@@ -99,6 +105,9 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
     yield from map(solved_line, passing.solved[:1])
     if passing.recipients:
         yield sanitized(f"you passed it on to {', '.join(passing.recipients)}")
+    for page in passing.team_pages:
+        next_step = f"; {_advise_link(reference, page)}" if page.can_link else ""
+        yield sanitized(f'a guess: your page "{page.title}" may answer it{next_step}')
     for note in passing.notes:
         next_step = f"; to see what would go: {typed('answer {} --with {}', reference, item_ref(note.id))}"
         yield sanitized(

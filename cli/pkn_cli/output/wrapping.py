@@ -7,19 +7,22 @@ spaces. A command that a message suggests is never broken, so that the user can 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+import sys
+from collections.abc import Callable, Iterable
 from itertools import accumulate, pairwise
 from typing import TextIO
 
 import click
 
 from pkn_cli.output.command_hints import find_command_spans
-from pkn_cli.output.terminal import dim, display_width, is_all_narrow, terminal_width
+from pkn_cli.output.terminal import dim, display_width, is_all_narrow, terminal_height, terminal_width
 
 BOLD_ON, BOLD_OFF = "\x01", "\x02"
 """Zero-width marks around bold words. Other people's text cannot contain them, since it is sanitized."""
 _BOLD_MARK_REMOVAL_TABLE = {ord(BOLD_ON): None, ord(BOLD_OFF): None}
 _SPACES_OR_WORD_PATTERN = re.compile(r" +|[^ ]+")
+_RESERVED_ROWS = 3
+"""The rows of the typed command, of the gap below the results, and of the next prompt."""
 
 
 def wrap(text: str, max_width: int, *, indent: str = "") -> list[str]:
@@ -59,6 +62,17 @@ def wrap_for_stream(stream: TextIO, text: str) -> str:
     """Wrap a message if `stream` is a terminal."""
     max_width = terminal_width(stream)
     return text if max_width is None else "\n".join(wrap(text, max_width))
+
+
+def count_free_rows(notes: Iterable[str]) -> int | None:
+    """Count the terminal's rows that remain for results beside the lines of `notes`. A pipe has no limit."""
+    height = terminal_height()
+    return None if height is None else height - count_rows(filter(None, notes)) - _RESERVED_ROWS
+
+
+def count_rows(lines: Iterable[str]) -> int:
+    """Count the rows that lines take on standard output."""
+    return sum(wrap_for_stream(sys.stdout, click.unstyle(line)).count("\n") + 1 for line in lines)
 
 
 def print_below(text: str, number: str, style: Callable[[str], str] = dim) -> None:

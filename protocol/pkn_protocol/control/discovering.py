@@ -54,6 +54,8 @@ class Expert:
     circles: tuple[str, ...] = ()
     former_circles: tuple[str, ...] = ()
     met_in: tuple[str, ...] = ()
+    weak: bool = False
+    """Whether the person's items lack words and score well below the best, so that screens fold them away."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,6 +94,10 @@ class Experts:
 
     One whose item the user has opened, or whom the user has met, may be in `people` too.
     """
+    unknown_words: tuple[str, ...] = ()
+    """The words of the query that no item on this computer has, without those that were corrected."""
+    query_would_ask: tuple[str, ...] | None = None
+    """The names of the people whom a query for the same words would now ask. Older daemons give null."""
 
     @property
     def nearer_people(self) -> tuple[Expert, ...]:

@@ -14,6 +14,8 @@ HELP, YOURS, OTHERS = "help", "yours", "others"
 GROUP_TITLES = {HELP: "You can help", YOURS: "Yours", OTHERS: "Others"}
 SEND_NOTE, PASS_ON, ANSWER, READ, WAIT = "send-note", "pass-on", "answer", "read", "wait"
 """The values of `Question.act`, the user's next step on a question."""
+LINK = "link"
+"""A further value of `Question.act`: answer with a link to `Passing.page_to_link`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,8 +37,8 @@ class Question:
     `item` is the question, or the forwarded copy if the question was forwarded to the user. `state` is
     `open`, `answered`, `solved` or `closed`. `group` is `help`, `yours` or `others`.
 
-    `act` is the user's next step: `send-note`, `pass-on`, `answer`, `read` or `wait`. `act` is empty if the
-    question no longer waits for an answer.
+    `act` is the user's next step: `link`, `send-note`, `pass-on`, `answer`, `read` or `wait`. `act` is empty
+    if the question no longer waits for an answer.
     """
 
     item: str

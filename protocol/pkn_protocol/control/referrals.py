@@ -23,6 +23,8 @@ class MatchingNote:
     author: str
     solved: bool = False
     """Whether this is a question. In `Passing.because`, `author` then wrote its solution."""
+    can_link: bool = False
+    """For the user's own text: whether everybody who would get an answer can open it."""
 
     @property
     def verb(self) -> str:
@@ -60,6 +62,13 @@ class Passing:
     """A sentence that says what the asker learns if the user forwards the question."""
     solved: tuple[MatchingNote, ...] = ()
     """Earlier questions that are like this one, and are solved."""
+    team_pages: tuple[MatchingNote, ...] = ()
+    """The user's texts in teams that may answer the question. Unlike `notes`, they cannot be sent."""
+
+    @property
+    def page_to_link(self) -> MatchingNote | None:
+        """The best of `team_pages` to which the user's answer can link."""
+        return next((page for page in self.team_pages if page.can_link), None)
 
     @property
     def recipients(self) -> tuple[str, ...]:

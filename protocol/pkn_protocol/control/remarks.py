@@ -49,6 +49,11 @@ class CommentRequest:
     """
     tell_author: bool = False
     """Whether the user gives the consent of `ItemDetail.telling`. It has no effect where that is null."""
+    link: str | None = None
+    """For an answer to a question: a reference to an item, whose link is added to `text`, which may be empty.
+
+    The request is refused unless everybody who gets the answer can open that item.
+    """
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TypeVar
-
-import numpy as np
-from numpy.typing import NDArray
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
 
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.search.best_part import Coverage
 from pkn_protocol.search.names import Name, best_name
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
@@ -26,50 +22,57 @@ good ones.
 MAX_ITEMS_PER_EXPERT = 3
 """Number of a person's best items that are shown beside her name."""
 ASKED = 10
-"""Number of top experts who see a question in their news."""
+"""Limit on the people who see a question in their news because they may know."""
 MIN_SHARE_OF_BEST = 0.25
 """Minimum score relative to the best expert's, so that a passing mention does not count."""
-_MIN_MATCHED_QUESTION_WORDS, _MIN_MATCHED_WEIGHT_SHARE = 3, 0.5
-"""The least number of a question's words that a note must contain.
-
-These words must also make up at least `_MIN_MATCHED_WEIGHT_SHARE` of the weight of all the question's words.
-"""
 MIN_SHARED_WORDS = 2
 """The least number of words that a note must share with a question to match by words.
 
 If the question has fewer words, the note must have them all.
 """
-_FULL_MATCH_SHARE = 0.9
 _TITLE_WEIGHT = 0.7
 _RELEVANCE_WEIGHT = 0.3
-_T = TypeVar("_T")
+
+
+class Strength(NamedTuple):
+    """How well an item matches a question by itself, whatever the other items are."""
+
+    relevance: float
+    """The item's text score in a search by words, divided by the total weight of the question's terms."""
+    title_share: float
+    has_enough_words: bool
+    """Whether the item has `MIN_SHARED_WORDS` together, and most of the words if it is a long text."""
+    cosine: float | None = None
+    """The best similarity between the question and the item's vectors, in `SUGGESTION_LANGUAGE` only."""
 
 
 @value_class
 class Threshold:
-    """The two conditions that a note must meet to be suggested for a question."""
+    """The conditions under which an item may answer a question."""
 
-    score: float
-    """The least score."""
+    by_words: float
+    """The least `score_by_words`, for an item without a cosine."""
+    by_meaning: float
+    """The least sum of the cosine and a part of the relevance."""
     share_of_best: float
-    """The least score, as a fraction of the best note's score."""
+    """The least score in the search, as a fraction of that of the best item which is strong enough."""
+
+    def is_met_by(self, strength: Strength) -> bool:
+        """Tell whether an item is strong enough. Being the best of poor matches does not make it so."""
+        if strength.cosine is not None:
+            return strength.cosine + _RELEVANCE_WEIGHT * strength.relevance >= self.by_meaning
+        score = score_by_words(strength.relevance, strength.title_share)
+        return strength.has_enough_words and score >= self.by_words
 
 
-WORD_THRESHOLD = Threshold(0.87, 0.85)
-MEANING_THRESHOLD = Threshold(0.76, 0.95)
-"""The threshold for `score_by_meaning`.
-
-`WORD_THRESHOLD` is the one for `score_by_words`. The benchmark `bench.may_know` measures both.
-"""
+HINT_THRESHOLD = Threshold(0.84, 0.76, 0.95)
+"""The threshold of "may know" and "your note may answer". `bench.may_know` measures it."""
+NEWS_THRESHOLD = Threshold(0.55, 0.62, 0.8)
+"""The threshold from which a question is personal news for an item's writer. `bench.office` measures it."""
 SUGGESTION_LANGUAGE = "en"
-"""The language for which `MEANING_THRESHOLD` is valid, with the model `english`.
+"""The language for which the thresholds by meaning are valid, with the model `english`.
 
 With other languages and models, matching by meaning did not improve the precision.
-"""
-MIN_RELEVANCE = WORD_THRESHOLD.score - _TITLE_WEIGHT
-"""The least relevance with which a note can reach `WORD_THRESHOLD`.
-
-Below this relevance, even a title with all query words is not enough.
 """
 
 
@@ -103,14 +106,6 @@ def experts(hits: Iterable[tuple[AuthorId, Cid, float]]) -> list[RankedExpert]:
     return sorted(ranked_experts, key=lambda expert: (-expert.score, expert.author))
 
 
-def find_full_matches(coverages: Sequence[Coverage], *, needs_all: bool) -> list[bool]:
-    """Tell for each match whether it has all the words together, or else nearly as many as any has."""
-    if needs_all or any(coverage.has_all for coverage in coverages):
-        return [coverage.has_all for coverage in coverages]
-    min_share = _FULL_MATCH_SHARE * max((coverage.share for coverage in coverages), default=0.0)
-    return [coverage.has_most and coverage.share >= min_share for coverage in coverages]
-
-
 def partial_match_factor(full_scores: Sequence[float], partial_scores: Sequence[float]) -> float:
     """Return the factor at which any number of partial matches add up to less than one full match."""
     if not (full_scores and partial_scores):
@@ -129,7 +124,7 @@ def may_know(ranked: Sequence[RankedExpert], reader: AuthorId, asker: AuthorId) 
 def score_by_words(relevance: float, title_share: float) -> float:
     """Score a note for a question by the words that they share.
 
-    `relevance` is the note's BM25 score, divided by the total weight of the question's terms. `title_share`
+    `relevance` is the note's text score, divided by the total weight of the question's terms. `title_share`
     is the fraction of that total weight which falls on terms in the note's title.
     """
     return relevance + _TITLE_WEIGHT * title_share
@@ -144,44 +139,6 @@ def title_share(query: Query, statistics: Statistics, names: Mapping[int, int]) 
         if best_name(term.stems, names) not in (None, Name.TAG)
     )
     return title_weight / sum(weights)
-
-
-def score_by_meaning(cosine: float, relevance: float) -> float:
-    """Score a note for a question, mainly by meaning.
-
-    `cosine` is the best similarity between the question and the note's vectors. `relevance` is as in
-    `score_by_words`.
-    """
-    return cosine + _RELEVANCE_WEIGHT * relevance
-
-
-def find_covering_notes(weights: Sequence[float], notes_by_word: Sequence[NDArray[np.uint32]]) -> set[int]:
-    """Return the notes that contain enough of a question's words.
-
-    For each word, `weights` has its weight, and `notes_by_word` has the notes that contain it. Words that
-    occur in no note weigh most, so a single shared word is not enough to make an expert.
-    """
-    notes, note_indices, counts = np.unique(
-        np.concatenate(notes_by_word), return_inverse=True, return_counts=True
-    )
-    coverage = np.bincount(note_indices, np.repeat(weights, [*map(len, notes_by_word)])) / sum(weights)
-    return set(
-        notes[
-            (counts >= min(_MIN_MATCHED_QUESTION_WORDS, len(weights)))
-            & (coverage >= _MIN_MATCHED_WEIGHT_SHARE)
-        ].tolist()
-    )
-
-
-def take_near_best(
-    scored: Iterable[tuple[_T, float]], share: float = WORD_THRESHOLD.share_of_best
-) -> Iterator[_T]:
-    """Yield the notes whose score is close to the first one's. `scored` is best first."""
-    best = 0.0
-    for note, score in scored:
-        if score < share * (best := max(best, score)):
-            return
-        yield note
 
 
 add_aliases(globals())

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from pkn_protocol.search.best_part import Coverage
 from pkn_protocol.search.budget import MAX_BYTES, MAX_HOPS, MAX_NODES, Budget
-from pkn_protocol.search.experts import MIN_SHARED_WORDS, WORD_THRESHOLD, score_by_words, title_share
+from pkn_protocol.search.experts import MIN_SHARED_WORDS, score_by_words, title_share
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 
@@ -16,6 +16,7 @@ MAX_ATTEMPTS = 3
 """Times that one person is asked, if the answer keeps breaking off."""
 FIRST_RESULTS = 10
 """A late result counts only if it stands among so many."""
+_MIN_GOOD_SCORE = 0.87
 _FEW_NODES = 2
 """Computers to which a colleague may forward, or a friend on a retry. More would use up the budget."""
 _REPLY_BYTES = MAX_BYTES // 4
@@ -51,4 +52,4 @@ def is_good_result(
     if coverage.word_count < MIN_SHARED_WORDS:
         return False
     relevance = coverage.answer_relevance(text_score / sum(statistics.weights()))
-    return score_by_words(relevance, title_share(query, statistics, names)) >= WORD_THRESHOLD.score
+    return score_by_words(relevance, title_share(query, statistics, names)) >= _MIN_GOOD_SCORE

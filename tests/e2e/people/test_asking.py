@@ -163,7 +163,8 @@ def test_the_browser_asks_friends_or_a_team(three: list[InsideNode], chromium: B
         page.get_by_label("Your question").fill(f"Who has a {words}?")
         page.get_by_role("button", name=f"Ask {audience}").click()
         page.wait_for_url("**/items/*")
-        assert news(reader) == {("question", f"Who has a {words}?")}
+        # In a team, a question is personal only for those who may know.
+        assert news(reader) == {("question" if reader is anna else "published", f"Who has a {words}?")}
         assert reader.pkn("show", page.url.rpartition("/")[2])["passing"]["to_teams"]
 
     page.goto(urljoin(page.url, "/search?q=drill"))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pknd.finding.search.experts.answer_candidates import AnswerSearch
+from pknd.finding.search import expert_search
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 
@@ -11,13 +11,13 @@ pytestmark = pytest.mark.slow
 
 def test_only_a_note_on_its_subject_makes_a_question_search_again(tmp_path, monkeypatch):
     searches = []
-    find_notes = AnswerSearch.find_notes
+    find_evidence = expert_search.find_evidence
 
-    def count_search(*arguments):
+    def count_search(*arguments, **options):
         searches.append(arguments)
-        return find_notes(*arguments)
+        return find_evidence(*arguments, **options)
 
-    monkeypatch.setattr(AnswerSearch, "find_notes", count_search)
+    monkeypatch.setattr(expert_search, "find_evidence", count_search)
     (notes := tmp_path / "notes").mkdir()
     for number in range(80):
         (notes / f"{number}.md").write_text(f"# Bed {number}\n\nSow row{number} in March.\n")

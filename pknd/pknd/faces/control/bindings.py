@@ -50,6 +50,7 @@ from pkn_protocol.control import (
     work,
 )
 from pkn_protocol.control.items import EditRequest, ItemDetail
+from pkn_protocol.search.typed_query import read_query
 from pknd.base.log import LogHistory
 from pknd.faces.control.contents import read_byte_range, send_content
 from pknd.faces.control.requests import parse_number_ref, read_arguments
@@ -337,7 +338,14 @@ def _bind_search_news_routes(router: Router, services: Services) -> None:
     bind(query.QUERY, services.finding.queries.query)
     bind(query.SPAN, services.finding.spans.read)
     bind(query.PLACE, services.finding.spans.place)
-    router.bind_untyped(discovering.WHO, services.finding.expert_search.find_experts, shielded=False)
+
+    async def find_experts(request: discovering.WhoRequest) -> discovering.Experts:
+        experts = await services.finding.expert_search.find_experts(request)
+        team = None if request.question else read_query(request.query).required("team")
+        recipients = services.finding.queries.choose_recipients(query.Scope.HORIZON, team)
+        return replace(experts, query_would_ask=recipients.likely_recipient_names(request.query))
+
+    router.bind_untyped(discovering.WHO, find_experts, shielded=False)
     router.bind_untyped(
         discovering.SOLVED_LIKE, services.finding.expert_search.find_similar_solved, shielded=False
     )

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pkn_protocol.amounts import count
-from pkn_protocol.control.questions import ANSWER, HELP, OTHERS, PASS_ON, READ, SEND_NOTE, WAIT, YOURS
+from pkn_protocol.control.questions import ANSWER, HELP, LINK, OTHERS, PASS_ON, READ, SEND_NOTE, WAIT, YOURS
 from pkn_protocol.control.referrals import Conversation, Passing
 from pkn_protocol.questions.facts import Post, Side
 from pkn_protocol.questions.state import answers_on, effective_time_of
@@ -69,9 +69,13 @@ def next_step_as_helper(view: PeopleView, side: Side, referrals: Sequence[Side],
         return RowStep(f"{passing.asker} gets no more answers: {passing.problem}", WAIT)
     is_for_me = side.referral is not None or is_addressed_to(side.audience, view.me)
     group = HELP if is_for_me else OTHERS
+    if page := passing.page_to_link:
+        return RowStep(f'Your page "{page.title}" may answer it', LINK, HELP)
     if passing.notes:
         hint = f'Your note "{passing.notes[0].title}" may answer it'
         return RowStep(hint, SEND_NOTE, HELP) if passing.takes_notes else RowStep(hint, ANSWER, group)
+    if passing.team_pages:
+        return RowStep(f'Your page "{passing.team_pages[0].title}" may answer it', ANSWER, HELP)
     if passing.may_know:
         hint = " and ".join(person.author_name for person in passing.may_know) + " may know"
         return RowStep(hint, PASS_ON, HELP) if passing.allowed else RowStep(hint, ANSWER, group)

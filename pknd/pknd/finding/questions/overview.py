@@ -12,9 +12,7 @@ from pkn_protocol.control.questions import (
     ANSWER,
     GROUP_TITLES,
     HELP,
-    PASS_ON,
     READ,
-    SEND_NOTE,
     WAIT,
     Question,
     QuestionFilter,
@@ -302,7 +300,7 @@ class QuestionList:
             step = next_step_as_helper(view, conversation_side, referrals, passing or Passing())
             step = with_delivery_marks(step, conversation)
         if with_hints:
-            self._is_turn_by_guess[cid_text(conversation_side.item)] = step.act in (SEND_NOTE, PASS_ON)
+            self._is_turn_by_guess[cid_text(conversation_side.item)] = step.group == HELP
         can_pass_on = (
             is_waiting
             and not conversation.own

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
@@ -45,6 +45,7 @@ from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.references import find_with_state
+from pknd.library.remarks.answer_links import can_link
 from pknd.library.remarks.onward import read_other_side
 from pknd.library.remarks.service import RemarkService, validate_text
 from pknd.library.versions.history import identify_person
@@ -94,15 +95,27 @@ class Referrals:
             return None
         owner = owner_of(db, record.item_id)
         guesses = self._expert_search.guess_answers(db, question)
-        notes = tuple(
-            _as_matching_note(note, note.author) for note in guesses.own_notes[:_MAX_SUGGESTED_NOTES]
-        )
+
+        def describe_own(texts: Sequence[Record]) -> tuple[MatchingNote, ...]:
+            return tuple(
+                replace(_as_matching_note(text, view.me), can_link=can_link(db, view, record, text))
+                for text in texts[:_MAX_SUGGESTED_NOTES]
+            )
+
+        notes = describe_own(guesses.own_notes)
+        team_pages = describe_own(guesses.team_pages)
         solved = tuple(_as_matching_note(earlier, earlier.author) for earlier in guesses.solved)
         can_enclose_note = owner != view.me and owner in view.neighbours
         referral = referral_in(record)
         if referral is None:
             forwarding_info = self._describe_forwarding(db, view, question, owner, guesses.people)
-            return replace(forwarding_info, notes=notes, takes_notes=can_enclose_note, solved=solved)
+            return replace(
+                forwarding_info,
+                notes=notes,
+                takes_notes=can_enclose_note,
+                solved=solved,
+                team_pages=team_pages,
+            )
         other_side = read_other_side(db, view, record, record.id)
         problem = other_side.problem if other_side else ""
         return Passing(
@@ -112,6 +125,7 @@ class Referrals:
             takes_notes=can_enclose_note and body_of(record).relays and not problem,
             problem=problem,
             solved=solved,
+            team_pages=team_pages,
         )
 
     async def share(self, ref: str, request: ShareRequest) -> Remark:

@@ -5,11 +5,10 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
-from functools import cache
 from typing import TYPE_CHECKING, NamedTuple
 
 from pkn_protocol.control.discovering import Expert, Experts, Related, SolvedRequest, WhoRequest
-from pkn_protocol.control.query import QueryRequest, Suggestion
+from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, did_key, parse_cid
@@ -18,20 +17,31 @@ from pkn_protocol.records.reader_sets import is_for_named_people
 from pkn_protocol.records.referrals import may_pass_on, referral_in
 from pkn_protocol.search.believed import analysed_as
 from pkn_protocol.search.documents import terms_of
-from pkn_protocol.search.experts import MAX_ITEMS_PER_EXPERT, WORD_THRESHOLD, RankedExpert, experts, may_know
-from pkn_protocol.search.rank import DAY_MS, Rank
+from pkn_protocol.search.experts import (
+    HINT_THRESHOLD,
+    MAX_ITEMS_PER_EXPERT,
+    NEWS_THRESHOLD,
+    RankedExpert,
+    may_know,
+)
+from pkn_protocol.search.rank import DAY_MS
 from pkn_protocol.search.related import query_of_stems, telling_stems
 from pkn_protocol.search.typed_query import TypedQuery, read_query
 from pkn_protocol.text.languages import guess_language
 from pknd.base.memo import Memo, Slot
-from pknd.finding.search.experts.answer_candidates import AnswerSearch
-from pknd.finding.search.experts.evidence import weigh_as_evidence, weigh_for_question
-from pknd.finding.search.experts.solutions import Solution, solution_behind, solution_documents
+from pknd.finding.search.experts.credits import Credit, credit_evidence, rank_people, take_passing_credits
+from pknd.finding.search.experts.evidence import (
+    MAX_RANKED_MATCHES,
+    Evidence,
+    find_evidence,
+    parse_question,
+    without_counting_questions,
+)
+from pknd.finding.search.experts.solutions import solution_documents
 from pknd.finding.search.far_experts import FarMatch, FarWriter, describe_far_experts, lead_matches
-from pknd.finding.search.guess_cache import GuessCache
-from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.guess_cache import GuessCache, list_required_words
 from pknd.finding.search.matching.judging.answering import shows_knowledge
-from pknd.finding.search.matching.matcher import Matcher, MatcherFactory, MatchResult
+from pknd.finding.search.matching.matcher import Matcher, MatcherFactory
 from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.finding.search.matching.query_filters import build_filter, may_find_leads, parse_words
 from pknd.finding.search.matching.reading.texts import ItemTextReader, cached_text_loader
@@ -48,15 +58,13 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.index.index import languages
 from pknd.storage.store.records.deleting.kept_copies import is_rescued
-from pknd.storage.store.records.items.places import folder_moves, place_of
+from pknd.storage.store.records.items.places import place_of
 from pknd.storage.store.records.items.states import owner_of
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, get_record
 
 if TYPE_CHECKING:
     from pknd.finding.search.meaning.ranking import QueryEmbedding
 
-MAX_RANKED_MATCHES = 200
-"""Number of top matches on a subject whose authors are ranked as experts."""
 _MAX_INDIRECT_QUESTIONS_PER_DAY = 10
 """Daily limit on the questions from indirect contacts that may appear in the user's news.
 
@@ -64,9 +72,7 @@ All people to whom the same friend connects the user share one such limit.
 """
 _OWN_VERSION_HIT_ALLOWANCE = 4
 """Extra hits to ask for in a search for similar items, since the item's own versions match too."""
-_NO_RANK = Rank(0.0, 1.0, 1.0, 1.0)
-_SOLUTION_RANK = Rank(WORD_THRESHOLD.score, 1.0, 1.0, 1.0)
-"""The rank of a solution that has most words of a question: that of the weakest note which may answer."""
+_MAX_SOLVED_QUESTIONS = 3
 
 
 class KnowingPerson(NamedTuple):
@@ -77,23 +83,18 @@ class KnowingPerson(NamedTuple):
 
 
 class Guesses(NamedTuple):
-    """The results of the searches for one question, each list with the best first."""
+    """The result of the search for one question, each list with the best first."""
 
-    own_notes: tuple[Record, ...]
-    """The user's notes that could be sent as an answer."""
-    people: tuple[KnowingPerson, ...]
-    """Friends and colleagues outside the question's team. A person may be listed several times."""
     solved: tuple[Record, ...]
     """Similar questions that are solved."""
-
-
-class _Credit(NamedTuple):
-    """A matching item that counts for a person. With a `speaker`, `person` is only her go-between."""
-
-    person: AuthorId
-    version: StoredRecord
-    rank: Rank
-    speaker: str | None = None
+    own_notes: tuple[Record, ...] = ()
+    """The user's notes that could be sent as an answer."""
+    team_pages: tuple[Record, ...] = ()
+    """The user's texts in teams, which cannot be sent."""
+    people: tuple[KnowingPerson, ...] = ()
+    """Friends and colleagues outside the question's team. A person may be listed several times."""
+    user_may_know: bool = False
+    """Whether the user is among those readers of the question who may know."""
 
 
 class ExpertSearch:
@@ -127,92 +128,84 @@ class ExpertSearch:
             DomainError: the query cannot be parsed.
         """
         typed = read_query(request.query)
+        lang = self._config.config.lang
         if request.question:
-            lang = guess_language(request.query, self._config.config.lang)
-            question = await self._semantic_search.embed_question(request.query, lang)
+            lang = guess_language(request.query, lang)
+            embedding = await self._semantic_search.embed_question(request.query, lang)
             problem = ""
         else:
-            question, problem = await self._semantic_search.embed_query(typed.words)
+            embedding, problem = await self._semantic_search.embed_query(typed.words)
         view = self._people.view
         holders = self._get_source_devices()
         audience = find_audience(view, request.audience or PUBLIC)
         readers = None if audience == PUBLIC else view.readers(audience)
 
         def rank_experts(db: sqlite3.Connection) -> Experts:
-            corrections: tuple[Suggestion, ...] = ()
+            matcher = self._build_matcher(db, view)
             if request.question:
-                credited = self._credit_answers(db, request, view, readers, question)
+                parsed_query, evidence = self._search_question(matcher, request.query, lang, embedding)
             else:
-                credited, corrections = self._credit_matches(db, request, typed, view, question)
-            credited = [credit for credit in credited if readers is None or credit.person in readers]
-            versions = {credit.version.record.id: credit.version for credit in credited}
-            ranked = _rank_people(credited)
+                parsed_query, evidence = self._search_subject(matcher, view, request, typed, embedding)
+            credited = [
+                credit
+                for credit in credit_evidence(db, evidence, view)
+                if readers is None or credit.person in readers
+            ]
+            if request.question:
+                others = view.neighbours - {view.me} if readers is None else readers
+                credited = take_passing_credits(_credits_of(credited, others), HINT_THRESHOLD)
             people = tuple(
-                _describe_expert(db, person.author, person.score, person.items, versions, view, holders)
-                for person in ranked[: request.limit]
+                _describe_expert(db, person, credited, view, holders)
+                for person in rank_people(credited)[: request.limit]
             )
             far_matches = [*self._match_leads(db, request, typed, view), *_match_far_solvers(credited)]
             far_people = describe_far_experts(db, far_matches, view, holders, request.limit)
-            return Experts(request.query, people, corrections if credited else (), problem, far_people)
+            if parsed_query is None or request.question:
+                return Experts(request.query, people, (), problem, far_people)
+            corrections = parsed_query.corrections if credited else ()
+            corrected_words = {correction.word for correction in corrections}
+            unknown_words = tuple(word for word in parsed_query.unknown_words if word not in corrected_words)
+            return Experts(request.query, people, corrections, problem, far_people, unknown_words)
 
         return await self._env.store.read(rank_experts)
 
-    def _credit_answers(
+    def _search_subject(
         self,
-        db: sqlite3.Connection,
-        request: WhoRequest,
+        matcher: Matcher,
         view: PeopleView,
-        readers: frozenset[AuthorId] | None,
-        embedding: QueryEmbedding | None,
-    ) -> list[_Credit]:
-        """Credit the other people's notes and solutions that may answer the question in `request`."""
-        people = view.neighbours - {view.me} if readers is None else readers
-
-        def is_eligible(note: StoredRecord) -> bool:
-            if note.record.kind == "question":
-                return False
-            return any(credit.person in people for credit in _credit_version(db, note, view, _NO_RANK))
-
-        search = self._search_answers(db, request.query, self._config.config.lang, embedding)
-        credited = _credit_hits(db, search.find_notes(ItemFilter(now=self._env.now()), is_eligible), view)
-        solutions = (solution for solution in self._find_solutions(db, search) if solution.person in people)
-        return [*credited, *(_credit_solution(solution, _SOLUTION_RANK) for solution in solutions)]
-
-    def _credit_matches(
-        self,
-        db: sqlite3.Connection,
         request: WhoRequest,
         typed: TypedQuery,
-        view: PeopleView,
         embedding: QueryEmbedding | None,
-    ) -> tuple[list[_Credit], tuple[Suggestion, ...]]:
-        """Credit the items and solutions that match a query. Also return the query's corrections."""
+    ) -> tuple[ParsedQuery, list[Evidence]]:
+        db = matcher.db
         # A correction may be a word of a private note.
         query_request = QueryRequest(request.query, limit=MAX_RANKED_MATCHES, as_typed=not request.private)
-        matcher = self._build_matcher(db, view)
         names = self._recent_hits.claimed_names
         item_filter = build_filter(db, view, query_request, typed, self._env.now(), names)
         parsed_query = parse_words(matcher, query_request, typed, item_filter)
-        item_filter = replace(item_filter, private=request.private)
-        result = matcher.match(parsed_query, item_filter, MAX_RANKED_MATCHES, embedding=embedding)
-        # An open question has all the words of its subject, and counts for nobody.
-        hits = [hit for hit in result.hits if _credit_version(db, hit.stored, view, hit.rank)]
-        scoring = result.scoring
-        full_answers = []
+        item_filter = replace(item_filter, private=request.private, in_transit=True)
         solution_docs = self._solution_documents(db)
-        if solution_docs and item_filter.kind in (None, "question"):
-            # Comments count for nobody, except for the answers that solved a question.
-            question_filter = replace(item_filter, kind="question")
-            result = matcher.match(parsed_query, question_filter, MAX_RANKED_MATCHES, in_comments=True)
-            for hit in result.hits:
-                comments = result.comments.get(hit.stored.record.item_id, ())
-                answers = [comment for comment in comments if comment.rowid in solution_docs]
-                if any(answer.has_all_words for answer in answers):
-                    full_answers.append(hit)
-                elif answers:
-                    hits.append(hit)
-        hits = weigh_as_evidence(db, scoring, hits, full_answers)
-        return _credit_hits(db, hits, view), parsed_query.corrections
+        return parsed_query, find_evidence(
+            matcher, parsed_query, item_filter, embedding=embedding, solution_docs=solution_docs
+        )
+
+    def _search_question(
+        self, matcher: Matcher, title: str, lang: str, embedding: QueryEmbedding | None = None
+    ) -> tuple[ParsedQuery | None, list[Evidence]]:
+        """Find the evidence on a question that meets the lowest threshold."""
+        item_filter = ItemFilter(now=self._env.now(), feeds=False, one_per_item=True, in_transit=True)
+        parsed_query = parse_question(matcher, title, lang, item_filter)
+        if parsed_query is None:
+            return None, []
+        evidence = find_evidence(
+            matcher,
+            parsed_query,
+            item_filter,
+            embedding=embedding,
+            solution_docs=self._solution_documents(matcher.db),
+            threshold=NEWS_THRESHOLD,
+        )
+        return parsed_query, [entry for entry in evidence if NEWS_THRESHOLD.is_met_by(entry.strength)]
 
     def _match_leads(
         self, db: sqlite3.Connection, request: WhoRequest, typed: TypedQuery, view: PeopleView
@@ -233,8 +226,7 @@ class ExpertSearch:
         text_of = cached_text_loader(self._texts.read_text)
         matcher = self._matchers.for_subset(db, documents, text_of, leads=True)
         parsed_query = parse_words(matcher, query_request, typed, item_filter)
-        result = matcher.match(parsed_query, item_filter, MAX_RANKED_MATCHES)
-        return lead_matches(weigh_as_evidence(db, result.scoring, result.hits), view)
+        return lead_matches(find_evidence(matcher, parsed_query, item_filter), view)
 
     async def find_similar_solved(self, request: SolvedRequest) -> Related:
         """Find the solved questions that resemble a new question."""
@@ -242,8 +234,9 @@ class ExpertSearch:
         holders = self._get_source_devices()
 
         def load_questions(db: sqlite3.Connection) -> Related:
-            search = self._search_answers(db, request.question, self._config.config.lang)
-            questions = search.find_similar_solved(self._env.now(), view)
+            matcher = self._build_matcher(db, view)
+            _, evidence = self._search_question(matcher, request.question, self._config.config.lang)
+            questions = _list_solved(credit_evidence(db, evidence, view))
             return Related(tuple(summary_of(db, question, view, holders) for question in questions))
 
         return await self._env.store.read(load_questions)
@@ -281,25 +274,34 @@ class ExpertSearch:
         # Two people's current versions of one page are both documents.
         # Ratings make no item more like another.
         weights = replace(self._config.config.rank_weights, ratings=0.0)
-        matcher = replace(self._build_matcher(db, self._people.view), weights=weights)
-        result = self._search_similar(
-            matcher,
-            stored,
+        text_of = cached_text_loader(self._texts.read_text)
+        matcher = self._matchers.for_user(db, self._people.view, self._config.config, text_of)
+        index = matcher.index
+        class_by_stem = terms_of(stored.record).classes
+        frequencies = {stem: index.document_frequency([stem], public_only=False) for stem in class_by_stem}
+        query = query_of_stems(telling_stems(class_by_stem, frequencies, index.totals().documents))
+        embedding = self._semantic_search.embedding_of_item(db, stored.rowid)
+        if not query.terms and embedding is None:
+            return []
+        result = replace(matcher, weights=weights).match(
+            ParsedQuery(query),
+            ItemFilter(now=self._env.now()),
             limit + _OWN_VERSION_HIT_ALLOWANCE,
-            self._semantic_search.embedding_of_item(db, stored.rowid),
+            rescore=False,
+            embedding=embedding,
         )
         others: dict[Cid, StoredRecord] = {}
-        for hit in result.hits if result else ():
+        for hit in result.hits:
             others.setdefault(hit.stored.record.item_id, hit.stored)
         others.pop(stored.record.item_id, None)
         places = ((version, place_of(db, item)) for item, version in others.items())
         return [version for version, place in places if not (place and place.is_attached)][:limit]
 
     def may_know(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
-        """Tell whether a question should appear in the user's news.
+        """Tell whether a question is personal news.
 
-        It should if it is addressed to the user, or if the user may know the answer. It should also if the
-        user could forward it to somebody who may know.
+        It is if it is addressed to the user, or if the user may know the answer. It is also if the user could
+        forward it to somebody who may know.
         """
         view = self._people.view
         record = question.record
@@ -307,33 +309,17 @@ class ExpertSearch:
             view.distance(record.author, record.audience) == 1
             or view.search_distances.get(record.author) == 1
         )
-        if is_close and (
-            body_of(record).onward or referral_in(record) or is_for_named_people(record.audience)
-        ):
+        # Friends are few, and know people who have written nothing. A team has too many members for that.
+        asks_to_pass_on = body_of(record).onward and record.audience not in view.circles
+        is_addressed = is_for_named_people(record.audience) or record.audience in view.teams_of_two
+        if is_close and (asks_to_pass_on or is_addressed or referral_in(record)):
             return True
         if not is_close and _count_recent_questions(db, question, view) >= _MAX_INDIRECT_QUESTIONS_PER_DAY:
             return False
-        # A question in other words than the user's notes misses the threshold, and should still reach them.
-        if self._is_top_expert(db, question, view):
-            return True
-        if self._embedded_question(db, question) and self.guess_answers(db, question).own_notes:
-            return True
+        guesses = self.guess_answers(db, question)
         # A friend of a friend may trouble only the experts themselves.
-        return (
-            is_close and may_pass_on(record, record.author) and bool(self.guess_answers(db, question).people)
-        )
-
-    def _is_top_expert(self, db: sqlite3.Connection, question: StoredRecord, view: PeopleView) -> bool:
-        result = self._search_similar(self._build_matcher(db, view), question, MAX_RANKED_MATCHES)
-        if result is None:
-            return False
-        item = body_of(question.record)
-        # Most homes have no long text among the hits.
-        title_search = cache(lambda: self._search_answers(db, item.title, analysed_as(item)))
-        hits = weigh_for_question(
-            db, result.scoring, result.hits, lambda note: title_search().has_words_together(note)
-        )
-        return may_know(_rank_people(_credit_hits(db, hits, view)), view.me, question.record.author)
+        can_pass_on = is_close and may_pass_on(record, record.author)
+        return guesses.user_may_know or (can_pass_on and bool(guesses.people))
 
     def guess_answers(self, db: sqlite3.Connection, question: StoredRecord) -> Guesses:
         """Find the notes, people and solved questions that may answer a question.
@@ -346,60 +332,23 @@ class ExpertSearch:
 
         def guess() -> tuple[Guesses, list[Collection[int]] | None]:
             item = body_of(question.record)
-            embedding = self._embedded_question(db, question)
-            search = self._search_answers(db, item.title, analysed_as(item), embedding)
-            return self._guess_with(db, search, question.record), search.required_words()
+            lang = analysed_as(item)
+            embedding = self._semantic_search.embedding_of_question(db, question.rowid, lang)
+            view = self._people.view
+            matcher = self._build_matcher(db, view)
+            required_words: list[Collection[int]] = []
+            # The title of a question may be a mere greeting.
+            for text in dict.fromkeys((item.title, item.excerpt or item.title)):
+                parsed_query, evidence = self._search_question(matcher, text, lang, embedding)
+                if parsed_query is not None:
+                    required_words += list_required_words(parsed_query.query, {lang, *languages(db)})
+                credited = credit_evidence(db, evidence, view)
+                if credited:
+                    break
+            guesses = _make_guesses(db, question.record, credited, view)
+            return guesses, required_words if embedding is None else None
 
         return self._guesses_cache.get(db, question.record.id, stamp, guess)
-
-    def _guess_with(self, db: sqlite3.Connection, search: AnswerSearch, record: Record) -> Guesses:
-        view = self._people.view
-        similar = (stored.record for stored in search.find_similar_solved(self._env.now(), view))
-        solved = tuple(other for other in similar if other.item_id != record.item_id)
-        owner = owner_of(db, record.item_id)
-        if view.me in (record.author, owner):
-            return Guesses((), (), solved)
-        others = view.trusted.union(*view.colleagues.values()) - view.members(record.audience or "")
-        people = self._find_people_who_may_know(db, search, others - {record.author, owner})
-        people = [person for person in people if person.evidence.item_id != record.item_id]
-        return Guesses(self._find_own_notes(db, search), tuple(people), solved)
-
-    def _find_own_notes(self, db: sqlite3.Connection, search: AnswerSearch) -> tuple[Record, ...]:
-        me = self._people.view.me
-
-        def is_sendable(note: StoredRecord) -> bool:
-            record = note.record
-            return record.kind in ("note", "page") and _may_propose(db, record, me)
-
-        item_filter = ItemFilter(now=self._env.now(), author=me, feeds=False, one_per_item=True)
-        return tuple(hit.stored.record for hit in search.find_notes(item_filter, is_sendable))
-
-    def _find_people_who_may_know(
-        self, db: sqlite3.Connection, search: AnswerSearch, people: Collection[AuthorId]
-    ) -> list[KnowingPerson]:
-        """List those of `people` who wrote a note that may answer, and then those who solved the like."""
-        if not people:
-            return []
-        view = self._people.view
-
-        def find_writer(note: StoredRecord) -> KnowingPerson | None:
-            if not shows_knowledge(note.record):
-                solution = None if note.record.kind == "question" else solution_behind(db, view, note.record)
-                return _solver_among(solution, people)
-            # Of a page with several writers, the last editor and the first writer count.
-            for version in (folder_moves(db, note.record.id)[-1], get_record(db, note.record.item_id)):
-                if version and version.record.author in people:
-                    return KnowingPerson(version.record.author, version.record)
-            return None
-
-        item_filter = ItemFilter(now=self._env.now(), feeds=False, one_per_item=True)
-        hits = search.find_notes(item_filter, lambda note: bool(find_writer(note)))
-        writers = (find_writer(hit.stored) for hit in hits)
-        solvers = (_solver_among(solution, people) for solution in self._find_solutions(db, search))
-        return list(filter(None, (*writers, *solvers)))
-
-    def _find_solutions(self, db: sqlite3.Connection, search: AnswerSearch) -> list[Solution]:
-        return search.find_solutions(self._solution_documents(db), self._people.view)
 
     def _solution_documents(self, db: sqlite3.Connection) -> dict[int, list[Cid]]:
         cache_slot: Slot[dict[int, list[Cid]]] = self._solutions_cache.slot(None, stamp=_newest_record_id(db))
@@ -407,77 +356,71 @@ class ExpertSearch:
             return cache_slot.value
         return cache_slot.store(solution_documents(db))
 
-    def _embedded_question(self, db: sqlite3.Connection, question: StoredRecord) -> QueryEmbedding | None:
-        return self._semantic_search.embedding_of_question(
-            db, question.rowid, analysed_as(body_of(question.record))
-        )
-
-    def _search_answers(
-        self, db: sqlite3.Connection, title: str, lang: str, embedding: QueryEmbedding | None = None
-    ) -> AnswerSearch:
-        index = self._matchers.hidden_leads.index_without_leads(db, self._people.view)
-        return AnswerSearch(db, index, title, lang, embedding, cached_text_loader(self._texts.read_text))
-
     def _build_matcher(self, db: sqlite3.Connection, view: PeopleView) -> Matcher:
-        return self._matchers.for_user(
-            db, view, self._config.config, cached_text_loader(self._texts.read_text)
-        )
-
-    def _search_similar(
-        self, matcher: Matcher, stored: StoredRecord, limit: int, question: QueryEmbedding | None = None
-    ) -> MatchResult | None:
-        """Search for items that share the most distinctive word stems of `stored`."""
-        index = matcher.index
-        class_by_stem = terms_of(stored.record).classes
-        frequencies = {stem: index.document_frequency([stem], public_only=False) for stem in class_by_stem}
-        query = query_of_stems(telling_stems(class_by_stem, frequencies, index.totals().documents))
-        if not query.terms and question is None:
-            return None
-        item_filter = ItemFilter(now=self._env.now())
-        return matcher.match(ParsedQuery(query), item_filter, limit, rescore=False, embedding=question)
+        text_of = cached_text_loader(self._texts.read_text)
+        return without_counting_questions(self._matchers.for_user(db, view, self._config.config, text_of))
 
 
-def _credit_hits(db: sqlite3.Connection, hits: Iterable[LocalHit], view: PeopleView) -> list[_Credit]:
-    return [credit for hit in hits for credit in _credit_version(db, hit.stored, view, hit.rank)]
+def _make_guesses(
+    db: sqlite3.Connection, question: Record, credited: Sequence[Credit], view: PeopleView
+) -> Guesses:
+    credited = [credit for credit in credited if credit.version.record.item_id != question.item_id]
+    solved = tuple(version.record for version in _list_solved(credited))
+    askers = {question.author, owner_of(db, question.item_id)}
+    if view.me in askers:
+        return Guesses(solved)
+    credited = [credit for credit in credited if credit.speaker is None and credit.person not in askers]
+    members = view.members(question.audience or "")
+    # Only another reader of the question can answer it in the user's place.
+    readers = credited if question.audience is None else _credits_of(credited, members | {view.me})
+    knowing_readers = rank_people(take_passing_credits(readers, NEWS_THRESHOLD))
+    outsiders = _credits_of(credited, view.trusted.union(*view.colleagues.values()) - members)
+    own_texts = [credit for credit in _credits_of(credited, {view.me}) if _is_text(credit.version.record)]
+    sendable = [credit for credit in own_texts if _may_propose(db, credit.version.record, view.me)]
+    in_teams = [credit for credit in own_texts if credit.version.record.audience in view.circles]
+    return Guesses(
+        solved,
+        own_notes=_list_hinted_texts(sendable),
+        team_pages=_list_hinted_texts(in_teams),
+        people=tuple(
+            KnowingPerson(credit.person, credit.version.record)
+            for credit in take_passing_credits(outsiders, HINT_THRESHOLD)
+        ),
+        user_may_know=may_know(knowing_readers, view.me, question.author),
+    )
 
 
-def _credit_version(
-    db: sqlite3.Connection, version: StoredRecord, view: PeopleView, rank: Rank
-) -> list[_Credit]:
-    """Credit an item to its writers. A solved question and its answer's note count for the solver."""
-    if shows_knowledge(version.record):
-        return [_Credit(writer, version, rank) for writer in _credited_writers(db, version, view)]
-    solution = solution_behind(db, view, version.record)
-    return [_credit_solution(solution, rank)] if solution else []
+def _is_text(version: Record) -> bool:
+    return version.kind in ("note", "page")
 
 
-def _credit_solution(solution: Solution, rank: Rank) -> _Credit:
-    return _Credit(solution.person, solution.question, rank, solution.speaker)
+def _credits_of(credited: Iterable[Credit], people: Collection[AuthorId]) -> list[Credit]:
+    return [credit for credit in credited if credit.person in people]
 
 
-def _rank_people(credited: Iterable[_Credit]) -> list[RankedExpert]:
-    """Rank the people who are known by their keys."""
-    # An item with several matching versions or parts counts once for each writer, by its best one.
-    best: dict[tuple[AuthorId, Cid], _Credit] = {}
-    for credit in sorted(credited, key=lambda credit: -credit.rank.score):
-        if credit.speaker is None:
-            best.setdefault((credit.person, credit.version.record.item_id), credit)
-    return experts((credit.person, credit.version.record.id, credit.rank.score) for credit in best.values())
+def _list_hinted_texts(credited: Iterable[Credit]) -> tuple[Record, ...]:
+    return tuple(credit.version.record for credit in take_passing_credits(credited, HINT_THRESHOLD))
 
 
-def _match_far_solvers(credited: Iterable[_Credit]) -> list[FarMatch]:
+def _list_solved(credited: Iterable[Credit]) -> list[StoredRecord]:
+    """List the solved questions that are like a new one, which they must be by their own titles too."""
+    questions = [
+        credit.version
+        for credit in credited
+        if credit.evidence.stored.record.kind == "question"
+        and credit.evidence.strength.title_share
+        and HINT_THRESHOLD.is_met_by(credit.evidence.strength)
+    ]
+    return questions[:_MAX_SOLVED_QUESTIONS]
+
+
+def _match_far_solvers(credited: Iterable[Credit]) -> list[FarMatch]:
     """List the solutions whose writers are known only by a go-between's word."""
     return [
-        FarMatch(FarWriter(None, credit.speaker, (credit.person,)), credit.version, credit.rank.text)
+        FarMatch(FarWriter(None, credit.speaker, (credit.person,)), credit.version, credit.evidence.score)
         for credit in credited
         if credit.speaker
     ]
-
-
-def _solver_among(solution: Solution | None, people: Collection[AuthorId]) -> KnowingPerson | None:
-    if solution is None or solution.speaker or solution.person not in people:
-        return None
-    return KnowingPerson(solution.person, solution.question.record)
 
 
 def _may_propose(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
@@ -503,33 +446,17 @@ def _count_recent_questions(db: sqlite3.Connection, question: StoredRecord, view
     return sum(view.introducers.get(author) == connecting_friend for (author,) in rows)
 
 
-def _credited_writers(db: sqlite3.Connection, version: StoredRecord, view: PeopleView) -> set[AuthorId]:
-    """Return the people who get credit for an item: its owner, and the last editor of its text.
-
-    Moving the item to another folder does not count as an edit.
-    """
-    record = version.record
-    if not record.replaces:
-        return {record.author}
-    people = (owner_of(db, record.item_id), folder_moves(db, record.id)[-1].record.author)
-    # The rank is that of the version's author, and must not lift a stranger.
-    credited = {
-        person
-        for person in people
-        if person is not None and (person == record.author or person in view.neighbours)
-    }
-    return credited or {record.author}
-
-
 def _describe_expert(
     db: sqlite3.Connection,
-    author: AuthorId,
-    score: float,
-    items: tuple[Cid, ...],
-    versions: dict[Cid, StoredRecord],
+    expert: RankedExpert,
+    credited: Sequence[Credit],
     view: PeopleView,
     holders: SourceDevices,
 ) -> Expert:
+    author = expert.author
+    own_credits = _credits_of(credited, {author})
+    versions = {credit.version.record.id: credit.version for credit in own_credits}
+    is_far_behind = own_credits[0].evidence.score < NEWS_THRESHOLD.share_of_best * credited[0].evidence.score
     name, is_name_claimed = view.name(author)
     return Expert(
         author=did_key(author),
@@ -540,11 +467,12 @@ def _describe_expert(
         circles=view.circles_with(author),
         former_circles=view.circles_left_by(author),
         met_in=view.past_shared_circles.get(author, ()),
-        score=score,
-        matching=len(items),
+        score=expert.score,
+        matching=len(expert.items),
+        weak=is_far_behind and not any(credit.evidence.is_full for credit in own_credits),
         items=tuple(
             summary_of(db, versions[item], view, holders)
-            for item in items[:MAX_ITEMS_PER_EXPERT]
+            for item in expert.items[:MAX_ITEMS_PER_EXPERT]
             if isinstance(versions[item].record.body, Item)
         ),
     )

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from pkn_protocol.control.discovering import FarExpert
 from pkn_protocol.records.ids import AuthorId, Cid, did_key
 from pkn_protocol.search.experts import MAX_ITEMS_PER_EXPERT, expert_score
-from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.experts.evidence import Evidence
 from pknd.finding.search.matching.judging.answering import shows_knowledge
 from pknd.library.reading.summaries import SourceDevices, summary_of
 from pknd.social.trust.view import PeopleView
@@ -39,14 +39,14 @@ class FarMatch(NamedTuple):
     score: float
 
 
-def lead_matches(hits: Iterable[LocalHit], view: PeopleView) -> list[FarMatch]:
-    """Credit each hit of a lead to its author."""
+def lead_matches(evidence: Iterable[Evidence], view: PeopleView) -> list[FarMatch]:
+    """Credit each item of a lead to its author."""
     matches = []
-    for hit in hits:
-        author = hit.stored.record.author
-        if author in view.leads and shows_knowledge(hit.stored.record):
+    for entry in evidence:
+        author = entry.stored.record.author
+        if author in view.leads and shows_knowledge(entry.stored.record):
             writer = FarWriter(author, view.name(author)[0], view.leads[author])
-            matches.append(FarMatch(writer, hit.stored, hit.rank.score))
+            matches.append(FarMatch(writer, entry.stored, entry.score))
     return matches
 
 

@@ -1,6 +1,6 @@
 """Cache of the guesses for each question, which outlast new notes on other subjects.
 
-A list shows the guesses for up to 200 questions, and each takes several searches.
+A list shows the guesses for up to 200 questions, and each takes a search.
 """
 
 from __future__ import annotations
@@ -12,8 +12,12 @@ from typing import Generic, NamedTuple, TypeVar
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import MIN_SHARED_WORDS
+from pkn_protocol.search.other_forms import keys_inside_names
+from pkn_protocol.search.query import Query
 from pknd.base.memo import Memo, Slot
 from pknd.finding.search.experts.solutions import solution_documents
+from pknd.finding.search.matching.parsing.accents import with_accent_variants
+from pknd.finding.search.matching.parsing.affixes import with_affixed_forms
 from pknd.storage.store.index.changes import index_change_count, index_outline
 from pknd.storage.store.index.term_vectors import vector_of
 from pknd.storage.store.records.lookup import get_by_rowid
@@ -52,6 +56,13 @@ class _Additions(NamedTuple):
     """Today's outline of the part of the index that existed at the mark."""
     notes: list[set[int]] | None
     """The stems of each new note. None if anything else has come, or too much."""
+
+
+def list_required_words(query: Query, langs: Collection[str]) -> list[Collection[int]]:
+    """List the stems of each word of a question, with the spellings that the index may lack so far."""
+    query = query.also_matching({term.word: keys_inside_names(term) for term in query.terms})
+    query = with_accent_variants(with_affixed_forms(query, langs, None), langs, None)
+    return list({term.stems for term in query.terms})
 
 
 class GuessCache(Generic[T]):

@@ -57,6 +57,7 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft
 from pknd.library.publishing.web_pages import entry_as_web_page
 from pknd.library.references import find_item, find_record, find_with_state
+from pknd.library.remarks.answer_links import write_link
 from pknd.library.remarks.conversation import warn_of_ended_mark
 from pknd.library.remarks.note_warnings import warn_of_comment_on_note
 from pknd.library.remarks.onward import onward_notices, read_other_side
@@ -141,6 +142,8 @@ class RemarkService:
         The comment can also resolve or reopen a thread, or give a verdict such as "out of date". If the
         comment gives a verdict, `extra_records` are stored in the same commit.
         """
+        if request.link is not None:
+            request = await self._env.store.read(partial(self._with_link, ref=ref, request=request))
         text = request.text if request.mark is None else _prefix_with_mark(request.text, request.mark)
         text = validate_text(without_petnames(self._people.view, text), "comment")
 
@@ -196,6 +199,17 @@ class RemarkService:
             "comment",
             replace(body, quote=await self.quotes.build_quote(quoted_versions, request)),
         )
+
+    def _with_link(self, db: sqlite3.Connection, ref: str, request: CommentRequest) -> CommentRequest:
+        """Add the link that a request names to its text, as an answer to the question `ref`."""
+        _, question, about = self.find_target(db, ref, replace(request, answer=True))
+        if about != question.record.id:
+            # A reply may be passed on to people whom the user does not know.
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, "a link answers a question, not a comment", "name the question"
+            )
+        link = write_link(db, self._people.view, question.record, request.link or "")
+        return replace(request, text=f"{request.text.strip()}\n\n{link}".lstrip())
 
     def find_target(
         self, db: sqlite3.Connection, ref: str, request: CommentRequest

@@ -133,6 +133,7 @@ async def _write_comment(face: Face, ref: str, fields: Mapping[str, Any]) -> tup
             after=form_field(fields, "after"),
             onward=form_field(fields, "onward") == "yes",
             tell_author=form_field(fields, "tell_author") == "yes",
+            link=form_field(fields, "link") or None,
         )
         new_comment = await face.library.remarks.comment(ref, comment_request)
         comment_id = new_comment.id

@@ -1,0 +1,146 @@
+"""In a team, a question troubles only those who may know, and points a writer to her page."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.support.chain import link, run
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.page import browser_of, read_view
+from tests.support.screens import terminal_rows
+
+pytestmark = pytest.mark.slow
+
+AUTOCLAVE = "# Descaling the autoclave [lab]\n\nDescale the autoclave monthly with citric acid."
+QUESTION = "How do I descale the autoclave?"
+
+
+@pytest.fixture
+def office(tmp_path):
+    anna, *others = people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben", "Cleo")]
+    with running(*people):
+        anna.pkn("team", "new", "works")
+        invitation = anna.pkn("invite", "--team", "works")["invitation"]
+        for person in others:
+            person.pkn("join", invitation)
+        people[2].publish("# Passwords\n\nChange your password every year.", "--to", "works")
+        yield people
+
+
+def ask(person, text, audience="works", option="--onward"):
+    settle()
+    item = person.pkn("ask", "-", "--to", audience, option, text=text)["item"]
+    settle()
+    return item
+
+
+def is_personal(person, item):
+    lines = person.pkn("news", "--all", "--peek")["lines"]
+    [line] = [line for line in lines if line["item"]["item"] == item]
+    return line["personal"]
+
+
+def row(person, item):
+    return next(row for row in person.pkn("questions")["questions"] if row["item"] == item)
+
+
+def test_a_question_is_personal_only_for_those_who_may_know(office, tmp_path):
+    anna, ben, cleo = office
+    ben.publish(AUTOCLAVE, "--to", "private")
+    for text in (QUESTION, f"Good morning all\n\n{QUESTION}"):
+        question = ask(anna, text)
+        assert is_personal(ben, question) and not is_personal(cleo, question)
+
+    nobodys = ask(anna, "How do I change the cutting blade of the vinyl plotter?")
+    assert not is_personal(ben, nobodys) and not is_personal(cleo, nobodys)
+    assert row(cleo, nobodys)["group"] == "others"
+    assert is_personal(cleo, ask(anna, "Who has the van?", "Cleo"))
+
+    with running(dora := InsideNode("Dora", tmp_path)):
+        link(cleo, dora)
+        dora.publish("# Firing the kiln\n\nFire the kiln overnight.", "--to", "trusted")
+        question = ask(anna, "How do I fire the kiln?")
+        assert is_personal(cleo, question) and not is_personal(ben, question)
+        assert not is_personal(cleo, ask(anna, "When do we fire the kiln?", option="--no-onward"))
+
+
+def test_a_manual_counts_by_its_best_part(office):
+    anna, ben, cleo = office
+    steps = [f"## Part {n}\n\n" + f"Press the green key, and wait for lamp {n}. " * 6 for n in range(40)]
+    steps.insert(20, "## Economy mode\n\nTo select economy mode, press Menu.")
+    cleo.publish("# Printer manual\n\n" + "\n\n".join(steps), "--to", "works")
+    ben.publish("# Select a block in visual mode\n\nVisual mode lets you select a block.", "--to", "works")
+    settle()
+    hints = anna.run("ask", "How do I select economy mode?", "--to", "works").stderr
+    assert "Cleo" in hints and "Ben" not in hints
+
+
+def test_the_writer_answers_with_a_link_to_her_page(office):
+    anna, ben, _ = office
+    page = ben.publish(AUTOCLAVE, "--to", "works")
+    first, second = ask(anna, QUESTION), ask(anna, "When is the autoclave descaled?")
+    assert (row(ben, first)["group"], row(ben, first)["act"]) == ("help", "link")
+    assert "to answer with a link: pkn answer" in ben.run("questions").stdout
+    assert "--link" in ben.run("news").stdout
+    assert ben.run("answer", first, "--with", page, "--yes").returncode, "a team's page is still not sent"
+    ben.pkn("answer", first, "--link", page)
+
+    async def press_button():
+        async with browser_of(ben.inside.daemon) as browser:
+            await browser.send(f"/items/{second}/comments", link=page)
+
+    for view in ("/questions", f"/items/{second}"):
+        assert read_view(ben, view).xpath("//button[@name='link']/@value") == [page]
+    run(press_button())
+    settle()
+    for question in (first, second):
+        links = read_view(anna, f"/items/{question}").xpath(f"//a[contains(@href, '{page}')]")
+        assert "Descaling the autoclave [lab]" in [link.text_content() for link in links]
+
+
+def test_no_link_is_offered_where_a_reader_could_not_open_it(office, tmp_path):
+    anna, ben, cleo = office
+    page = ben.publish(AUTOCLAVE, "--to", "works")
+
+    def is_offered(question):
+        listed = row(ben, question)
+        assert "Descaling the autoclave" in listed["hint"]
+        is_sent = ben.run("answer", question, "--link", page).returncode == 0
+        assert is_sent == (listed["act"] == "link")
+        return is_sent
+
+    with running(dora := InsideNode("Dora", tmp_path)):
+        link(anna, dora, ben)
+        assert is_offered(ask(cleo, QUESTION, "Ben"))
+        assert not is_offered(ask(dora, QUESTION, "trusted"))
+        assert not is_offered(ask(dora, QUESTION, "Ben"))
+        referral = anna.pkn("share", ask(dora, QUESTION, "Anna"), "--to", "works", "--onward")["id"]
+        settle()
+        assert not is_offered(referral)
+        anna.pkn("team", "add", "works", "Dora")
+        assert not is_offered(ask(cleo, QUESTION)), "Dora has joined without the past"
+
+
+def test_screens_keep_the_best_in_sight(office):
+    anna, ben, cleo = office
+    for number in range(3):
+        ben.publish(f"# Kiln repair {number}\n\nTo repair the kiln, let it cool.", "--to", "works")
+        cleo.publish(f"# Chair {number}\n\nThe repair took two days.", "--to", "works")
+    long_question = "Who knows how the old kiln in the cellar is repaired?"
+    for text in (long_question, *(f"Who has trolley number{number}?" for number in range(12))):
+        anna.pkn("ask", text, "--to", "works")
+    settle()
+    rows = terminal_rows(anna, "who", "kiln", "repair", "zither")
+    screen = "\n".join(rows)
+    assert "Ben" in rows[0] and "Cleo" not in screen and "1 weaker match" in screen
+    assert "nobody has written zither" in screen and "would ask none either" in screen
+    assert "Cleo" in anna.run("who", "kiln", "repair").stdout
+    assert "Cleo" in "".join(terminal_rows(anna, "who", "kiln", "repair", "--limit", "10"))
+
+    rows = terminal_rows(ben, "questions", rows=14)
+    assert len(rows) < 14 and rows[-1].startswith("13 in all")
+    assert ben.run("questions").stdout.count("Who ") == 13
+    assert long_question in " ".join(terminal_rows(cleo, "news", "--all", rows=99))
+    names = [row.split()[0] for row in terminal_rows(ben, "peers")[1:3]]
+    assert names == ["Anna", "Cleo"]
