@@ -28,12 +28,12 @@ from pknd.base.threads import release_free_memory
 from pknd.storage.store.changes import ChangeNotifier, Topic
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.backups import BACKUP_INTERVAL_MS, is_backup_due, remove_unfinished_backups
+from pknd.storage.store.engine.checkpoints import checkpoint
 from pknd.storage.store.engine.corruption import CorruptionState
 from pknd.storage.store.engine.database import (
     ALWAYS_CHECKED_BYTES,
     APPLICATION_ID,
     DATABASE_NAME,
-    checkpoint,
     empty_caches,
     open_database,
 )

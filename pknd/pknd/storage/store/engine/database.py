@@ -91,17 +91,6 @@ def open_database(
     return connection
 
 
-def checkpoint(connection: sqlite3.Connection, mode: str) -> bool:
-    """Checkpoint the write-ahead log without waiting for readers. Return whether all of it was copied."""
-    [timeout] = connection.execute("PRAGMA busy_timeout").fetchone()
-    connection.execute("PRAGMA busy_timeout = 0")
-    try:
-        busy, frames, checkpointed = connection.execute(f"PRAGMA wal_checkpoint({mode})").fetchone()
-    finally:
-        connection.execute(f"PRAGMA busy_timeout = {timeout}")
-    return not busy and frames == checkpointed
-
-
 def empty_caches(connection: sqlite3.Connection) -> None:
     """Free a connection's cached pages and cached statements.
 

@@ -20,8 +20,8 @@ from pkn_protocol.records.ids import Cid
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.engine.checkpoints import checkpoint
 from pknd.storage.store.engine.corruption import CorruptionState
-from pknd.storage.store.engine.database import checkpoint
 from pknd.storage.store.engine.maintenance import Maintenance
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.pages import PageDamaged
