@@ -103,3 +103,5 @@ KEYWORD_WEIGHT = 0.1
 # form, summary, answer
 JUST_BELOW = 0.9
 """The share of a score at which a hit stands if it must follow that one, but deserves no further loss."""
+MIN_CEILING_RELEVANCE = 0.1
+"""A hit below this multiple was lowered for another reason, or by a peer, and must drag no other along."""

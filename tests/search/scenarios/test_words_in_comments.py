@@ -56,6 +56,8 @@ def test_a_comment_completes_the_words_of_its_item(star):
     settle()
     best, *_ = anna.query("descale vinegar")
     assert (best["title"], best["missing_words"], best["scattered"]) == ("Autoclave", [], False)
+    [hit] = anna.query('"descale it monthly" vinegar')
+    assert (hit["missing_words"], len(hit["remarks"])) == ([], 1)
 
 
 def test_a_fellow_readers_answer_is_found_and_earns_her_no_trust(star):
@@ -72,3 +74,20 @@ def test_a_fellow_readers_answer_is_found_and_earns_her_no_trust(star):
     assert [remark["author"] for remark in hit["remarks"]] == [ben.id]
     assert anna.titles("ferryman", "--local") == ["Roads"]
     assert carla.titles("ferryman", "--local") == []
+    carla.pkn("block", ben.id)
+    settle()
+    assert carla.titles("blacksmith", "--local") == []
+
+
+def test_a_fellow_reader_is_no_crowd_because_the_sender_vouches_for_her(star):
+    anna, ben, carla = star
+    anna.pkn("vouch", "Ben")
+    tools = ("trailer", "ladder", "forge", "anvil")
+    questions = [
+        anna.pkn("ask", f"Who has a {tool}?", "--to", "Ben", "--to", "Carla")["id"] for tool in tools
+    ]
+    settle()
+    for question in questions:
+        ben.pkn("answer", question, "Ask the blacksmith.")
+    settle()
+    assert len(carla.titles("blacksmith", "--local")) == len(tools)

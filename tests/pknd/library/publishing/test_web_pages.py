@@ -44,6 +44,8 @@ async def test_a_friend_finds_a_bookmark_by_a_word_of_its_page_and_gets_no_copy(
         assert (kept.title, kept.warnings) == (TITLE, ())
         [own] = await hits(ann, '"syzygy brings"')
         assert own.confirmed and "syzygy" in (own.passage or "")
+        [own] = await hits(ann, "syzygy regatta zeppelin")
+        assert own.missing_words == ("zeppelin",)
         assert not await hits(ann, '"brings syzygy"') and not await hits(ann, "merchandise tracker imprint")
 
         await reaches(ben, kept)
@@ -52,7 +54,7 @@ async def test_a_friend_finds_a_bookmark_by_a_word_of_its_page_and_gets_no_copy(
         assert shown.excerpt.startswith("On day 0") and len(shown.excerpt) <= 300
         for words in ("syzygy", '"syzygy brings"', "regatta"):
             [hit] = await hits(ben, words)
-            assert "syzygy" not in (hit.passage or "")
+            assert "syzygy" not in (hit.passage or "") and not hit.missing_words
 
         await ann.library.items.edit(kept.item, EditRequest(title="Floods", text="for the race"))
         for one in (ann, ben):

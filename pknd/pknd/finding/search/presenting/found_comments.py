@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Sequence
-from dataclasses import fields
+from dataclasses import fields, replace
 from itertools import islice
 
 from pkn_protocol.control.query import MAX_FOUND_COMMENTS, FoundComment
@@ -32,9 +32,7 @@ def present_comments(
     view: PeopleView,
 ) -> tuple[FoundComment, ...]:
     """Return the best matching comments to show below a hit, each with its matching passage."""
-    loaded_comments = (
-        comment for scored in scored_comments if (comment := load_if_matching(db, scored, query)) is not None
-    )
+    loaded_comments = filter(None, (_load_if_relevant(db, scored, query) for scored in scored_comments))
     best = list(islice(loaded_comments, MAX_FOUND_COMMENTS))
     if not best:
         return ()
@@ -52,3 +50,11 @@ def present_comments(
             values = {field.name: getattr(described, field.name) for field in fields(described)}
             found_comments.append(FoundComment(**values, **text_fields(passage)))
     return tuple(found_comments)
+
+
+def _load_if_relevant(db: sqlite3.Connection, scored: ScoredComment, query: Query) -> StoredRecord | None:
+    """Load a comment that has the query's phrases, or one of its other words."""
+    further_terms = set(query.unquoted).intersection(query.content_terms) if query.phrases else ()
+    if any(scored.term_bits >> query.terms.index(term) & 1 for term in further_terms):
+        query = replace(query, phrases=())
+    return load_if_matching(db, scored, query)

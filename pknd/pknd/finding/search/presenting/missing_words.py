@@ -23,6 +23,8 @@ def find_missing_words(db: sqlite3.Connection, state: QueryState, stored: Stored
     query = state.query
     coverage = state.scoring.coverage
     lacking_terms = coverage.lacking_terms(db, stored)
+    # Even a crowd's comment is shown below the hit.
+    lacking_terms -= state.scoring.comments.shares_by_term(stored.record.item_id).keys()
     if not lacking_terms:
         return ()
     # A word without spaces has many terms.

@@ -13,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pkn_protocol.number_sets import are_among
-from pkn_protocol.search.query import Query, stop_languages
+from pkn_protocol.search.query import Query, Term, stop_languages
 from pkn_protocol.search.scoring import Statistics, norm_of, saturated
 from pkn_protocol.text.sketch import LENGTH_CODES, length_of_code
 from pkn_protocol.values import value_class
@@ -92,14 +92,21 @@ def matching_comments(index: IndexReader, query: Query, statistics: Statistics) 
 
 
 def _eligible_mask(index: IndexReader, query: Query, docs: Uint32Array) -> NDArray[np.bool_]:
-    """Return a mask of the comments that still exist, have all phrase words, and have no excluded word."""
+    """Mask the comments that still exist, have no excluded word, and more than a phrase's part."""
     eligible_doc_mask = ~are_among(docs, np.array(sorted(index.removed_docs), np.uint32))
     for term in query.excluded:
         eligible_doc_mask &= ~are_among(docs, _find_comments_with_stems(index, term.stems)[0])
-    for term in query.quoted:
+    if not query.phrases:
+        return eligible_doc_mask
+
+    def masks_of(terms: Sequence[Term]) -> list[NDArray[np.bool_]]:
         # Stop words are in the index for some languages only.
-        if not stop_languages(term.word):
-            eligible_doc_mask &= are_among(docs, _find_comments_with_stems(index, term.stems)[0])
+        subjects = [term for term in terms if not stop_languages(term.word)]
+        return [are_among(docs, comments_with_any(index, term.stems)) for term in subjects]
+
+    has_phrase_words = np.all(masks_of(query.quoted), axis=0)
+    has_further_word = np.any(masks_of(query.unquoted), axis=0)
+    eligible_doc_mask &= has_phrase_words | has_further_word
     return eligible_doc_mask
 
 

@@ -123,15 +123,16 @@ def _group_by_item(
             continue
         author = AuthorId(author_key)
         distance = view.distance(author, audience)
-        if distance is not None:
-            trust_factor = comment_share(distance, view.weights.get(author), weights)
-        elif _is_fellow_reader(db, view, author, Cid(item)):
-            # The sender has chosen her, as if he vouched for her on this item alone.
-            trust_factor = comment_share(2, None, weights)
-        else:
-            continue
-        may_be_in_crowd = distance is not None and distance > 1
-        introducer = view.introducers.get(author) if may_be_in_crowd else None
+        trust_factor = comment_share(distance, view.weights.get(author), weights)
+        introducer = None
+        if distance is None or distance > 1:
+            if _is_fellow_reader(db, view, author, Cid(item)):
+                # The sender has chosen her, as if he vouched for her on this item alone.
+                trust_factor = comment_share(2, None, weights)
+            elif distance is None:
+                continue
+            else:
+                introducer = view.introducers.get(author)
         match = scores[rowid]
         by_item[Cid(item)].append(
             ScoredComment(
@@ -150,7 +151,7 @@ def _group_by_item(
 
 def _is_fellow_reader(db: sqlite3.Connection, view: PeopleView, person: AuthorId, item: Cid) -> bool:
     """Tell whether a known sender has named a person among the readers of an item."""
-    if not view.reader_sets:
+    if not view.reader_sets or person in view.blocked:
         return False
     reader_set = view.reader_set(state_of(db, item).audience)
     return (

@@ -289,8 +289,8 @@ class CoverageCheck:
         for text in texts:
             part = next(parts) if text.has_parts else None
             anywhere = terms_among(query, text.found.counts)
-            in_comments, trusted_terms = self._terms_in_comments(text.record)
-            in_part = (part.terms if part else text.everywhere) | trusted_terms
+            in_comments = self._terms_in_comments(text.record)
+            in_part = (part.terms if part else text.everywhere) | in_comments
             coverage = judge_coverage(
                 query,
                 self._statistics,
@@ -303,10 +303,9 @@ class CoverageCheck:
             findings[text.record.id] = self._with_part(finding, part, text.names)
         return findings
 
-    def _terms_in_comments(self, record: Record) -> tuple[set[int], set[int]]:
-        """Return the terms in an item's comments, and those of them that may change its rank."""
-        shares = self._comments.shares_by_term(record.item_id)
-        return set(shares), {term for term, share in shares.items() if share}
+    def _terms_in_comments(self, record: Record) -> set[int]:
+        """Return the terms in an item's comments, except a crowd's, which must change no rank."""
+        return {term for term, share in self._comments.shares_by_term(record.item_id).items() if share}
 
     def _examine_summary(
         self, db: sqlite3.Connection, stored: StoredRecord, names: Mapping[int, int]
@@ -325,14 +324,13 @@ class CoverageCheck:
             terms_among(query, (*names, *whole_stems(text, analysed_as(item))))
             for text in (passage, "" if is_doubted else item.excerpt)
         )
-        in_comments, trusted_terms = self._terms_in_comments(record)
-        in_part = (part.terms if part else max(visible_parts, key=len)) | trusted_terms
+        in_part = (part.terms if part else max(visible_parts, key=len)) | self._terms_in_comments(record)
         anywhere = terms_among(query, terms.classes)
         judge = partial(
             judge_coverage, query, self._statistics, in_part=in_part, is_best_part=part is not None
         )
         coverage = judge(length=terms.length, anywhere=anywhere)
-        known_terms = anywhere | in_part | in_comments | terms_among(query, names)
+        known_terms = anywhere | in_part | terms_among(query, names)
         finding = Finding(coverage, known_terms, is_by_summary=True)
         if part is not None:
             return self._with_part(finding, part, names)

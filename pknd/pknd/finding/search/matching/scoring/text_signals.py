@@ -14,7 +14,13 @@ from pkn_protocol.search.documents import full_text_scores
 from pkn_protocol.search.few_texts import relevance_ratio
 from pkn_protocol.search.query import stop_languages
 from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
-from pkn_protocol.search.weights import CODE_BOOST, COMMENT_SHARE, IN_COMPOUND_WORTH, JUST_BELOW
+from pkn_protocol.search.weights import (
+    CODE_BOOST,
+    COMMENT_SHARE,
+    IN_COMPOUND_WORTH,
+    JUST_BELOW,
+    MIN_CEILING_RELEVANCE,
+)
 from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.judging.ranking_context import Snapshot
 from pknd.finding.search.matching.judging.typed_spelling import MAX_TERMS_FOR_FORMS
@@ -172,10 +178,11 @@ def score_forms(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Scores:
     scale = 1.0
     if len(snapshot.scoring.query.content_terms) == 1:
         best_other_score = 0.0
+        min_score = MIN_CEILING_RELEVANCE * sum(snapshot.scoring.statistics.weights())
         for hit, verdict in judged:
             if verdict.lesser_terms:
                 best_other_score = max(best_other_score, hit.rank.score * verdict.factor)
-            elif verdict.has_any_term and hit.rank.score and not hit.rank.is_passer_by:
+            elif verdict.has_any_term and hit.rank.score > min_score:
                 forms.lowest_typed_score = min(forms.lowest_typed_score, hit.rank.score)
         if best_other_score:
             scale = min(1.0, JUST_BELOW * forms.lowest_typed_score / best_other_score)

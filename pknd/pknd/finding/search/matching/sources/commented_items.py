@@ -90,7 +90,8 @@ def _load_answered(search: IndexSearch, answers: Mapping[Cid, ScoredComment]) ->
 
 def _load_completed(search: IndexSearch, by_item: CommentsByItem) -> list[LocalHit]:
     """Load the matches that the further words of a comment may lift among the best."""
-    if not search.is_full:
+    # Only the index's own order of matches requires the words of a phrase.
+    if not search.is_full or search.scoring.query.phrases:
         return []
     scores = {item: comments[0].score for item, comments in by_item.items() if comments}
     docs = _newest_documents(search, nlargest(search.limit, scores, key=scores.__getitem__))
