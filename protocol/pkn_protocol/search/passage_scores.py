@@ -46,8 +46,8 @@ class PassageScores:
     """The score of each passage, which is 0 if it has no term itself."""
     term_count: int
     """The number of terms that the passages have."""
+    query_weights: Sequence[float]
     _terms: Sequence[int]
-    _query_weights: Sequence[float]
     _weights: _Floats
     _has_term: _Floats
     _heading_shares: _Floats
@@ -67,7 +67,7 @@ class PassageScores:
 
     def weights_in(self, passage: int) -> list[float]:
         """Return what each of the query's terms adds to a sentence of a passage, beyond its heading."""
-        weights = list(self._query_weights)
+        weights = list(self.query_weights)
         heading_shares = self._heading_shares[:, passage].tolist()
         for term, weight, share in zip(self._terms, self._weights.tolist(), heading_shares, strict=True):
             if weight:
@@ -124,8 +124,8 @@ def _score_batch(
         yield PassageScores(
             scores[own],
             term_counts[number],
-            terms,
             query_weights,
+            terms,
             weights[:, number],
             has_term[:, own],
             heading_shares[:, own],

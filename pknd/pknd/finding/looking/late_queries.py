@@ -14,9 +14,8 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.ongoing import FIRST_RESULTS, late_budget
-from pknd.finding.looking.judging import build_request
 from pknd.finding.looking.results import LateResults
-from pknd.finding.search.peers.peer_query import AnswerPart, ask_peer, build_ask_message, seen_hash
+from pknd.finding.search.peers.peer_query import AnswerPart, ask_peer, build_ask_message
 from pknd.finding.search.peers.recipients import people_to_ask
 from pknd.finding.search.query_state import QueryState
 from pknd.finding.search.service import Queries
@@ -183,15 +182,13 @@ class LateQueries:
     def _build_message(self, query: _LateQuery, state: QueryState) -> m.Ask | None:
         if state.sent_to_peers is None:
             return None
-        query_id = self._env.random_bytes(16)
-        devices = {self._env.keys.device, *query.seen_devices}
         return build_ask_message(
+            self._env,
             *state.sent_to_peers,
             state.filters,
             query.budget,
-            build_request(query.search.words, query.search.filters),
-            query_id=query_id,
-            seen=tuple(sorted(seen_hash(device, query_id) for device in devices)),
+            as_typed=True,
+            asked_devices=query.seen_devices,
             timeout_ms=_FORWARDING_MS,
             limit=FIRST_RESULTS,
             elastic=False,

@@ -59,7 +59,7 @@ def test_texts_are_read_only_for_the_passages_that_are_shown(
         read.append(held.record.author)
         return "A wing lifts."
 
-    found = replace(found, text_of=text_of)
+    found = replace(found, scoring=replace(found.scoring, text_of=text_of))
     request, view = QueryRequest("wing", limit=2, each=True), PeopleView(anna.author, {}, {}, {}, {}, {}, {})
     shown = Presenter(request, found, view, SourceDevices("", {}), {}).build_results(db)
     assert [hit.passage for hit in shown.hits] == ["A wing lifts."] * 2
