@@ -34,12 +34,14 @@ def show_drafts(app: App) -> None:
 
 def _draft_lines(draft: Draft) -> Iterator[str]:
     detail_texts = (
-        item_ref(draft.item) if draft.item else "new",
+        item_ref(item) if (item := draft.item or draft.about) else "new",
         sanitized(draft.audience),
         format_time(draft.time),
     )
     yield "  ".join(filter(None, (bold(title_of(draft.title)), *detail_texts)))
     yield f"draft: {sanitized(draft.id)}"
+    if draft.prepared:
+        yield f"your assistant wrote this {sanitized(draft.prepared)}; check it before you send it"
     if draft.cause in _CAUSE_MESSAGES:
         yield _CAUSE_MESSAGES[draft.cause]
     for label, names in (("written with", draft.writers), ("files", draft.files)):

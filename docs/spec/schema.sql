@@ -768,6 +768,12 @@ CREATE TABLE ongoing_search (
     end_seen INTEGER
 );
 
+CREATE TABLE other_writer (
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    writer BLOB NOT NULL,
+    PRIMARY KEY (record, writer)
+) WITHOUT ROWID;
+
 CREATE TABLE outdated_postings (
     record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE
 );
@@ -987,9 +993,11 @@ CREATE TABLE record (
     is_enclosure INTEGER NOT NULL DEFAULT 0,
     brings BLOB,
     speaker TEXT,
-    tells BLOB
+    tells BLOB,
+    is_open_to_assistants INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX record_about ON record(item, subject) WHERE kind = 'comment' AND shown;
+CREATE INDEX record_assistant ON record (item) WHERE is_open_to_assistants;
 CREATE INDEX record_author ON record(author, time);
 CREATE INDEX record_brings ON record(brings) WHERE brings NOT NULL;
 CREATE INDEX record_comment ON record(item, time, id, author, audience, expires, kind, shown)

@@ -151,6 +151,8 @@ def name_writer(item: ItemSummary | ItemDetail) -> PersonName:
 
 def name_signer(item: ItemSummary | ItemDetail) -> PersonName:
     """Describe the person who signed the shown version of an item."""
+    if item.by_assistant:
+        return PersonName("your assistant")
     return replace(name_author(item), through=name_go_between(item))
 
 

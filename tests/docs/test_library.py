@@ -43,7 +43,7 @@ DELETE:drafts/{draft} DELETE:feeds/{feed} DELETE:folders DELETE:joins/{number} D
 DELETE:items/{item}/rating POST:items/{item}/corrections POST:folders/share POST:comments/{comment}/keep
 PUT:questions/{item}/closed DELETE:questions/{item}/closed
 PUT:questions/{item}/skipped DELETE:questions/{item}/skipped
-POST:looking/{name}/open DELETE:looking/{name} POST:readers/folder
+POST:looking/{name}/open DELETE:looking/{name} POST:readers/folder POST:assistant/drafts
 """
 """Routes that need more than plain values and a team's new page. All others must give their reply."""
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
+from pkn_protocol.control.assistants import WebAddress
 from pkn_protocol.control.phones import Pairing, Phone, Phones
 from pkn_protocol.control.review import Review
 from pkn_protocol.control.status import Alert, LeadsState, OpenDefault, Status
@@ -65,6 +66,9 @@ class BrowserService(Protocol):
 
     async def open(self, target: str = "/") -> str:
         """Start the web interface, and return an address that admits one browser."""
+
+    async def address(self) -> WebAddress:
+        """Return the web interface's address, which admits no browser."""
 
     async def open_join_form(self, invitation: str) -> str:
         """Return an address that admits one browser, and opens the join form with this invitation."""

@@ -16,6 +16,7 @@ from pknd.finding.news.collector import NewsCollector
 from pknd.finding.news.question_recheck import QuestionRechecker
 from pknd.finding.news.service import NewsFeed
 from pknd.finding.news.watching import WatchList
+from pknd.finding.outlines import Outlines
 from pknd.finding.questions.enclosures import Enclosures
 from pknd.finding.questions.introductions import Introductions
 from pknd.finding.questions.kept_notes import KeptNotes
@@ -112,6 +113,7 @@ class FindingWing:
             self._matchers,
         )
         self.spans = self.queries.spans
+        self.outlines = Outlines(env.store, self._library.assistant_reader)
         self.expert_search = ExpertSearch(
             env, self._config, self._people, holders, self.meaning, recent_hits, self._matchers
         )
@@ -156,6 +158,7 @@ class FindingWing:
             self._library.holders,
             load_read_requests=self._library.sign_offs.inbox_requests,
             describe_passing=self.referrals.describe_passing,
+            may_know=self.expert_search.may_know,
             result_names=lambda: self.copies.recent_hits.claimed_names,
         )
 

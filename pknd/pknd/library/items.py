@@ -36,7 +36,7 @@ from pkn_protocol.control.titles import MAX_TITLES, Titles, TitlesRequest
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import cid_text, did_key, parse_cid
+from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.places import Placement
 from pkn_protocol.records.recognised import recognition_kind_of
@@ -324,26 +324,25 @@ class Items:
         ref: str,
         request: EditRequest,
         *,
-        is_suggested: bool = False,
+        suggestion: Cid | None = None,
         shared_edit: SharedEdit | None = None,
         origin: ContentOrigin = ContentOrigin.TYPED,
     ) -> Published:
         """Publish an edit as the item's next version, or send the edit to the owner as a suggestion.
 
         The edit becomes a suggestion if the request asks for that, or if only the owner's machine may publish
-        edits to this page.
+        edits to this page. `suggestion` is the reader's comment that the user accepts by this edit.
         """
         if request.append is not None:
             # Two lines that are added at once would conflict.
             async with self._append_lock:
                 detail = await self.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, hidden=True)
-                return await self.edit(detail.id, expand_append(detail.for_editor(), request))
+                return await self.edit(detail.id, expand_append(detail.for_editor(), request), origin=origin)
         change = EditWithFiles(request)
         if request.files_in and await self.attaching.may_embed_files(request):
             target = await self._env.store.read(lambda db: find_record(db, ref))
             change = await self.attaching.attach_from_disk(target, request)
-        # `is_suggested` marks a reader's suggestion that the user has accepted.
-        if not is_suggested:
+        if suggestion is None:
             change = await self.attaching.attach_from_draft(ref, change)
         publish_reply = await self._edit(
             ref,
@@ -351,7 +350,7 @@ class Items:
             request.path,
             shared_edit,
             origin,
-            is_suggested=is_suggested,
+            suggestion,
         )
         await change.publish_files()
         return replace(publish_reply, warnings=(*change.warnings, *publish_reply.warnings))
@@ -363,8 +362,7 @@ class Items:
         file: str | None,
         shared_edit: SharedEdit | None,
         origin: ContentOrigin,
-        *,
-        is_suggested: bool,
+        suggestion: Cid | None,
     ) -> Published:
         store = self._env.store
         view = self._people.view
@@ -377,7 +375,7 @@ class Items:
             state = state_of(db, target.record.item_id)
             if isinstance(target.record.body, Comment):
                 return target, request, state
-            final_request = request if is_suggested else self.mentions.replace_petnames(db, request, target)
+            final_request = request if suggestion else self.mentions.replace_petnames(db, request, target)
             if final_request.suggest or editing_mode(db, state, view) == THROUGH_AUTHOR:
                 return target, final_request, state
             is_head = target.record.id in (*state.heads, *state.readable_versions)
@@ -401,7 +399,7 @@ class Items:
 
         target, final_request, edit_plan_or_state = await store.read(plan)
         if isinstance(edit_plan_or_state, EditPlan):
-            return await self._write_edit(edit_plan_or_state, file, origin, is_suggested=is_suggested)
+            return await self._write_edit(edit_plan_or_state, file, origin, suggestion)
         if isinstance(edit_plan_or_state, UnsignedRecord):
             await self._publisher.commit([edit_plan_or_state])
             return await self.build_publish_reply(
@@ -415,8 +413,9 @@ class Items:
         return replace(reply, warnings=(*reply.warnings, *filter(None, [self._get_clock_warning()])))
 
     async def _write_edit(
-        self, plan: EditPlan, file: str | None, origin: ContentOrigin, *, is_suggested: bool
+        self, plan: EditPlan, file: str | None, origin: ContentOrigin, suggestion: Cid | None
     ) -> Published:
+        is_suggested = suggestion is not None
         base_version = plan.base_version
         item = plan.item
         request = plan.request
@@ -439,6 +438,7 @@ class Items:
                 has_new_text=has_new_text,
             ),
             origin=origin,
+            copied_from=(suggestion,) if suggestion else (),
             expires=None,  # An edit keeps a feed's entry for good.
             read_from=None if request.path is None else Path(request.path),
             link_base_path=None if file is None else Path(file),
@@ -850,6 +850,7 @@ def _build_store_filter(
         in_transit=list_filter.attachments,
         owner=view.me if list_filter.mine and filters.author is None else None,
         one_per_item=True,
+        private_items=list_filter.private_items,
     )
 
 

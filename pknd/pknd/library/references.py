@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import sqlite3
 from base64 import b32decode
+from contextlib import suppress
 
 from pkn_protocol.control.errors import Candidate, ErrorCode
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK, split_version, without_address
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.circles import only_member
-from pkn_protocol.records.ids import CID_BYTES, AuthorId, Cid, cid_text
+from pkn_protocol.records.ids import CID_BYTES, AuthorId, BadId, Cid, cid_text, parse_cid
 from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pkn_protocol.records.reader_sets import is_for_named_people
 from pkn_protocol.records.referrals import is_enclosure, referral_in
@@ -28,6 +30,7 @@ from pknd.storage.store.records.items.late_versions import is_concealed
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.items.version_list import numbered_versions
 from pknd.storage.store.records.lookup import StoredRecord, current_record, get_record, ids_in_range
+from pknd.storage.store.records.private_items import visible_rows
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.social.people import opinions
 from pknd.storage.store.social.reader_sets import reader_sets
@@ -62,6 +65,30 @@ def find_item(db: sqlite3.Connection, ref: str) -> StoredRecord:
         f"{ref!r} is a {stored.record.kind}, not a page or file",
         NextStep(Step.SHOW_ITEM, {"item": item}),
     )
+
+
+def find_visible_item(db: sqlite3.Connection, ref: str, private_items: PrivateItems) -> StoredRecord:
+    """Find an item as `find_item` does, as if the other private items did not exist."""
+    if private_items is PrivateItems.ALL:
+        return find_item(db, ref)
+    if stored := _find_visible(db, ref, private_items):
+        return stored
+    name, version = split_version(ref)
+    if version is not None and (stored := _find_visible(db, name, private_items)):
+        return _find_numbered_version(db, stored, _parse_version_number(version, ref, name))
+    # A more exact reason, such as a move or a deletion, could tell of a private item.
+    raise DomainError(ErrorCode.NO_SUCH_ITEM, f"no item matches {ref!r}", "give its id or its exact title")
+
+
+def _find_visible(db: sqlite3.Connection, ref: str, private_items: PrivateItems) -> StoredRecord | None:
+    stored = None
+    # A private item might share a shorter prefix, and make it ambiguous.
+    if len(split_version(ref)[0].removeprefix("pkn:").removeprefix(_CID_PREFIX)) >= SHORT_ID_CHARS:
+        with suppress(DomainError):
+            stored = _find_by_id(db, without_address(ref), follow=True)
+    if stored and stored.record.is_item and visible_rows(db, [stored.rowid], private_items):
+        return stored
+    return _find_by_title(db, ref, private_items=private_items)
 
 
 def find_record(db: sqlite3.Connection, ref: str, *, follow: bool = True) -> StoredRecord:
@@ -114,6 +141,14 @@ def exact_ref(version: Record) -> str:
     return cid_text(version.id) + (FIRST_VERSION if version.item is None else "")
 
 
+def parse_item_id(text: str) -> Cid:
+    """Parse an item's whole id, which need not be stored here. Raises DomainError."""
+    try:
+        return parse_cid(text)
+    except BadId:
+        raise DomainError(ErrorCode.BAD_REFERENCE, f"{text[:80]!r} is not an item's id") from None
+
+
 def is_old_id(db: sqlite3.Connection, ref: str) -> bool:
     """Tell whether `ref` is an item's former id. An item gets a new id when its audience changes."""
     item = find_record(db, ref).record.item_id
@@ -142,10 +177,14 @@ def check_exact_title(db: sqlite3.Connection, ref: str) -> None:
         )
 
 
-def _find_by_title(db: sqlite3.Connection, ref: str, *, trashed: bool = False) -> StoredRecord | None:
+def _find_by_title(
+    db: sqlite3.Connection, ref: str, *, trashed: bool = False, private_items: PrivateItems = PrivateItems.ALL
+) -> StoredRecord | None:
     # An item whose title is the id of a missing item must not be found in that item's place.
     is_id = without_address(ref).strip().lower().startswith((_CID_PREFIX, "pkn:"))
-    matches = [] if is_id else items_with_title(db, " ".join(ref.split()), trashed=trashed)
+    if is_id:
+        return None
+    matches = items_with_title(db, " ".join(ref.split()), trashed=trashed, private_items=private_items)
     # An enclosure, the copy of a note that was sent as an answer, has that note's title. So has a referral.
     originals = [match for match in matches if not (is_enclosure(match.record) or referral_in(match.record))]
     matches = originals or matches

@@ -52,6 +52,7 @@ class Templates:
             kind=Kind.PAGE,
             audience=circle,
             folder=request.folder,
+            copied_from=template.item,
         )
 
     async def publish(self, ref: str, request: FromTemplateRequest) -> Published:

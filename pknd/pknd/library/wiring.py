@@ -10,6 +10,9 @@ from pknd.base.version import VERSION
 from pknd.formats.http_client.client import HttpClient
 from pknd.formats.http_client.routes import RouteChooser
 from pknd.formats.media.reader import MediaReader
+from pknd.library.assistants.drafts import AssistantDrafts
+from pknd.library.assistants.notes import AssistantNotes
+from pknd.library.assistants.reading import AssistantReader
 from pknd.library.audience_changes.missed_notices import MissedNotices
 from pknd.library.audience_changes.notebook import TrustedNotes
 from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
@@ -68,6 +71,7 @@ class LibraryWing:
         self._create_items()
         self._create_editing()
         self._create_audience_changes()
+        self._create_assistant_services()
         # Upward: a new name in the settings is published before the change is confirmed.
         self._applied_name = storage.config.config.name
         storage.config_changed.add(self._sync_profile_name)
@@ -139,6 +143,15 @@ class LibraryWing:
         self.live = LiveEditing(env, people, self._colleagues, self.publisher, self.items)
         self.drafts = Drafts(env, self.publisher, self.items, self.live)
         self.sign_offs = SignOffService(env, self.publisher, self.items.contents, network.clocks.warning)
+
+    def _create_assistant_services(self) -> None:
+        """Create the services through which assistants read, keep notes and leave drafts."""
+        env = self._env
+        self.assistant_reader = AssistantReader(env.store, self._people, self.items, self.media)
+        self.assistant_notes = AssistantNotes(env.store, self.publisher)
+        self.assistant_drafts = AssistantDrafts(
+            env, self._people, self.items, self.remarks, self.drafts, self.assistant_reader
+        )
 
     def _create_audience_changes(self) -> None:
         """Create the services that give items other readers, or find items shared by mistake."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.kinds import Kind, PrivateItems
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.work import Work
 from pkn_protocol.records.paths import MAX_FOLDER_DEPTH, TOP
@@ -32,6 +32,7 @@ class TreeRequest:
     dated_until: str | None = None
     conditions: tuple[str, ...] = ()
     """Further filters, each as it is typed in a query, such as `-tag:sold` or `ext:pdf OR ext:odt`."""
+    private_items: PrivateItems = PrivateItems.ALL
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pkn_protocol.aliases import add_aliases
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import Suggestion
 from pkn_protocol.control.routes import Route, between
@@ -118,6 +119,7 @@ class RelatedFilter:
     """The parameters for listing the items that are similar to an item."""
 
     limit: int = between(1, MAX_RELATED, DEFAULT_RELATED)
+    private_items: PrivateItems = PrivateItems.ALL
 
 
 @dataclass(frozen=True, slots=True)

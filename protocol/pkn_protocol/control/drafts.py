@@ -37,6 +37,10 @@ class Draft:
     writers: tuple[str, ...] = ()
     shared: bool = False
     """Whether colleagues had the draft open too."""
+    prepared: str = ""
+    """For an assistant's draft, the act that it prepares: `question`, `comment` or `addition`."""
+    about: str | None = None
+    """The item that an assistant's comment or addition is for."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,7 @@ from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.comments import Comment as Comment
 from pkn_protocol.control.comments import Mention
 from pkn_protocol.control.deliveries import Undelivered
-from pkn_protocol.control.kinds import Kind, Trust
+from pkn_protocol.control.kinds import Kind, PrivateItems, Trust
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.readership import Holders, Readership
 from pkn_protocol.control.recognition import RecognitionOutcome
@@ -90,6 +90,8 @@ class PublishRequest:
 
     A client sets this only if the user's consent has mentioned teams.
     """
+    copied_from: str | None = field(default=None, kw_only=True)
+    """The id of the item that the text began as a copy of. Its writers count as this text's too."""
     offer_teams: bool = False
     """Whether the client can offer the user's teams as readers.
 
@@ -438,6 +440,8 @@ class ItemDetail:
     """The `stage` of `Undelivered`, while no reader has this file or one of the files in this text."""
     named_readers: tuple[Contributor, ...] = field(default=(), kw_only=True)
     """The readers of an item for several named people, without its author. `audience` joins their names."""
+    by_assistant: bool = field(default=False, kw_only=True)
+    """Whether the user's assistant wrote this version."""
     has_page: bool = False
     page_text: str | None = None
     from_feed: bool = False
@@ -693,6 +697,8 @@ class ShowOptions:
     page: int = between(0, MAX_PAGES, 0)
     trash: bool = False
     markdown: bool = False
+    private_items: PrivateItems = PrivateItems.ALL
+    """The private items that the reference may mean, and that `backlinks` and `linked` may name."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -27,6 +27,17 @@ class Kind(StrEnum):
     FILE = "file"
 
 
+class PrivateItems(StrEnum):
+    """The private items that a request may see. The daemon answers as if the others did not exist.
+
+    `assistant-notes` are the notes that only assistants without access to private items have written in.
+    """
+
+    ALL = "all"
+    NONE = "none"
+    ASSISTANT_NOTES = "assistant-notes"
+
+
 TEXT_KINDS = (Kind.PAGE, Kind.NOTE)
 """The kinds that the filter for texts selects.
 

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.items import Comment, ShareBy
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.kinds import Kind, PrivateItems
 from pkn_protocol.control.looking import OngoingSearch, SearchNews
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
@@ -537,6 +537,7 @@ class NewsFilter:
     bundle: bool = True
     circle: str | None = None
     seen: bool = False
+    private_items: PrivateItems = PrivateItems.ALL
 
 
 NEWS = Route("GET /v1/news", NewsFilter, News, "List the news")

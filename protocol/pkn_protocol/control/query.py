@@ -7,7 +7,7 @@ from enum import StrEnum
 
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.comments import Comment
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.kinds import Kind, PrivateItems
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.summaries import ItemSummary, ParentNote
@@ -82,7 +82,12 @@ class QueryRequest:
     newest_first: bool = False
     """Sort the good hits by the date that they show, as `sort:newest` among the words does."""
     hides_private: bool = False
-    """The client will drop private hits, so these lower no other hit. All hits get further passages."""
+    """Leave out all private items, whatever `private_items` says."""
+    private_items: PrivateItems = PrivateItems.ALL
+
+    @property
+    def visible_private_items(self) -> PrivateItems:
+        return PrivateItems.NONE if self.hides_private else self.private_items
 
 
 @dataclass(frozen=True, slots=True)

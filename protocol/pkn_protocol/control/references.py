@@ -18,6 +18,7 @@ ITEM_LINK = re.compile(
     r"(?![\w/])(#[\w%-]*)?"
 )
 """The pattern of an item's address in anybody's web interface. Its groups are id, version and fragment."""
+_QUERY_OR_FRAGMENT = re.compile(r"[?#]\S*")
 _VERSIONED_REFERENCE = re.compile(r"(.*)@([0-9]+)|((?:pkn:)?[a-z2-7]*)@(.*)", re.DOTALL)
 
 
@@ -28,7 +29,8 @@ def item_link(item: str) -> str:
 
 def without_address(typed: str) -> str:
     """Extract the reference from an item's web address. Return any other text unchanged."""
-    link = ITEM_LINK.fullmatch(typed.strip().strip("<>"))
+    # A link to a passage has its position in a query, and its words in the fragment.
+    link = ITEM_LINK.fullmatch(_QUERY_OR_FRAGMENT.sub("", typed.strip().strip("<>")))
     return typed if link is None else link[1] + (link[2] or "").replace("%40", VERSION_MARK)
 
 

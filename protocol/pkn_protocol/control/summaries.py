@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from dataclasses import field
 
-from pkn_protocol.control.kinds import Kind, Trust
+from pkn_protocol.control.kinds import Kind, PrivateItems, Trust
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.values import dataclass
@@ -113,6 +113,8 @@ class ItemSummary:
     """For the user's copy of another person's item, that item's id if its content has changed since."""
     named_readers: tuple[Contributor, ...] = field(default=(), kw_only=True)
     """The readers of an item for several named people, without its author. `audience` joins their names."""
+    by_assistant: bool = field(default=False, kw_only=True)
+    """Whether the user's assistant wrote this version."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,6 +168,7 @@ class ListFilter:
     """Only pages and notes."""
     conditions: tuple[str, ...] = ()
     """Further filters, each as it is typed in a query, such as `-tag:sold` or `ext:pdf OR ext:odt`."""
+    private_items: PrivateItems = PrivateItems.ALL
 
 
 @dataclass(frozen=True, slots=True)

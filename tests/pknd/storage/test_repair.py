@@ -236,6 +236,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         *("roster_stamp", "claim_stamp"),
         *("item_state", "late_version", "stale_item", "folder_setting"),
         *("admin", "admin_record"),  # the daemon reads them from the circles again
+        "other_writer",  # without it, those writers are unknown
         "borrowed_lines",  # without it, a later erasure keeps more lines
         *("record", "replaced", "link", "handle", "moved", "tag", "device", "payload", "period_sum"),
         *("device_retraction", "remaining_record", "document_text", "circle_member"),

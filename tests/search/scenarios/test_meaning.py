@@ -17,7 +17,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pkn_cli.assistants import Permissions, create_server
+from pkn_cli.assistants.permissions import Permissions
+from pkn_cli.assistants.server import create_server
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult

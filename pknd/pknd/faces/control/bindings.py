@@ -13,6 +13,7 @@ from aiohttp import web
 from cachetools import FIFOCache
 
 from pkn_protocol.control import (
+    assistants,
     bookmarks,
     circles,
     collections,
@@ -50,6 +51,7 @@ from pkn_protocol.control import (
     work,
 )
 from pkn_protocol.control.items import EditRequest, ItemDetail
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.search.typed_query import read_query
 from pknd.base.log import LogHistory
 from pknd.faces.control.contents import read_byte_range, send_content
@@ -100,6 +102,7 @@ def bind_all_routes(router: Router, services: Services) -> None:
         _bind_import_export_routes,
         _bind_people_routes,
         _bind_network_routes,
+        _bind_assistant_routes,
     ):
         bind_group(router, services)
 
@@ -161,14 +164,20 @@ def _bind_item_routes(router: Router, services: Services) -> None:
     bases = EditBases()
 
     async def show(ref: str, request: items.ShowOptions) -> items.ItemDetail:
+        reader = services.library.assistant_reader
+        sees_all = request.private_items is PrivateItems.ALL
+        if request.trash and sees_all:
+            ref = await services.library.items.resolve_trashed_title(ref)
         detail = await services.library.items.show(
-            await services.library.items.resolve_trashed_title(ref) if request.trash else ref,
+            await reader.resolve(ref, request.private_items),
             fetch=request.fetch,
             timeout_s=_timeout_seconds(request),
             hidden=request.hidden,
-            related=True,
+            related=sees_all,
             page=request.page,
         )
+        if not sees_all:
+            detail = await reader.without_private(detail, request.private_items, request.page)
         bases.remember(detail)
         if readership := await services.network.readership.of_item(detail):
             stages = await services.network.deliveries.stages_of_page(detail)
@@ -352,18 +361,27 @@ def _bind_search_news_routes(router: Router, services: Services) -> None:
     bind(meaning.OFFER_MODEL, services.finding.model_offers.take_offer)
     bind(
         discovering.RELATED,
-        lambda ref, request: services.finding.expert_search.find_related(ref, limit=request.limit),
+        lambda ref, request: services.finding.expert_search.find_related(
+            ref, limit=request.limit, private_items=request.private_items
+        ),
     )
     bind(
         news.NEWS,
         lambda request: services.finding.news.news(
-            limit=request.limit, bundled=request.bundle, circle=request.circle, seen=request.seen
+            limit=request.limit,
+            bundled=request.bundle,
+            circle=request.circle,
+            seen=request.seen,
+            private_items=request.private_items,
         ),
     )
     bind(
         news.FOLLOW_NEWS,
         lambda request: services.finding.news.follow(
-            limit=request.limit, bundled=request.bundle, circle=request.circle
+            limit=request.limit,
+            bundled=request.bundle,
+            circle=request.circle,
+            private_items=request.private_items,
         ),
     )
     bind(
@@ -489,6 +507,16 @@ def _bind_network_routes(router: Router, services: Services) -> None:
         invitations.GIVE_UP_JOIN,
         lambda ref: services.network.joins.give_up(parse_number_ref("an invitation", ref)),
     )
+
+
+def _bind_assistant_routes(router: Router, services: Services) -> None:
+    bind = router.bind
+    bind(assistants.AUTHORSHIP, services.library.assistant_reader.judge_authorship)
+    bind(assistants.WEB_ADDRESS, services.browser.address)
+    bind(assistants.SECTIONS, services.finding.outlines.read)
+    bind(assistants.PICTURE, services.library.assistant_reader.picture)
+    bind(assistants.WRITE_NOTE, services.library.assistant_notes.write)
+    bind(assistants.LEAVE_DRAFT, services.library.assistant_drafts.leave)
 
 
 def _timeout_seconds(wait: items.Wait | items.ShowOptions) -> float:

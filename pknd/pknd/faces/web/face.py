@@ -32,6 +32,7 @@ from pkn_protocol.naming import (
     name_far_expert,
     name_go_between,
     name_person,
+    name_signer,
 )
 from pkn_protocol.news_words import RATING_WORDS
 from pkn_protocol.records.ids import did_key
@@ -185,6 +186,8 @@ class KnownPeople:
     def _author_speaker(self, item: ItemSummary) -> Speaker:
         if item.feed:
             return Speaker(item.feed, PersonName(item.feed), 0, is_feed=True)
+        if item.by_assistant:
+            return Speaker(item.author, name_signer(item), 0, is_assistant=True)
         person = self._people_by_id.get(item.author)
         shared_circles = () if person is None else person.circles
         author = build_speaker(

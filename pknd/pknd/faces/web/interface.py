@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from aiohttp import web
 
+from pkn_protocol.control.assistants import WebAddress
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.invitations.text import MAX_READ
 from pknd.base import log
@@ -62,6 +63,13 @@ class WebInterface:
     async def was_opened(self) -> bool:
         """Tell whether the web interface was opened before, so that a browser may still be signed in."""
         return await self._env.store.read(WEB_SECRET.get) is not None
+
+    async def address(self) -> WebAddress:
+        """Return the server's address without starting it."""
+        if self._face is not None:
+            return WebAddress(f"http://{HOST}:{self._face.port}", running=True)
+        first_port = self._candidate_ports(await self._env.store.read(WEB_PORT.get))[0]
+        return WebAddress(f"http://{HOST}:{first_port or PAGE_PORT}", running=False)
 
     async def base_address(self) -> str:
         """Start the server, and return its base URL. The server also serves feeds to other programs."""

@@ -10,6 +10,7 @@ from functools import partial
 from itertools import groupby
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.looking import SearchNews
 from pkn_protocol.control.news import (
     LATE,
@@ -49,6 +50,7 @@ from pknd.finding.news.remarks import NO_REMARK, describe_remark
 from pknd.finding.news.saved_searches import build_saved_watch
 from pknd.finding.news.unread_list import UnreadNewsCache
 from pknd.finding.news.watching import list_watched
+from pknd.finding.news.without_private import MayKnow, without_private
 from pknd.formats.capture.syntax.markdown_stripping import plain_markdown
 from pknd.library.reading.filters import saved_filters
 from pknd.library.reading.summaries import SourceDevices, summary_of
@@ -107,7 +109,9 @@ class NewsFeed:
             [sqlite3.Connection, StoredRecord], Passing | None
         ] = lambda _db, _question: None,
         result_names: Callable[[], Mapping[AuthorId, str]] = dict,
+        may_know: MayKnow = lambda _db, _question, _private_items: False,
     ) -> None:
+        self._may_know = may_know
         self._describe_forwarding = describe_passing
         """Callback that says who may know the answer to a question, and to whom it was forwarded."""
         self._load_read_requests = load_read_requests
@@ -119,16 +123,24 @@ class NewsFeed:
         """Callback that returns the names of the authors of recent search results."""
         self._unread_cache = UnreadNewsCache()
 
-    async def news(self, *, limit: int, bundled: bool, circle: str | None = None, seen: bool = False) -> News:
+    async def news(
+        self,
+        *,
+        limit: int,
+        bundled: bool,
+        circle: str | None = None,
+        seen: bool = False,
+        private_items: PrivateItems = PrivateItems.ALL,
+    ) -> News:
         """List the unread news, without marking them as read. With `seen`, list the read news instead.
 
         With `bundled`, many similar entries share one line.
         """
         if seen:
-            return await self._load_history(limit, bundled, circle)
+            return await self._load_history(limit, bundled, circle, private_items)
         await self.wait_until_caught_up()
         return replace(
-            await self._load_unread(limit, bundled, circle, after=0),
+            await self._load_unread(limit, bundled, circle, private_items, after=0),
             to_read=await self.list_read_requests(circle),
         )
 
@@ -222,12 +234,17 @@ class NewsFeed:
         return True
 
     async def follow(
-        self, *, limit: int, bundled: bool, circle: str | None = None
+        self,
+        *,
+        limit: int,
+        bundled: bool,
+        circle: str | None = None,
+        private_items: PrivateItems = PrivateItems.ALL,
     ) -> AsyncGenerator[News, None]:
         """Yield the current news, even if empty, and then an update whenever there is more."""
         # It is also news that somebody joined by an invitation, or joined or left a circle.
         wakeup = self._env.store.changes.wakeup(Topic.NEWS, Topic.PEOPLE, Topic.REMARKS, Topic.STATES)
-        news = await self.news(limit=limit, bundled=bundled, circle=circle)
+        news = await self.news(limit=limit, bundled=bundled, circle=circle, private_items=private_items)
         yield news
         after = news.upto
         searches_after = news.searches_upto
@@ -236,7 +253,9 @@ class NewsFeed:
         while True:
             if not news.left:
                 await wakeup.wait(debounce=_DEBOUNCE_SECONDS)
-            news = await self._load_unread(limit, bundled, circle, after=after, people_after=people_after)
+            news = await self._load_unread(
+                limit, bundled, circle, private_items, after=after, people_after=people_after
+            )
             new_requests = [
                 request
                 for request in await self.list_read_requests(circle)
@@ -382,13 +401,16 @@ class NewsFeed:
     def _find_audience(self, circle: str | None) -> str | None:
         return None if circle is None else find_audience(self._people.view, circle)
 
-    async def _load_history(self, limit: int, bundled: bool, circle: str | None) -> News:
+    async def _load_history(
+        self, limit: int, bundled: bool, circle: str | None, private_items: PrivateItems
+    ) -> News:
         view = self._people.view
         holders = self._get_source_devices()
         now = self._env.now()
 
         def load_news(db: sqlite3.Connection) -> News:
             entries = seen_news(db, now=now, audience=self._find_audience(circle))
+            entries = without_private(db, entries, private_items, view, self._may_know)
             by_read_time = groupby(entries, key=lambda entry: entry.seen_at)
             all_lines = [
                 line
@@ -404,7 +426,14 @@ class NewsFeed:
         return await self._env.store.read(load_news)
 
     async def _load_unread(
-        self, limit: int, bundled: bool, circle: str | None, *, after: int, people_after: int = 0
+        self,
+        limit: int,
+        bundled: bool,
+        circle: str | None,
+        private_items: PrivateItems,
+        *,
+        after: int,
+        people_after: int = 0,
     ) -> News:
         """Load the unread news that come after the entry number `after`.
 
@@ -416,6 +445,11 @@ class NewsFeed:
 
         def load_news(db: sqlite3.Connection) -> News:
             unread = self._unread_cache.read(db, self._env.now())
+            sees_all = private_items is PrivateItems.ALL
+            if not sees_all:
+                unread = unread.with_entries(
+                    without_private(db, unread.by_seq.values(), private_items, view, self._may_know)
+                )
             page, total = unread.arrange_lines(
                 limit=limit,
                 bundled=bundled,
@@ -427,6 +461,10 @@ class NewsFeed:
                 self._describe_entry(db, unread.by_seq[line.newest.seq], line.count, view, holders)
                 for line in page.lines
             ]
+            if not sees_all:
+                lines = [
+                    replace(line, passing=line.passing and replace(line.passing, notes=())) for line in lines
+                ]
             last_read_at = last_seen_time(db)
             if circle is not None:
                 return News(tuple(lines), total, page.left, page.upto, last_read_at)
@@ -446,8 +484,8 @@ class NewsFeed:
                 membership_news,
                 refused_removal_news,
                 role_changes(db, view, after=since),
-                deleted_files=deleted_files(db, after=since),
-                searches=self.search_describer().list_news(db),
+                deleted_files=deleted_files(db, after=since) if sees_all else (),
+                searches=self.search_describer().list_news(db) if sees_all else (),
             )
 
         return await self._env.store.read(load_news)

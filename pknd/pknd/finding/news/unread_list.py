@@ -62,6 +62,10 @@ class UnreadNews:
         """The names of the saved searches that have unread matches. A name occurs once per match."""
         return [name for entry in self.by_seq.values() for name in entry.piece.watches]
 
+    def with_entries(self, entries: Sequence[NewsEntry]) -> UnreadNews:
+        """Return a snapshot that arranges only the given entries."""
+        return UnreadNews({None: entries}, Counter(), self.change_counter, self.valid_from, self.valid_until)
+
     def count(self, *, counted: int) -> int:
         """Count the entries, except the feed entries up to the sequence number `counted`.
 

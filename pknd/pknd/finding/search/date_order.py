@@ -34,10 +34,9 @@ async def query_newest_first(request: QueryRequest, typed: TypedQuery, run_query
 
 
 def _hits_to_show(result: QueryResult, request: QueryRequest) -> tuple[Hit, ...]:
-    """Sort the hits. Only the first keep further passages, unless the caller will drop some of them."""
+    """Sort the hits. Only the first keep further passages."""
     hits = newest_first(result.hits)[: request.limit]
-    count = len(hits) if request.hides_private else MAX_STRONG_HITS
-    return (*hits[:count], *(replace(hit, further_passages=()) for hit in hits[count:]))
+    return (*hits[:MAX_STRONG_HITS], *(replace(hit, further_passages=()) for hit in hits[MAX_STRONG_HITS:]))
 
 
 async def _add_newer_hits(

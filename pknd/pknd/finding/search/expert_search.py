@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from pkn_protocol.control.discovering import Expert, Experts, Related, SolvedRequest, WhoRequest
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.pages.history import body_of
@@ -48,7 +49,7 @@ from pknd.finding.search.matching.reading.texts import ItemTextReader, cached_te
 from pknd.finding.search.meaning.service import MeaningSearch
 from pknd.finding.search.peers.recent_hits import RecentHits
 from pknd.library.reading.summaries import SourceDevices, summary_of
-from pknd.library.references import find_item
+from pknd.library.references import find_visible_item
 from pknd.library.versions.authorship import is_own_work
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PUBLIC
@@ -118,7 +119,7 @@ class ExpertSearch:
         self._recent_hits = recent_hits
         self._matchers = matchers
         self._texts = ItemTextReader(env.store.files)
-        self._guesses_cache = GuessCache[Guesses]()
+        self._guesses_caches = {private_items: GuessCache[Guesses]() for private_items in PrivateItems}
         self._solutions_cache = Memo(1)
 
     async def find_experts(self, request: WhoRequest) -> Experts:
@@ -141,7 +142,9 @@ class ExpertSearch:
         readers = None if audience == PUBLIC else view.readers(audience)
 
         def rank_experts(db: sqlite3.Connection) -> Experts:
-            matcher = self._build_matcher(db, view)
+            matcher = self._build_matcher(
+                db, view, PrivateItems.ALL if request.private else PrivateItems.NONE
+            )
             if request.question:
                 parsed_query, evidence = self._search_question(matcher, request.query, lang, embedding)
             else:
@@ -178,12 +181,13 @@ class ExpertSearch:
         embedding: QueryEmbedding | None,
     ) -> tuple[ParsedQuery, list[Evidence]]:
         db = matcher.db
-        # A correction may be a word of a private note.
-        query_request = QueryRequest(request.query, limit=MAX_RANKED_MATCHES, as_typed=not request.private)
+        query_request = QueryRequest(
+            request.query, limit=MAX_RANKED_MATCHES, private_items=matcher.private_items
+        )
         names = self._recent_hits.claimed_names
         item_filter = build_filter(db, view, query_request, typed, self._env.now(), names)
         parsed_query = parse_words(matcher, query_request, typed, item_filter)
-        item_filter = replace(item_filter, private=request.private, in_transit=True)
+        item_filter = replace(item_filter, in_transit=True)
         solution_docs = self._solution_documents(db)
         return parsed_query, find_evidence(
             matcher, parsed_query, item_filter, embedding=embedding, solution_docs=solution_docs
@@ -252,7 +256,9 @@ class ExpertSearch:
 
         return await self._env.store.read(lambda db: [item for item in items if is_sendable(db, item)])
 
-    async def find_related(self, ref: str, *, limit: int) -> Related:
+    async def find_related(
+        self, ref: str, *, limit: int, private_items: PrivateItems = PrivateItems.ALL
+    ) -> Related:
         """Find items similar to the item `ref`, by its most distinctive words and its meaning.
 
         Raises:
@@ -262,20 +268,28 @@ class ExpertSearch:
         holders = self._get_source_devices()
 
         def load_related(db: sqlite3.Connection) -> Related:
-            similar = self.find_similar_items(db, find_item(db, ref), limit)
+            similar = self.find_similar_items(
+                db, find_visible_item(db, ref, private_items), limit, private_items
+            )
             return Related(tuple(summary_of(db, version, view, holders) for version in similar))
 
         return await self._env.store.read(load_related)
 
     def find_similar_items(
-        self, db: sqlite3.Connection, stored: StoredRecord, limit: int
+        self,
+        db: sqlite3.Connection,
+        stored: StoredRecord,
+        limit: int,
+        private_items: PrivateItems = PrivateItems.ALL,
     ) -> list[StoredRecord]:
         """Find items similar to `stored`, the most similar first. Attachments are left out."""
         # Two people's current versions of one page are both documents.
         # Ratings make no item more like another.
         weights = replace(self._config.config.rank_weights, ratings=0.0)
         text_of = cached_text_loader(self._texts.read_text)
-        matcher = self._matchers.for_user(db, self._people.view, self._config.config, text_of)
+        matcher = self._matchers.for_user(
+            db, self._people.view, self._config.config, text_of, private_items=private_items
+        )
         index = matcher.index
         class_by_stem = terms_of(stored.record).classes
         frequencies = {stem: index.document_frequency([stem], public_only=False) for stem in class_by_stem}
@@ -297,7 +311,9 @@ class ExpertSearch:
         places = ((version, place_of(db, item)) for item, version in others.items())
         return [version for version, place in places if not (place and place.is_attached)][:limit]
 
-    def may_know(self, db: sqlite3.Connection, question: StoredRecord) -> bool:
+    def may_know(
+        self, db: sqlite3.Connection, question: StoredRecord, private_items: PrivateItems = PrivateItems.ALL
+    ) -> bool:
         """Tell whether a question is personal news.
 
         It is if it is addressed to the user, or if the user may know the answer. It is also if the user could
@@ -316,12 +332,14 @@ class ExpertSearch:
             return True
         if not is_close and _count_recent_questions(db, question, view) >= _MAX_INDIRECT_QUESTIONS_PER_DAY:
             return False
-        guesses = self.guess_answers(db, question)
+        guesses = self.guess_answers(db, question, private_items)
         # A friend of a friend may trouble only the experts themselves.
         can_pass_on = is_close and may_pass_on(record, record.author)
         return guesses.user_may_know or (can_pass_on and bool(guesses.people))
 
-    def guess_answers(self, db: sqlite3.Connection, question: StoredRecord) -> Guesses:
+    def guess_answers(
+        self, db: sqlite3.Connection, question: StoredRecord, private_items: PrivateItems = PrivateItems.ALL
+    ) -> Guesses:
         """Find the notes, people and solved questions that may answer a question.
 
         The result is cached until the user's people change, or a record comes that may affect it.
@@ -335,7 +353,7 @@ class ExpertSearch:
             lang = analysed_as(item)
             embedding = self._semantic_search.embedding_of_question(db, question.rowid, lang)
             view = self._people.view
-            matcher = self._build_matcher(db, view)
+            matcher = self._build_matcher(db, view, private_items)
             required_words: list[Collection[int]] = []
             # The title of a question may be a mere greeting.
             for text in dict.fromkeys((item.title, item.excerpt or item.title)):
@@ -348,7 +366,7 @@ class ExpertSearch:
             guesses = _make_guesses(db, question.record, credited, view)
             return guesses, required_words if embedding is None else None
 
-        return self._guesses_cache.get(db, question.record.id, stamp, guess)
+        return self._guesses_caches[private_items].get(db, question.record.id, stamp, guess)
 
     def _solution_documents(self, db: sqlite3.Connection) -> dict[int, list[Cid]]:
         cache_slot: Slot[dict[int, list[Cid]]] = self._solutions_cache.slot(None, stamp=_newest_record_id(db))
@@ -356,9 +374,12 @@ class ExpertSearch:
             return cache_slot.value
         return cache_slot.store(solution_documents(db))
 
-    def _build_matcher(self, db: sqlite3.Connection, view: PeopleView) -> Matcher:
+    def _build_matcher(
+        self, db: sqlite3.Connection, view: PeopleView, private_items: PrivateItems = PrivateItems.ALL
+    ) -> Matcher:
         text_of = cached_text_loader(self._texts.read_text)
-        return without_counting_questions(self._matchers.for_user(db, view, self._config.config, text_of))
+        matcher = self._matchers.for_user(db, view, self._config.config, text_of, private_items=private_items)
+        return without_counting_questions(matcher)
 
 
 def _make_guesses(

@@ -24,12 +24,15 @@ AvifImagePlugin.DEFAULT_MAX_THREADS = 1
 
 
 def make_thumbnail(file: BinaryIO, max_side: int) -> bytes:
-    """Make a JPEG thumbnail of a picture, with sides of at most `max_side` pixels."""
+    """Make a JPEG thumbnail of a picture, without metadata and with sides of at most `max_side` pixels."""
     with Image.open(file) as picture:
         picture.draft("RGB", (max_side, max_side))
         picture.thumbnail((max_side, max_side))
         output = io.BytesIO()
-        orient_and_flatten(picture).save(output, "JPEG", quality=_JPEG_QUALITY)
+        thumbnail = orient_and_flatten(picture)
+        # Pillow would copy some metadata, such as a JPEG's comment.
+        thumbnail.info = {}
+        thumbnail.save(output, "JPEG", quality=_JPEG_QUALITY)
         return output.getvalue()
 
 

@@ -165,6 +165,15 @@ class Media:
             return await self._read_cached(version, self._thumbnail_cache, read)
         return None
 
+    async def scale_picture(self, version: StoredRecord, max_side: int) -> bytes | None:
+        """Return a picture as a JPEG without metadata. Unlike a thumbnail, it is too large to cache."""
+        return await self._read_in_thread(
+            version,
+            lambda payload, read_range: self.reader.make_thumbnail(
+                payload.type, read_range, payload.size, max_side=max_side
+            ),
+        )
+
     async def _read_cached(
         self,
         version: StoredRecord,

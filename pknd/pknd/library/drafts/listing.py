@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from contextlib import suppress
 
+from pkn_protocol.control.assistants import DraftKind
 from pkn_protocol.control.drafts import Draft
 from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.records.ids import cid_text
@@ -17,7 +18,13 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.drafts import DraftRow
-from pknd.storage.store.private_drafts import DraftCause, PrivateDraft, draft_files, private_drafts
+from pknd.storage.store.private_drafts import (
+    ASSISTANT_PLACE,
+    DraftCause,
+    PrivateDraft,
+    draft_files,
+    private_drafts,
+)
 
 TREE_ID_PREFIX = "steps-"
 """Prefix for the id of a draft that has no saved text, but only the live editor's tree of editing steps."""
@@ -47,7 +54,16 @@ def describe_draft(db: sqlite3.Connection, draft: PrivateDraft, page: Page | Non
         tuple(file.name for file in draft_files(db, draft.id)),
         tuple(view.name(writer)[0] for writer in writers),
         draft_point_of(draft).has_cowriters,
+        _prepared_act(draft),
+        draft.fields.get("about"),
     )
+
+
+def _prepared_act(draft: PrivateDraft) -> str:
+    if draft.place != ASSISTANT_PLACE:
+        return ""
+    # A question is written on in the editor, which saves only its own fields.
+    return draft.fields.get("prepared", DraftKind.QUESTION.value)
 
 
 def unsaved_trees(db: sqlite3.Connection, page: Page) -> list[DraftRow]:

@@ -340,7 +340,7 @@ class Drafts:
             pending = [
                 rebased
                 for rebased in self._pending_drafts(db, item)
-                if item is not None or rebased.draft.base is None
+                if (item is not None or rebased.draft.base is None) and "about" not in rebased.draft.fields
             ]
             view = self._publisher.people
             return [

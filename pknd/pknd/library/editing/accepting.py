@@ -257,7 +257,7 @@ class SuggestionDecider:
         publish_reply = await self._items.edit(
             cid_text(current.versions[0].record.item_id),
             edit_with_files.request,
-            is_suggested=True,
+            suggestion=suggestion.record.id,
             origin=origin,
         )
         await edit_with_files.publish_files()

@@ -104,6 +104,7 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
             parsed,
             audience,
             words_from=version.record,
+            copied_from=(version.record.id,),
             expires=version.record.expires,
             web_page=saved_page(db, version.record),
         ).with_fields(handle=handle_of(db, old_item), was=state_of(db, old_item).lineage)

@@ -94,7 +94,7 @@ def draft_cutting(
         parsed = replace(parsed, title=parsed.title or derive_title(parsed.text or ""))
     origin = original.record.item_id
     path = None if request.path is None else Path(request.path)
-    draft = UnsignedVersion(parsed, audience, link_base_path=path)
+    draft = UnsignedVersion(parsed, audience, link_base_path=path, copied_from=(original.record.id,))
     narrowing = warn_of_narrowing(parsed, request.audience or default_audience, audience, people)
     draft = draft.with_fields(links=(origin,), derived_from=original.record.id)
     return draft, (*narrowing, *audience_warnings)

@@ -45,26 +45,14 @@ _LIST_OR_TABLE_ROW = re.compile(r"\s*(?:[-*+] |\d+[.)] |\|)")
 
 
 def expand_append(item: ItemDetail, request: EditRequest) -> EditRequest:
-    """Turn a request to append some text into an edit request that has the item's whole new text.
-
-    A blank line is put before the appended text, unless that text continues a list or a table.
-    """
+    """Turn a request to append some text into an edit request that has the item's whole new text."""
     appended_text = (request.append or "").strip("\r\n")
-    text = (item.text or "").rstrip("\r\n")
     if not appended_text.strip() or request.path or request.text is not None or request.restore:
         raise DomainError(ErrorCode.BAD_REQUEST, "appending takes some words, and no other text or version")
     if item.size and (item.text_state is not TextState.WHOLE or item.media_type not in _APPENDABLE_TYPES):
         problem = f"{item.title!r} is no note whose whole text is here"
         raise DomainError(ErrorCode.CONFLICT, problem, "comment on it instead")
-    newline = "\r\n" if "\r\n" in text else "\n"
-    newline_count = (
-        0
-        if not text
-        else 1
-        if _LIST_OR_TABLE_ROW.match(appended_text) and _LIST_OR_TABLE_ROW.match(text.rpartition("\n")[2])
-        else 2
-    )
-    full_text = f"{text}{newline * newline_count}{appended_text}{newline}"
+    full_text = append_text(item.text or "", appended_text)
     base = None if item.shown else item.id
     # A hashtag in the text would replace the tags.
     tags = (
@@ -73,6 +61,18 @@ def expand_append(item: ItemDetail, request: EditRequest) -> EditRequest:
         else request.tags
     )
     return replace(request, append=None, text=full_text, tags=tags, base=base, shown=item.shown)
+
+
+def append_text(text: str, addition: str) -> str:
+    """Add to the end of a text, after a blank line unless the addition continues a list or a table."""
+    text = text.rstrip("\r\n")
+    addition = addition.strip("\r\n")
+    newline = "\r\n" if "\r\n" in text else "\n"
+    if not text:
+        return f"{addition}{newline}"
+    is_next_row = _LIST_OR_TABLE_ROW.match(addition) and _LIST_OR_TABLE_ROW.match(text.rpartition("\n")[2])
+    gap = newline if is_next_row else 2 * newline
+    return f"{text}{gap}{addition}{newline}"
 
 
 def apply_edit(

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 from pkn_protocol.control.items import Comment, EditRequest, Published
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.attaching import AttachmentService
@@ -25,7 +26,7 @@ class ItemService(Protocol):
         ref: str,
         request: EditRequest,
         *,
-        is_suggested: bool = False,
+        suggestion: Cid | None = None,
         origin: ContentOrigin = ContentOrigin.TYPED,
     ) -> Published: ...
     async def show_comment(self, ref: str) -> Comment: ...

@@ -206,6 +206,9 @@ def draft_merge(
     )
     links = (*draft.fields.links, *(version.record.item_id for version in planned_merge.foreign_versions))
     draft = replace(draft, audience=planned_merge.audience, preconditions=planned_merge.preconditions)
+    # The item's history shows neither a copy's writers nor a stranger whose version is adopted.
+    taken_in = (*planned_merge.foreign_versions, *(version for version in own if not version.shown))
+    draft = replace(draft, copied_from=tuple(version.record.id for version in taken_in))
     return draft.with_fields(links=tuple(dict.fromkeys(links))), notes
 
 

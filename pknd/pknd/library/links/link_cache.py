@@ -7,6 +7,7 @@ from collections.abc import Hashable
 from typing import Any
 
 from pkn_protocol.control.items import PAGE_LENGTH, Cutting, Linked, Reference
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
@@ -22,6 +23,7 @@ from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import get_by_rowid, get_record
+from pknd.storage.store.records.private_items import visible_rows
 
 _INVALIDATING_TOPICS = (Topic.ITEMS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.OWN_STATE)
 """The kinds of store change that can alter where a link leads."""
@@ -95,12 +97,14 @@ class LinkCache:
         )
         return slot.store(outgoing, _CACHE_CHARS_PER_LINK * (len(ids) + len(targets) + len(outgoing.missing)))
 
-    def incoming(self, db: sqlite3.Connection, item: Cid, page: int) -> IncomingLinks:
-        cache_slot: Slot[IncomingLinks] = self._slot("incoming", item, page)
+    def incoming(
+        self, db: sqlite3.Connection, item: Cid, page: int, private_items: PrivateItems = PrivateItems.ALL
+    ) -> IncomingLinks:
+        cache_slot: Slot[IncomingLinks] = self._slot("incoming", item, page, private_items)
         if cache_slot.value is not None:
             return cache_slot.value
         view = self._view
-        rows = backlink_rows(db, item)
+        rows = _visible(db, backlink_rows(db, item), private_items)
         cuttings = []
         annexes = []
         for record, body in _load_items(db, list(rows.values())[:PAGE_LENGTH]):
@@ -113,11 +117,12 @@ class LinkCache:
                 del rows[record.item_id]
         cutting_ids = {cutting.id for cutting in cuttings}
         name_based_backlinks = backlinks_by_name(db, item, limit=_MAX_BACKLINKS_BY_NAME)
-        rows |= {
+        rows_by_name = {
             linking_version.record.item_id: linking_version.rowid
             for linking_version in name_based_backlinks
             if cid_text(linking_version.record.item_id) not in cutting_ids
         }
+        rows |= _visible(db, rows_by_name, private_items)
         backlinks = tuple(
             Reference(
                 cid_text(record.item_id),
@@ -146,6 +151,11 @@ def describe_origin(db: sqlite3.Connection, item: Item, view: PeopleView) -> Cut
     return _describe_cutting(
         original.record.item_id, original.record.body.title, original.record.author, view
     )
+
+
+def _visible(db: sqlite3.Connection, rows: dict[Cid, int], private_items: PrivateItems) -> dict[Cid, int]:
+    visible = visible_rows(db, rows.values(), private_items)
+    return {item: row for item, row in rows.items() if row in visible}
 
 
 def _load_items(db: sqlite3.Connection, rows: list[int]) -> list[tuple[Record, Item]]:

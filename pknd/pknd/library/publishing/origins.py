@@ -10,6 +10,8 @@ class ContentOrigin(Enum):
 
     TYPED = auto()
     """The user has written them, or named their file."""
+    PREPARED = auto()
+    """An assistant has written them, and the user sends them. They are checked like typed words."""
     MERGED = auto()
     """They join versions that the readers have."""
     REPEATED = auto()

@@ -42,12 +42,14 @@ from pknd.library.publishing.gate import (
     check_writable,
     sign_draft,
 )
+from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import Precondition, retry_on_conflict
 from pknd.library.publishing.sharing_check import SharingCheck, has_own_words
 from pknd.library.publishing.storing import Commit, StoredRecords, write_large_blocks
 from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.publishing.version_body import BodyCompleter
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
+from pknd.library.versions.writers import find_other_writers
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -56,6 +58,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import (
     MAX_IN_ROW_BYTES,
 )
+from pknd.storage.store.records.items.other_writers import OtherWriters
 
 
 @dataclass
@@ -144,6 +147,7 @@ class Publisher:
         if self._would_reveal_hidden(draft):
             draft = replace(draft, uses_legacy_hiding=True)
             [analysis] = self._analyse([draft])
+        draft = self._with_other_writers(draft)
         content, hidden_comments = draft.split_hidden()
         self.sharing.check_version(draft, content)
         plan = self._plan_payload(draft, content)
@@ -188,6 +192,15 @@ class Publisher:
 
     def _analyse(self, drafts: Sequence[UnsignedVersion]) -> Sequence[TextAnalysis]:
         return analyse_items([analysis_input_of(draft.content, self.default_lang) for draft in drafts])
+
+    def _with_other_writers(self, draft: UnsignedVersion) -> UnsignedVersion:
+        """Find the writers of the words that a draft takes in, whose source may be deleted. Blocking."""
+        is_prepared = draft.origin is ContentOrigin.PREPARED
+        if not (draft.copied_from or is_prepared):
+            return draft
+        sources = (*draft.copied_from, *filter(None, [draft.item]))
+        writers = self._env.store.read_blocking(lambda db: find_other_writers(db, sources, self.people.me))
+        return replace(draft, other_writers=writers | OtherWriters(has_assistant=is_prepared))
 
     def _would_reveal_hidden(self, draft: UnsignedVersion) -> bool:
         """Tell whether readers would get a passage that an earlier release hid from them. Blocking."""

@@ -61,7 +61,7 @@ class SharingCheck:
 
     def check_version(self, draft: UnsignedVersion, content: ParsedContent) -> None:
         """Check a new item or version. `content` is what its readers get, with a document's text."""
-        if draft.origin is not ContentOrigin.TYPED or draft.audience == PRIVATE:
+        if draft.origin not in (ContentOrigin.TYPED, ContentOrigin.PREPARED) or draft.audience == PRIVATE:
             return
         path = draft.read_from
         subject = _TEXT

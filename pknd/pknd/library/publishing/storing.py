@@ -42,6 +42,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.admission.batch import IncomingRecord
 from pknd.storage.store.records.admission.ingest import IngestOutcome
 from pknd.storage.store.records.discussion.recognised import stored_words
+from pknd.storage.store.records.items.other_writers import put_other_writers
 from pknd.storage.store.sources.kept_back import release_published
 from pknd.storage.store.sources.source_files import Source, move_source, put_sources
 from pknd.storage.store.sources.web_pages import saved_page
@@ -152,6 +153,8 @@ def store_versions(
     for version, outcome in zip(versions, outcomes, strict=True):
         _store_texts_beside_payload(db, gate, version, outcome.rowid)
         draft = version.draft
+        if draft.other_writers:
+            put_other_writers(db, outcome.rowid, draft.other_writers)
         if draft.audience != PRIVATE and (draft.source or draft.read_from):
             remember_findings(db, version.record.item_id, draft.parsed, is_new=draft.item is None)
         if draft.source is not None and draft.moved_from is not None:

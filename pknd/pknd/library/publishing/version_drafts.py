@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Concatenate, ParamSpec
 
 from pkn_protocol.pages.rules import ATTACHED_FIELD, MOVED_FIELD, RESCUED_FIELD
+from pkn_protocol.records.authorship import ASSISTANT_FIELD, OTHERS_FIELD
 from pkn_protocol.records.batches import BATCH_FIELD
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.feed_entries import ENTRY_FIELD, FeedEntryInfo
@@ -24,6 +25,7 @@ from pknd.library.links.tables import Targets
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import Precondition
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.records.items.other_writers import OtherWriters
 from pknd.storage.store.sources.source_files import SourceFile
 
 _P = ParamSpec("_P")
@@ -77,6 +79,12 @@ class UnsignedVersion:
     """Whether it is a new item, published only because a note embeds it."""
     is_by_others: bool = False
     """Whether others wrote part of the text. If so, new links must not resolve to the user's local files."""
+    copied_from: tuple[Cid, ...] = ()
+    """The items, versions or suggestions whose words it takes in."""
+    other_writers: OtherWriters | None = None
+    """The writers of those words and of the item so far. The publisher finds them."""
+    assistant: str | None = None
+    """For an assistant's note, the value of the field `assistant`."""
     is_rescued: bool = False
     """Whether it is a new private item with words that are being deleted elsewhere."""
     is_move_notice: bool = False
@@ -102,6 +110,10 @@ class UnsignedVersion:
             fields[RESCUED_FIELD] = self.is_rescued
         if self.is_move_notice:
             fields[MOVED_FIELD] = self.is_move_notice
+        if self.other_writers is not None:
+            fields[OTHERS_FIELD] = bool(self.other_writers)
+        if self.assistant:
+            fields[ASSISTANT_FIELD] = self.assistant
         if self.batch:
             fields[BATCH_FIELD] = self.batch
         if self.feed_entry is not None and (entry := self.feed_entry.to_field()):

@@ -19,6 +19,7 @@ from pkn_protocol.control.collections import (
     TreeRequest,
 )
 from pkn_protocol.control.filters import Filters
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.paths import TOP, names_in, trail
@@ -392,7 +393,9 @@ class Collections:
         )
         return TreeReader(
             db,
-            replace(record_filter, private=request.private),
+            replace(
+                record_filter, private_items=request.private_items if request.private else PrivateItems.NONE
+            ),
             owner,
             excluded_circles,
             questions_apart=questions_apart,

@@ -82,6 +82,7 @@ def detail_of(
         author_claimed=summary.author_claimed,
         author_left=summary.author_left,
         begun_by=summary.begun_by,
+        by_assistant=summary.by_assistant,
         colleague=summary.colleague,
         through=summary.through,
         known_by=summary.known_by,

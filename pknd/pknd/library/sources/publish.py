@@ -43,6 +43,7 @@ from pknd.library.publishing.stated_circles import with_stated_audience
 from pknd.library.publishing.typed_folders import checked_optional_folder
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.publishing.web_pages import WebPage, is_much_shorter
+from pknd.library.references import parse_item_id
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.library.sources.existing_items import ExistingItemMatcher
@@ -182,6 +183,10 @@ def prepare_publication(
         return planned
     if (folder := checked_optional_folder(request.folder)) is not None:
         planned = replace(planned, draft=planned.draft.with_fields(path=folder))
+    if request.copied_from is not None:
+        planned = replace(
+            planned, draft=replace(planned.draft, copied_from=(parse_item_id(request.copied_from),))
+        )
     if is_attached:
         planned = replace(planned, draft=replace(planned.draft, is_attached=True))
     if request.onward or request.relays:

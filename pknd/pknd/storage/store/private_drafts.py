@@ -16,6 +16,9 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.drafts import delete_drafts, draft_rows
 from pknd.storage.store.engine.erasure import schedule_erasure
 
+ASSISTANT_PLACE = "assistant"
+"""The `place` of a draft that an assistant left. No editor resumes it unless the user opens it."""
+
 
 class DraftCause(StrEnum):
     """The reason for a draft's last change. The editor explains any reason other than typing."""
@@ -82,6 +85,8 @@ class PrivateDraft:
 
     The field `origin` names the earlier version or the other page that the text was copied from. Its value is
     written by `encode_base`.
+
+    An assistant's comment or addition has that word in the field `prepared`, and its item in `about`.
     """
     stamp: str = ""
     """The browser tab that saved the draft last, and the number of that save."""

@@ -111,3 +111,11 @@ def discard_draft(life: Life, at: Computer) -> None:
     draft = _pick_closed_draft(life, at)
     life.send(at, "DELETE", f"drafts/{draft['id']}")
     life.deleted(at, life.ledger.find(draft))
+
+
+@act(0.5)
+def let_assistant_write(life: Life, at: Computer) -> None:
+    title = f"Pump {life.word(at, Role.TITLE)}"
+    reply = life.send(at, "POST", "assistant/notes", title=title, text=life.lines(at))
+    life.made(at, reply, life.audience(at, "private").group)
+    life.send(at, "POST", "assistant/drafts", kind="question", title="Which pump?")

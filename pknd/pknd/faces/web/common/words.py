@@ -43,6 +43,7 @@ class Speaker:
     has_left: bool = False
     is_trusted: bool = False
     is_feed: bool = False
+    is_assistant: bool = False
     carrier: Speaker | None = None
     """The person who signed this speaker's words, if any. Nobody else vouches for the speaker's name."""
 

@@ -50,6 +50,7 @@ async def _open_copy_editor(request: web.Request) -> web.StreamResponse:
     context = await _build_copy_form_context(face, source_item)
     values = BLANK_VALUES | {"text": source_item.text or "", "to": context["offered"][0]}
     values["origin"] = await encode_draft_base(face, source_item) if source_item.in_circle else ""
+    values["copied_from"] = source_item.item
     team = query.get("to", source_item.audience)
     circles = [circle for circle in await face.writable_circles() if circle.name == team]
     template_request = FromTemplateRequest(None, team, query.get("folder"))

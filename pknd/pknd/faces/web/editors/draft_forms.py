@@ -26,7 +26,7 @@ STORED_FILE_KEY = "draft"
 
 That field lists the files that were attached earlier, each as KEY/NAME.
 """
-_DRAFT_FIELDS = ("to", "folder", "kind", "message", "live", "origin", "onward")
+_DRAFT_FIELDS = ("to", "folder", "kind", "message", "live", "origin", "onward", "copied_from")
 _DRAFT_ID_PATTERN = re.compile(r"\w{1,64}", re.ASCII)
 _DRAFT_STAMP_PATTERN = re.compile(r"\w{1,64}\.\d{1,16}", re.ASCII)
 _MESSAGE_BY_DRAFT_CAUSE = {
@@ -94,7 +94,7 @@ def draft_to_values(draft: PrivateDraft) -> dict[str, str]:
     values = {"title": content.title, "tags": ", ".join(content.tags), "text": content.text}
     if base is not None:
         values |= {"base": " ".join(map(cid_text, base.versions)), "start": encode_base(base)}
-    values |= dict.fromkeys(("live", "origin", "onward"), "")
+    values |= dict.fromkeys(("live", "origin", "onward", "copied_from"), "")
     return values | {**draft.fields, "draft": draft.id, "cause": draft.cause}
 
 

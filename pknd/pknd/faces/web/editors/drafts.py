@@ -11,6 +11,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 from pkn_protocol.control.drafts import Draft
+from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.media_types import media_type_for
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pknd.base.errors import DomainError
@@ -33,6 +34,7 @@ def routes() -> list[WebRoute]:
         get("/drafts", _list_drafts, phone=True),
         get("/drafts/file", _send_draft_file, phone=True),
         post("/drafts/save", _save_draft, phone=True, when_removed=True),
+        post("/drafts/send", _send_draft, phone=True),
         post("/drafts/discard", _discard_draft, phone=True, when_removed=True),
         post("/drafts/difference", _compare_texts, phone=True, when_removed=True),
     ]
@@ -42,9 +44,30 @@ async def _list_drafts(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     stored_drafts = (await face.library.drafts.list_all()).drafts
     drafts = [
-        (draft, describe_cause(draft.cause), await _render_draft(face, draft)) for draft in stored_drafts
+        (draft, describe_cause(draft.cause), None if draft.about else await _render_draft(face, draft))
+        for draft in stored_drafts
     ]
-    return face.render(request, "drafts.html", drafts=drafts)
+    targets = {draft.about: await _find_target(face, draft.about) for draft in stored_drafts if draft.about}
+    return face.render(request, "drafts.html", drafts=drafts, targets=targets)
+
+
+async def _find_target(face: Face, ref: str) -> tuple[ItemDetail, str] | None:
+    """Return the item that an assistant's draft is for, and a sentence on its readers. None if it is gone."""
+    try:
+        item = await face.library.items.show(ref, fetch=False, timeout_s=0)
+    except DomainError:
+        return None
+    return item, await face.describe_readers(item, await face.known_people())
+
+
+async def _send_draft(request: web.Request) -> web.StreamResponse:
+    """Send the comment or addition that an assistant has prepared."""
+    face = request.app[FACE]
+    fields = await face.read_form(request)
+    item, warnings = await face.library.assistant_drafts.send(
+        form_field(fields, "draft"), form_field(fields, "text"), form_field(fields, "item")
+    )
+    return face.redirect_with_warnings(request, f"/items/{item}", warnings)
 
 
 async def _render_draft(face: Face, draft: Draft) -> Markup | None:

@@ -96,6 +96,7 @@ async def _publish_new_item(request: web.Request) -> web.StreamResponse:
             folder=folder or None,
             kind=_ITEM_KIND_BY_NAME.get(form.values["kind"], Kind.PAGE if is_for_circle else None),
             audience=audience,
+            copied_from=form.values.get("copied_from") or None,
             onward=form.values["kind"] == "question" and form.values["onward"] == "yes",
             relays=form.values["kind"] == "question" and form.values["onward"] == _FORWARD_TO_TEAMS_CHOICE,
         )
@@ -119,6 +120,7 @@ async def offer_as_new_item(request: web.Request, reason: str) -> web.StreamResp
     """
 
     overrides = {"base": "", "start": "", "origin": "", "live": "", "place": "/write"}
+    overrides["copied_from"] = request.match_info["item"]
 
     async def refuse(_: EditorForm) -> tuple[str, Sequence[str]]:
         raise DomainError(ErrorCode.CONFLICT, reason)

@@ -42,7 +42,8 @@ def build_filter(
     names: Mapping[AuthorId, str],
 ) -> ItemFilter:
     """Resolve all filters of a query. `names` has the authors of recent results. Raises DomainError."""
-    return resolve_filters(db, view, Filters.of(request), now, names, typed.conditions)
+    item_filter = resolve_filters(db, view, Filters.of(request), now, names, typed.conditions)
+    return replace(item_filter, private_items=request.visible_private_items)
 
 
 def parse_words(

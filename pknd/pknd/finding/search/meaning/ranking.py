@@ -27,6 +27,7 @@ from pknd.finding.search.meaning.vectors import Floats, VectorIndex, sentence_dt
 from pknd.finding.search.passages.item_passages import add_section_name, with_further
 from pknd.finding.search.passages.plain_passages import passage_at
 from pknd.storage.store.index import embeddings
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 
@@ -137,6 +138,9 @@ class QueryEmbedding:
     def has_vector(self, stored: StoredRecord) -> bool:
         """Tell whether a hit has stored vectors that have been compared with the query."""
         return stored.rowid in self._cosines
+
+    def restrict(self, db: sqlite3.Connection, visible: IndexReader) -> None:
+        self.index = self.index.restricted_to(db, visible)
 
     def cosines(self, db: sqlite3.Connection, docs: Collection[int]) -> Mapping[int, float]:
         """Return the cosine similarities between the query and some documents, by document number.

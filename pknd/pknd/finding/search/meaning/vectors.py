@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pknd.storage.store.index import embeddings
-from pknd.storage.store.index.index import index_totals
+from pknd.storage.store.index.index import IndexReader, index_totals
 
 Floats: TypeAlias = NDArray[np.float32]
 _CANDIDATES_PER_ROUND = (256, 2048, 16384)
@@ -24,6 +24,7 @@ _CANDIDATES_PER_ROUND = (256, 2048, 16384)
 The next round runs only if the query's filters leave too few candidates.
 """
 _READ_BATCH_SIZE = 256
+_MEAN_SAMPLE_DOCS = 256
 _MAX_STALE_VECTOR_FRACTION = 0.25
 """Limit on the share of vectors in memory whose documents were replaced or deleted.
 
@@ -65,6 +66,7 @@ class VectorIndex:
         self.fingerprint = fingerprint
         self.width = width
         self._lock = threading.Lock()
+        self._is_snapshot = False
         self._clear()
 
     def _clear(self) -> None:
@@ -90,6 +92,20 @@ class VectorIndex:
         with self._lock:
             return self._sum / np.float32(max(1, len(self._docs)))
 
+    def restricted_to(self, db: sqlite3.Connection, visible: IndexReader) -> VectorIndex:
+        """Return a snapshot with only the documents of a view. Its mean is that of a sample of them."""
+        self.refresh(db)
+        part = VectorIndex(self.fingerprint, self.width)
+        part._is_snapshot = True
+        with self._lock:
+            is_kept = np.isin(self._docs, visible.filter_documents(self._docs))
+            part._docs, part._signs = self._docs[is_kept], self._signs[:, is_kept]
+        docs = np.unique(part._docs)
+        sample = self.load_vectors(db, docs[:: 1 + len(docs) // _MEAN_SAMPLE_DOCS].tolist())
+        if sample:
+            part._sum = np.concatenate([*sample.values()]).mean(axis=0) * np.float32(len(part._docs))
+        return part
+
     def nearest(self, db: sqlite3.Connection, vector: Floats) -> Iterator[list[int]]:
         """Yield batches of document numbers, starting with the batch nearest to `vector`.
 
@@ -114,7 +130,7 @@ class VectorIndex:
 
     def refresh(self, db: sqlite3.Connection) -> None:
         """Load the sign bits of newly stored vectors into memory."""
-        if not self._is_current(db):
+        if self._is_snapshot or not self._is_current(db):
             return
         with self._lock:
             if self._row_count > index_totals(db, public_only=False).documents * (

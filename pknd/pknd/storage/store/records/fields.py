@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records import copies, hidden, places
+from pkn_protocol.records.authorship import is_open_to_assistants
 from pkn_protocol.records.feed_entries import read_feed_entry
 from pkn_protocol.records.ids import BadId, Cid, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
@@ -73,6 +74,7 @@ class RecordFields(NamedTuple):
     """The name of the person whose words the record only repeats, as a referral or a kept note does."""
     tells: bytes | None = None
     """The owner to whom the writer of a public comment may be named."""
+    is_open_to_assistants: bool = False
 
 
 FIELD_COLUMNS = ", ".join(RecordFields._fields)
@@ -98,6 +100,7 @@ def fields_of(record: Record) -> RecordFields:
             is_notice=is_move_notice(record),
             is_enclosure=is_enclosure(record),
             speaker=stated_speaker(record),
+            is_open_to_assistants=is_open_to_assistants(record),
         )
     if isinstance(body, Comment):
         return RecordFields(

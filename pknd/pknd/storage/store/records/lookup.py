@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.caches import word_cache
-from pkn_protocol.control.kinds import TEXT_KINDS
+from pkn_protocol.control.kinds import TEXT_KINDS, PrivateItems
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS, REFUSED_AHEAD_MS
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
@@ -38,6 +38,7 @@ from pknd.storage.store.records.visibility import (
     not_carried_copy_sql,
     not_in_transit_sql,
     not_own_referral_sql,
+    private_items_sql,
     shown_head_sql,
     visible_sql,
 )
@@ -217,7 +218,7 @@ class ItemFilter:
     - `audience`: public, sealed (any other), or a circle's name.
     - `tags`: by the item's author, the user or trusted people.
     - `only_author_tags`: count only the author's tags, since the others may be secret to the asker.
-    - `feeds`, `private`: include feed entries, and private items.
+    - `feeds`: include feed entries. `private_items`: the private items to include.
     - `in_transit`: include the enclosures that the user sent or only carries, invitations, and own referrals.
     - `known_askers`: only the questions of the user, of near people and of colleagues.
     - `author` wrote the version, and `owner` began the item.
@@ -239,7 +240,7 @@ class ItemFilter:
     feeds: bool = True
     known_askers: bool = False
     attachments: bool = True
-    private: bool = True
+    private_items: PrivateItems = PrivateItems.ALL
     owner: AuthorId | None = None
     one_per_item: bool = False
     folder: str | None = None
@@ -277,8 +278,8 @@ def filter_clauses(item_filter: ItemFilter, alias: str = "record") -> tuple[str,
         clauses.append(no_attachment_sql(alias))
     if not item_filter.in_transit:
         clauses += [not_in_transit_sql(alias), not_own_referral_sql(alias)]
-    if not item_filter.private:
-        clauses.append(f"{alias}.audience IS NOT 'private'")
+    if item_filter.private_items is not PrivateItems.ALL:
+        clauses.append(private_items_sql(item_filter.private_items, alias))
     if not item_filter.feeds:
         clauses.append(no_feed_entry_sql(alias))
     facts = stored_facts(alias, only_author_tags=item_filter.only_author_tags)
@@ -294,6 +295,9 @@ def passes_filter(db: sqlite3.Connection, item_filter: ItemFilter, record: Recor
     has_expired = record.expires is not None and record.expires <= item_filter.now
     is_valid = record.understood and not has_expired and record.time <= item_filter.now + MAX_AHEAD_MS
     if not is_valid or not isinstance(item, Item):
+        return False
+    # Another computer of the user's may send these.
+    if record.audience == "private" and item_filter.private_items is not PrivateItems.ALL:
         return False
     clauses = list(_chosen_clauses(item_filter, "hit", received_facts("hit")))
     if not clauses:

@@ -1,13 +1,15 @@
 """SQL conditions that decide which records the user sees.
 
 Each function takes the alias that a query gives to the table `record`. The conditions use the aliases
-`share`, `sharing`, `own`, `note` and `answer` for their subqueries, so a caller must pass none of these.
+`share`, `sharing`, `own`, `note`, `change` and `answer` for their subqueries, so a caller must pass none of
+these.
 """
 
 # ruff: noqa: S608 (the arguments are aliases from the source, never data)
 
 from __future__ import annotations
 
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pknd.storage.store.settings import OWNER_SQL
 
@@ -46,6 +48,27 @@ def by_colleague_sql(alias: str = "record") -> str:
 
 def not_blocked_sql(alias: str = "record") -> str:
     return f"{alias}.author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
+
+
+def private_items_sql(private_items: PrivateItems, alias: str = "record") -> str:
+    """Exclude the private records that a request may not see."""
+    if private_items is PrivateItems.ALL:
+        return "1"
+    is_shared = f"{alias}.audience IS NOT 'private'"
+    if private_items is PrivateItems.NONE:
+        return is_shared
+    return f"({is_shared} OR {assistant_note_sql(alias)})"
+
+
+def assistant_note_sql(alias: str = "record") -> str:
+    """Select the versions of the notes that all assistants may see.
+
+    Any other record of the item hides it, since a comment or a folder's name is private too.
+    """
+    return (
+        f"({alias}.is_open_to_assistants AND NOT EXISTS (SELECT 1 FROM record AS change"
+        f" WHERE change.item = {alias}.item AND NOT change.is_open_to_assistants))"
+    )
 
 
 def known_shares_sql(item: str = "record.item", *, in_public: bool = False) -> str:

@@ -107,14 +107,9 @@ def _drop_outdated(listing: Listing, groups: list[VariantGroup]) -> list[Variant
 
 
 def _move_repeats_back(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
-    """Let repeats follow the hits that differ. Private hits that will be hidden take no part in this."""
-
-    def is_fixed(group: VariantGroup) -> bool:
-        return listing.scoring.is_hidden(group.shown.record)
-
-    hits, listing.wants_more = listing.spread([group.shown for group in groups if not is_fixed(group)])
-    moved = map(VariantGroup, hits)
-    return [group if is_fixed(group) else next(moved) for group in groups]
+    """Let repeats follow the hits that differ."""
+    hits, listing.wants_more = listing.spread([group.shown for group in groups])
+    return list(map(VariantGroup, hits))
 
 
 def _fold_variants(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
@@ -136,8 +131,7 @@ def _admit_undecided(listing: Listing, groups: list[VariantGroup]) -> list[Varia
 
     for place, group in enumerate(groups[limit:], limit):
         if _is_undecided_summary(listing, group):
-            rivals = (other for other in groups[:limit] if not listing.scoring.is_hidden(other.shown.record))
-            if any(_is_promising(listing, rival) for rival in rivals):
+            if any(_is_promising(listing, rival) for rival in groups[:limit]):
                 break
             return _moved_up(groups, place, limit - 1)
     return groups

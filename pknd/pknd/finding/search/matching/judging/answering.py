@@ -9,6 +9,7 @@ import sqlite3
 
 from pkn_protocol.control.verdicts import SOLVED
 from pkn_protocol.pages.rules import ATTACHED_FIELD
+from pkn_protocol.records.authorship import is_by_assistant
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.referrals import is_enclosure, is_kept_note
@@ -26,8 +27,9 @@ def is_enclosed(record: Record) -> bool:
 
 
 def shows_knowledge(record: Record) -> bool:
-    """Tell whether an item counts as its author's knowledge. An enclosure or kept note may be another's."""
-    return record.kind != "question" and not is_enclosed(record) and not is_kept_note(record)
+    """Tell whether an item counts as its author's knowledge. Sent, kept and assistants' notes do not."""
+    is_by_other = is_enclosed(record) or is_kept_note(record) or is_by_assistant(record)
+    return record.kind != "question" and not is_by_other
 
 
 def is_solved(db: sqlite3.Connection, stored: StoredRecord, view: PeopleView) -> bool:

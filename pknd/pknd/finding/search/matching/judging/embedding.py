@@ -11,6 +11,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.reading.texts import TextLoader
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
 
@@ -28,6 +29,9 @@ class Embedding(Protocol):
 
     def blend_scores(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[float]:
         """Combine each hit's keyword score with its score for meaning."""
+
+    def restrict(self, db: sqlite3.Connection, visible: IndexReader) -> None:
+        """Behave from now on as if only the documents of a view had vectors."""
 
     def cosines(self, db: sqlite3.Connection, docs: Collection[int]) -> Mapping[int, float]:
         """Return the query's cosine similarity to the nearest documents, and to `docs` with vectors."""

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Record
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.hits import LocalHit
@@ -23,7 +22,6 @@ from pknd.finding.search.matching.judging.typed_spelling import SpellingCheck
 from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.finding.search.matching.reading.full_texts import TextScans
 from pknd.finding.search.matching.reading.texts import TextLoader
-from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.index.index import IndexReader
 
 
@@ -37,7 +35,6 @@ class Scoring:
     embedding: Embedding | None = None
     doubted: frozenset[AuthorId] = frozenset()
     """The authors who have published a false sketch."""
-    hides_private: bool = False
     rescore: bool = True
     """Whether hits are judged by their texts, and not by the index alone."""
     favours_solved: bool = False
@@ -56,10 +53,6 @@ class Scoring:
     @cached_property
     def query(self) -> Query:
         return self.parsed_query.query
-
-    def is_hidden(self, record: Record) -> bool:
-        """Tell whether the client will drop a hit, which must therefore move no other."""
-        return self.hides_private and record.audience == PRIVATE
 
     @cached_property
     def scanned(self) -> TextScans:

@@ -147,7 +147,7 @@ def _lowest_scores_with_most_words(
 def _sets_ceiling(snapshot: Snapshot, hit: LocalHit, rank: Rank) -> bool:
     min_score = _MIN_CEILING_RELEVANCE * sum(snapshot.scoring.statistics.weights())
     # A passer-by must not drag a friend's item down with it.
-    return rank.score > min_score and rank.claim == 1.0 and not snapshot.scoring.is_hidden(hit.stored.record)
+    return rank.score > min_score and rank.claim == 1.0
 
 
 def _squeezed(value: float, ceiling: float) -> float:

@@ -10,8 +10,9 @@ such summaries to distort the counts too.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import field
+from functools import partial
 from typing import TypeAlias, cast
 
 import numpy as np
@@ -97,13 +98,17 @@ class ExclusionCache:
         cached = self._cached_inputs_and_result
         if cached is not None and cached[0] is near and cached[1] is withheld and cached[2] == change_count:
             return cached[3]
-        excluded = _compute_excluded_documents(db, self._catalogue, near, withheld)
+        excluded = compute_excluded(db, self._catalogue, near, withheld, partial(index_totals, db))
         self._cached_inputs_and_result = near, withheld, change_count, excluded
         return excluded
 
 
-def _compute_excluded_documents(
-    db: sqlite3.Connection, catalogue: Catalogue, near: Collection[AuthorId], withheld: Collection[int]
+def compute_excluded(
+    db: sqlite3.Connection,
+    catalogue: Catalogue,
+    near: Collection[AuthorId],
+    withheld: Collection[int],
+    totals: Callable[..., IndexTotals],
 ) -> ExcludedDocuments | None:
     authors = db.execute("SELECT author FROM author_total").fetchall()
     if not withheld and all(author in near for (author,) in authors):
@@ -128,8 +133,8 @@ def _compute_excluded_documents(
             public_length += is_public * doc_length
     if not mask.any():
         return None
-    all_totals = _subtract_totals(index_totals(db, public_only=False), int(mask.sum()), length)
-    public_totals = _subtract_totals(index_totals(db, public_only=True), public_count, public_length)
+    all_totals = _subtract_totals(totals(public_only=False), int(mask.sum()), length)
+    public_totals = _subtract_totals(totals(public_only=True), public_count, public_length)
     if max(all_totals.documents, public_totals.documents) < MIN_NEAR_ITEMS:
         return None
     return ExcludedDocuments(

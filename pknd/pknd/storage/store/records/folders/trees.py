@@ -10,6 +10,7 @@ import sqlite3
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple, TypeAlias
 
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.paths import FRONT_PAGE_RANK, TOP
 from pkn_protocol.records.rosters import name_in
@@ -125,7 +126,9 @@ class TreeReader:
         self._db = db
         self._questions_apart = questions_apart
         circle = item_filter.audience if name_in(item_filter.audience or "") is not None else None
-        is_own = item_filter.private and owner is not None and owner == OWNER.get(db)
+        is_own = (
+            item_filter.private_items is PrivateItems.ALL and owner is not None and owner == OWNER.get(db)
+        )
         self.tree = circle or (OWN_TREE if is_own else None)
         """The tree whose settings give the folders' titles and ranks: a circle, `OWN_TREE` or None.
 

@@ -12,12 +12,18 @@ import sqlite3
 from collections.abc import Sequence
 from unicodedata import normalize
 
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.records.targets import name_key, split_former_names
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
-from pknd.storage.store.records.visibility import by_known_sql, no_feed_entry_sql, visible_sql
+from pknd.storage.store.records.visibility import (
+    by_known_sql,
+    no_feed_entry_sql,
+    private_items_sql,
+    visible_sql,
+)
 from pknd.storage.store.rows import insert_rows
 from pknd.storage.store.settings import OWNER_SQL
 
@@ -79,12 +85,18 @@ def folder_key(path: str | None) -> str:
     return name_key((path or "").rstrip("/") + "/")
 
 
-def items_with_title(db: sqlite3.Connection, title: str, *, trashed: bool = False) -> list[StoredRecord]:
+def items_with_title(
+    db: sqlite3.Connection,
+    title: str,
+    *,
+    trashed: bool = False,
+    private_items: PrivateItems = PrivateItems.ALL,
+) -> list[StoredRecord]:
     """List known people's items with this current title. Exact matches of letter case are preferred."""
     condition = _IS_IN_TRASH_SQL if trashed else f"{visible_sql()} AND {by_known_sql()}"
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name = ? AND {condition}"  # noqa: S608
-        " ORDER BY time, id LIMIT ?",
+        f" AND {private_items_sql(private_items)} ORDER BY time, id LIMIT ?",
         (name_key(title), MAX_NAMESAKES),
     )
     candidates = [

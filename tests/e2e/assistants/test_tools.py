@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import re
+from base64 import b64decode
 from collections.abc import Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass
+from io import BytesIO
 from pathlib import Path
-from typing import Any
 
 import pytest
-from anyio.from_thread import BlockingPortal, start_blocking_portal
 from mcp import Client, StdioServerParameters
-from mcp.types import CallToolResult, Tool
+from PIL import Image
 
+from pkn_protocol.search.filter_types import FILTER_TYPES
+from tests.support.assistant import Assistant, assistant, started_assistant
 from tests.support.authoring import PAGE
 from tests.support.chain import link
+from tests.support.documents import pptx
 from tests.support.harness import PKN, running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.recordings import VTT, sound
@@ -36,38 +38,9 @@ def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InsideNode]:
         yield node
 
 
-@dataclass
-class Assistant:
-    """A client on an event loop of its own, so that tests can share its server."""
-
-    client: Client
-    portal: BlockingPortal
-
-    def tools(self) -> list[Tool]:
-        return self.portal.call(self.client.list_tools).tools
-
-    def attempt(self, tool: str, **arguments: Any) -> CallToolResult:
-        result: CallToolResult = self.portal.call(self.client.call_tool, tool, arguments)
-        return result
-
-    def call(self, tool: str, **arguments: Any) -> dict[str, Any]:
-        result = self.attempt(tool, **arguments)
-        assert not result.is_error, result.content
-        assert isinstance(result.structured_content, dict)
-        return result.structured_content
-
-
-@contextmanager
-def assistant(node: InsideNode, *flags: str) -> Iterator[Assistant]:
-    environment = {name: value for name, value in node.environment.items() if isinstance(value, str)}
-    client = Client(StdioServerParameters(command=str(PKN), args=["mcp", *flags], env=environment))
-    with start_blocking_portal() as portal, portal.wrap_async_context_manager(client):
-        yield Assistant(client, portal)
-
-
 @pytest.fixture(scope="module")
 def reader(anna: InsideNode) -> Iterator[Assistant]:
-    with assistant(anna) as started:
+    with started_assistant(anna) as started:
         yield started
 
 
@@ -79,7 +52,7 @@ def private_reader(anna: InsideNode) -> Iterator[Assistant]:
 
 @pytest.fixture(scope="module")
 def writer(anna: InsideNode) -> Iterator[Assistant]:
-    with assistant(anna, "--write") as started:
+    with started_assistant(anna, "--write") as started:
         yield started
 
 
@@ -115,7 +88,10 @@ def test_it_gets_further_passages_also_behind_a_better_private_note(
     settle()
     [note] = reader.call("search", question="deposit")["notes"]
     assert note["section"] == "Flats"
-    assert note["further_passages"] == [{"passage": "The deposit is 50.", "section": "Garages"}]
+    [further] = note["further_passages"]
+    assert (further["passage"], further["section"]) == ("The deposit is 50.", "Garages")
+    assert further["address"].endswith("#text-garages")
+    assert reader.call("read", note=further["address"])["title"] == "Rules"
 
 
 def test_it_learns_who_wrote_a_comment_and_whose_name_is_unverified(tmp_path: Path) -> None:
@@ -263,3 +239,117 @@ async def test_it_reads_a_saved_article_as_foreign_and_finds_its_own_note(
         written = writer.call("write_private_note", title="Oars", text="Varnish them.")
         [found] = writer.call("search", question="varnish")["notes"]
         assert found["id"] == written["id"]
+
+
+def test_a_result_has_the_comment_that_matched(anna: InsideNode, reader: Assistant) -> None:
+    page = anna.publish("# Wind channel\n\nThe top speed is 40 m/s.", "--to", "public")
+    anna.pkn("comment", page, "Since the repair it is only thirty.")
+    settle()
+    [note] = reader.call("search", question="repair thirty")["notes"]
+    assert [comment["text"] for comment in note["comments"]] == ["Since the repair it is only thirty."]
+
+
+def test_it_reads_an_outline_and_one_section(anna: InsideNode, reader: Assistant, tmp_path: Path) -> None:
+    text = "# Lathe\n\n## Setup\n\nLevel it.\n\n### Oil\n\nISO 68.\n\n"
+    text += "## Care\n\n```\n# no heading\n```\n\n### Oil\n\nWeekly.\n"
+    anna.publish(text, "--to", "public")
+    (tmp_path / "gears.pptx").write_bytes(pptx("Spur gears", "Worm gears"))
+    slides = anna.pkn("publish", str(tmp_path / "gears.pptx"), "--to", "public")["item"]
+    settle()
+    outline = reader.call("read", note="Lathe", outline=True)
+    assert [entry["title"] for entry in outline["outline"]] == ["Lathe", "Setup", "Oil", "Care", "Oil"]
+    assert "Level it" not in str(outline)
+    setup = reader.call("read", note="Lathe", section="setup")
+    assert setup["text"] == "## Setup\n\nLevel it.\n\n### Oil\n\nISO 68.\n\n"
+    assert "#3 Setup > Oil; #5 Care > Oil" in reader.refusal("read", note="Lathe", section="Oil")
+    oil = reader.call("read", note="Lathe", section="#5")
+    assert "Weekly" in oil["text"] and oil["address"].endswith("#text-oil-1")
+    assert reader.call("read", note=slides, section="Slide 2")["text"].strip() == "Worm gears"
+
+
+def test_a_brief_reply_says_nothing_twice(anna: InsideNode, reader: Assistant) -> None:
+    anna.publish("# Mounts\n\nList the mounts:\n\n```\nfindmnt\n```", "--to", "public")
+    settle()
+    [note] = reader.call("search", question="findmnt", brief=True)["notes"]
+    assert note["passage"] == "List the mounts:\nfindmnt" and not {"passage_lines", "tags"} & note.keys()
+    assert str(reader.call("read", note="Mounts", brief=True)).count("findmnt") == 1
+
+
+def test_it_sees_a_small_picture_without_metadata(
+    anna: InsideNode, reader: Assistant, private_reader: Assistant, tmp_path: Path
+) -> None:
+    exif = Image.Exif()
+    exif[0x013B] = "Hilde"
+    Image.new("RGB", (2600, 1300), "red").save(
+        tmp_path / "barn.jpg", exif=exif, comment="Hilde", xmp=b"Hilde"
+    )
+    photo = anna.pkn("publish", str(tmp_path / "barn.jpg"), "--to", "private")["item"]
+    settle()
+    assert "no item matches" in reader.refusal("read", note=photo)
+    _, content = private_reader.attempt("read", note=photo).content
+    assert content.type == "image"
+    data = b64decode(content.data)
+    with Image.open(BytesIO(data)) as picture:
+        assert (content.mime_type, picture.size) == ("image/jpeg", (1280, 640))
+    assert b"Hilde" not in data
+
+
+def test_it_lists_recent_changes_and_sees_what_a_version_changed(anna: InsideNode, reader: Assistant) -> None:
+    page = anna.publish("# Oven\n\nBake at 200. %%too hot%%", "--to", "public", "--tag", "baking")
+    assert "first version" in reader.call("changes", note=page)["hint"]
+    anna.pkn("edit", page, "--append", "Use steam.")
+    anna.pkn("edit", page, "--append", "Let it cool.")
+    settle()
+    [latest] = reader.call("search", question="tag:baking since:1d")["notes"]
+    assert (latest["title"], latest["edited"]) == ("Oven", True)
+    for arguments, added in (
+        ({}, ["cool"]),
+        ({"version": 2}, ["steam"]),
+        ({"since_version": 1}, ["steam", "cool"]),
+    ):
+        reply = reader.call("changes", note="Oven", **arguments)
+        assert re.findall(r"^\+.* (steam|cool)", reply["diff"], re.MULTILINE) == added
+        assert [version["number"] for version in reply["versions"]] == [3, 2, 1] and "hot" not in str(reply)
+
+
+def test_its_news_have_the_terminals_order_and_bundles(tmp_path: Path) -> None:
+    anna, ben = (InsideNode(name, tmp_path) for name in ("Anna", "Ben"))
+    with running(anna, ben), assistant(anna) as client:
+        link(anna, ben)
+        for number in range(12):
+            ben.control.publish(f"# Recipe {number}", to="trusted")
+        ben.publish("# Samples thawed", "--to", "Anna")
+        settle()
+        news = client.call("news")
+        assert [note["headline"] for note in news["notes"]] == ["Ben sent you", "Ben published 12 items"]
+        assert [note["id"] for note in news["notes"]] == [
+            line["item"]["id"] for line in anna.pkn("news")["lines"]
+        ]
+        assert client.call("news")["notes"] == []
+        assert client.call("news", seen=True)["total"] == news["total"] == 13
+
+
+def test_a_citation_has_this_daemons_port(tmp_path: Path) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    with running(anna), assistant(anna) as client:
+        item = anna.publish("# Kiln", "--to", "public")
+        assert "pkn web" in client.call("read", note=item)["address_hint"]
+        anna.pkn("config", "set", "web_port", "any")
+        origin = anna.pkn("web", "--no-browser")["url"].partition("/enter/")[0]
+        reply = client.call("read", note=item)
+        assert reply["address"] == f"{origin}/items/{item}" and "address_hint" not in reply
+
+
+def test_mistakes_are_named(anna: InsideNode, writer: Assistant) -> None:
+    tools = {tool.name: tool.input_schema["properties"] for tool in writer.tools()}
+    assert all(argument["description"] for arguments in tools.values() for argument in arguments.values())
+    assert all(f"{name}:" in tools["search"]["question"]["description"] for name in FILTER_TYPES)
+    assert "no argument 'group'; it has team" in writer.refusal("list_collection", group="aero")
+    assert "aero" in writer.refusal("list_collection", team="aero")
+    assert "limit: Input should be less than or equal to 50" in writer.refusal(
+        "search", question="a", limit=51
+    )
+    for audience in ("public", "trusted", "private"):
+        anna.publish(f"# Minutes\n\nFor {audience}.", "--to", audience)
+    candidates = re.findall(r"id (\w+): Minutes", writer.refusal("read", note="Minutes"))
+    assert [writer.call("read", note=ref)["audience"] for ref in candidates] == ["public", "trusted"]
