@@ -43,7 +43,7 @@ def late_budget(
 def is_good_result(
     query: Query, statistics: Statistics, coverage: Coverage, names: Mapping[int, int], text_score: float
 ) -> bool:
-    """Tell whether an item has all the words together, or may answer as a note may answer a question.
+    """Tell whether an item has all the words together, or enough of them to be an answer.
 
     `names` are the stems of the item's title and tags, with roles.
     """

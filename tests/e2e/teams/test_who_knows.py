@@ -144,3 +144,15 @@ def test_screens_keep_the_best_in_sight(office):
     assert long_question in " ".join(terminal_rows(cleo, "news", "--all", rows=99))
     names = [row.split()[0] for row in terminal_rows(ben, "peers")[1:3]]
     assert names == ["Anna", "Cleo"]
+
+
+def test_a_bystanders_comment_is_not_the_solvers_knowledge(office):
+    anna, ben, cleo = office
+    question = ask(anna, "Why does the printer jam?")
+    answer = ben.pkn("answer", question, "The paper is damp.")["id"]
+    cleo.pkn("comment", question, "I prefer kubernetes and helm.")
+    settle()
+    anna.pkn("comment", answer, "--solved")
+    settle()
+    assert [person["author_name"] for person in anna.pkn("who", "damp paper")["people"]] == ["Ben"]
+    assert not anna.pkn("who", "kubernetes helm")["people"]

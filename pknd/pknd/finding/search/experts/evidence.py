@@ -161,7 +161,7 @@ def _match_solutions(
             relevance = max(match.strength.relevance, answer.score / COMMENT_SHARE / total_weight)
             strength = match.strength._replace(relevance=relevance, has_enough_words=True)
             match = _Match(hit, strength, match.has_all or answer.has_all_words, has_most=True)
-        if answer is not None or match.has_most or not comments:
+        if answer is not None or not hit.rank.share_of("comments"):
             matches.append(match)
     return matches
 

@@ -108,8 +108,7 @@ class _Candidates:
 class RankedMatches:
     """Lazy iterator over the documents that match a query, best first.
 
-    Pass `index` to reuse an `IndexReader` of the same database snapshot. With `plain`, the score is pure
-    BM25, without the extra weight for titles, tags and headings.
+    Pass `index` to reuse an `IndexReader` of the same database snapshot.
     """
 
     def __init__(
@@ -118,11 +117,8 @@ class RankedMatches:
         query: Query,
         statistics: Statistics,
         index: IndexReader | None = None,
-        *,
-        plain: bool = False,
     ) -> None:
         self._db = db
-        self._is_plain = plain
         self._index = IndexReader(db) if index is None else index
         self._query = query
         self._index.prefetch(query.keys)
@@ -144,8 +140,7 @@ class RankedMatches:
         `_scored_length_codes` has their length codes.
         """
         self._scored_length_codes: list[LengthCodes] = []
-        if not plain:
-            self._score_name_matches()
+        self._score_name_matches()
         self._apply_exclusions()
 
     def __iter__(self) -> Iterator[tuple[int, float]]:
@@ -213,7 +208,7 @@ class RankedMatches:
         for term, weight in zip(self._query.terms, statistics.weights(), strict=True):
             weights[term.stems] += weight
         for keys, weight in zip(self._query.heading_keys, statistics.weights(), strict=True):
-            if not self._is_plain and any(map(self._index.posting_list, keys)):
+            if any(map(self._index.posting_list, keys)):
                 weights[keys] += HEADING_WEIGHT * weight
         gains = _build_bm25_factor_table(statistics.mean_length)
         ordered = sorted(weights.items(), key=lambda pair: -pair[1])
