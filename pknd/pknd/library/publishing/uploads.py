@@ -90,3 +90,11 @@ def embed_markdown(name: str, item: str) -> str:
 def safe_file_name(name: str) -> str:
     safe = PurePosixPath(_FORBIDDEN_CHARS.sub("_", name).rstrip(". ") or "file")
     return safe.stem.encode()[:_MAX_STEM_BYTES].decode(errors="ignore") + safe.suffix[:_MAX_SUFFIX_CHARS]
+
+
+def is_empty_file(path: Path) -> bool:
+    """Tell whether a file has no bytes, as when a browser has lost those of an upload. Blocking."""
+    try:
+        return path.stat().st_size == 0
+    except OSError:
+        return False

@@ -151,6 +151,12 @@ async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_cop
             address, question = await drop(one, f"item={scan}", {name: b"\0"})
             assert why in question and (await one.send(address, do="version"))[0] == 422
             await one.send(address, do="cancel")
+        address, question = await drop(anns, f"item={scan}", {"scan.bin": b""})
+        assert "It is empty" in question and (await anns.send(address, do="version"))[0] == 422
+        await anns.send(address, do="cancel")
+        address, plan = await drop(anns, "circle=aero", {**BOOK, "book/scan.bin": b""})
+        assert "the upload is empty" in plan.lower()
+        await anns.send(address, do="cancel")
         address, _ = await drop(anns, f"item={scan}", {"scan (2).bin": data})
         assert "new version is saved" in (await anns.send(address, do="version"))[1]
         await settle()

@@ -44,6 +44,20 @@ async def test_files_outlast_a_refusal_and_go_with_their_note(anna: Inside, brow
 
 
 @pytest.mark.slow
+async def test_a_repeated_form_without_its_bytes_keeps_the_picture(anna: Inside, browser: Browser) -> None:
+    blank, picture = (await browser.get("/write"))[1], photo("PNG")
+    fields = {"title": "Cabin", "text": "Password: Quince4Jelly\n\n![](stove.png)", "to": "trusted"}
+    assert "arrived empty" in await submit(browser, blank, ("stove.png", b""), **fields)
+    await submit(browser, blank, ("stove.png", picture), **fields)
+    question = await submit(browser, blank, ("stove.png", b""), **fields)
+    [consent] = html.fromstring(question).xpath("//input[@name='secret']/@value")
+    page = await submit(browser, question, secret=consent)
+    [source] = html.fromstring(page).xpath("//article//img/@src")
+    async with browser.session.get(browser.address + source) as answer:
+        assert (await answer.read()).startswith(b"\x89PNG")
+
+
+@pytest.mark.slow
 async def test_a_tick_finds_its_task_after_other_edits(anna: Inside, browser: Browser) -> None:
     text = "%%\n- [ ] Salt\n%%\n```\n- [ ] Salt\n```\n- [ ] Salt\n\n> 1. [ ] Salt\r\n> 2. [X] Rye\n"
     item = await published(anna, text)

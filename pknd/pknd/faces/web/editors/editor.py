@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from io import BytesIO
+from io import SEEK_END, BytesIO
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +23,6 @@ from pknd.faces.control.replies import explain_error
 from pknd.faces.web.common.pending import PendingFile
 from pknd.faces.web.consent import take_question
 from pknd.faces.web.editors.draft_forms import (
-    STORED_FILE_KEY,
     describe_cause,
     draft_to_values,
     parse_draft_form,
@@ -99,16 +98,21 @@ class EditorForm:
         kept_files = (str(value).partition("/") for value in self.fields.getall("kept", []))
         drafts = self._face.library.drafts
         draft_id = self.values["draft"]
-        draft_files = {
-            name: await drafts.read_file(draft_id, name)
-            for key, _, name in kept_files
-            if key == STORED_FILE_KEY
-        }
+        names = [name for key, _, name in kept_files if self._face.pending_files.get(key) is None]
+        names += await asyncio.to_thread(
+            lambda: [file.filename for file in self._list_uploads() if _is_empty(file)]
+        )
+        draft_files = {name: await drafts.read_file(draft_id, name) for name in names}
         await asyncio.to_thread(self._collect_files, draft_files)
+
+    def _list_uploads(self) -> list[web.FileField]:
+        uploads = self.fields.getall("files", [])
+        return [upload for upload in uploads if isinstance(upload, web.FileField) and upload.filename]
 
     def _collect_files(self, draft_files: Mapping[str, bytes | None]) -> None:
         pending_files = self._face.pending_files
         missing = []
+        empty_names = []
         for kept_file in dict.fromkeys(map(str, self.fields.getall("kept", []))):
             key, _, name = kept_file.partition("/")
             if (file := pending_files.get(key)) is not None and file.path.exists():
@@ -117,17 +121,26 @@ class EditorForm:
                 self.files.append(pending_files.add(name, BytesIO(data), ()))
             else:
                 missing.append(name)
-        for upload in self.fields.getall("files", []):
-            if isinstance(upload, web.FileField) and upload.filename:
-                self.files.append(
-                    pending_files.add(
-                        upload.filename, upload.file, {other_file.name for other_file in self.files}
-                    )
-                )
+        for upload in self._list_uploads():
+            used_names = {file.name for file in self.files}
+            if not _is_empty(upload):
+                self.files.append(pending_files.add(upload.filename, upload.file, used_names))
+            elif upload.filename in used_names:
+                continue
+            # A browser that repeats a form may have lost the bytes of its files.
+            elif (data := draft_files.get(upload.filename)) is not None:
+                self.files.append(pending_files.add(upload.filename, BytesIO(data), used_names))
+            else:
+                empty_names.append(f'"{upload.filename}"')
         if missing:
             raise DomainError(
                 ErrorCode.CONFLICT, f"The form has waited too long. Attach {join_with_and(missing)} again."
             )
+        if empty_names:
+            problem = (
+                f"{join_with_and(empty_names)} arrived empty. Attach it again, or send the text without it."
+            )
+            raise DomainError(ErrorCode.CONFLICT, problem)
 
     async def attach_files(self, readers: str | ItemDetail) -> str:
         """Sign the form's files, and return the text with each file's name replaced by its item id.
@@ -165,6 +178,13 @@ class EditorForm:
             await upload.publish()
         await asyncio.to_thread(self._face.pending_files.remove, self.files)
         return [warning for upload in self._uploads for warning in upload.warnings]
+
+
+def _is_empty(upload: web.FileField) -> bool:
+    """Tell whether an uploaded file has no bytes. Blocking."""
+    size = upload.file.seek(0, SEEK_END)
+    upload.file.seek(0)
+    return size == 0
 
 
 SaveForm = Callable[[EditorForm], Awaitable[tuple[str, Sequence[str]]]]

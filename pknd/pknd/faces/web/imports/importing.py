@@ -23,6 +23,7 @@ from pknd.faces.web.imports.sources import ticked_consents
 from pknd.faces.web.imports.uploads import MAX_BYTES, MAX_FILES, UPLOADS, Upload, receive_upload
 from pknd.faces.web.routing import WebRoute, get, post
 from pknd.library.publishing.typed_folders import checked_optional_folder
+from pknd.library.publishing.uploads import is_empty_file
 from pknd.social.circles.members.offered_teams import list_offered_teams
 from pknd.social.trust.audiences import AUDIENCES, find_audience
 from pknd.social.trust.own_circles import PRIVATE
@@ -141,7 +142,8 @@ async def _show_upload(
         upload=upload,
         refusal=refusal or upload.error,
         name=name if len(import_request.paths) == 1 and name != upload.folder.name else "",
-        obstacle=item and _explain_why_not_replaceable(item, name),
+        obstacle=item
+        and await asyncio.to_thread(_explain_why_not_replaceable, item, Path(import_request.paths[0])),
         hidden_path=f"{upload.folder}{os.sep}",
     )
 
@@ -226,7 +228,7 @@ async def _publish_new_version(request: web.Request, key: str, ref: str) -> web.
     uploads = request.app[UPLOADS]
     item = await face.library.items.show(ref, fetch=False, timeout_s=0, related=False)
     [path] = uploads[key].request.paths
-    if _explain_why_not_replaceable(item, Path(path).name):
+    if await asyncio.to_thread(_explain_why_not_replaceable, item, Path(path)):
         return await _show_upload(request, 422)
     published = await face.library.items.edit(ref, EditRequest(path=path, title=item.title, tags=item.tags))
     await uploads.discard(key)
@@ -235,12 +237,15 @@ async def _publish_new_version(request: web.Request, key: str, ref: str) -> web.
     )
 
 
-def _explain_why_not_replaceable(item: ItemDetail, name: str) -> str | None:
-    """Say why an uploaded file cannot be an item's next version, or return None if it can."""
+def _explain_why_not_replaceable(item: ItemDetail, path: Path) -> str | None:
+    """Say why an uploaded file cannot be an item's next version, or return None if it can. Blocking."""
+    name = path.name
     if item.kind != "file" or item.trashed:
         return "Only a file outside of the trash can be replaced."
     if item.editing != DIRECTLY:
         return "Only the person who added a file, or an admin of its team, can replace it."
+    if is_empty_file(path):
+        return "It is empty."
     # A file keeps its name, so another format would open in the wrong program.
     old_suffix, new_suffix = (
         PurePath(file_name).suffix.lower().replace("jpeg", "jpg") for file_name in (item.name or name, name)
