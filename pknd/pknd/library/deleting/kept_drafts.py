@@ -9,9 +9,9 @@ from hashlib import blake2b
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import is_move_notice
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.limits import TITLE_BYTES
-from pkn_protocol.records.model import ENDED_MOVED, Record
+from pkn_protocol.records.model import ENDED_MOVED, Record, Retraction
 from pkn_protocol.records.referrals import is_automatic
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import HANDLE_BYTES
@@ -67,13 +67,22 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
         )
         + "\n"
     )
-    title = private_copy_title(finder.choose_title("\n".join((*texts, lines))), finder.item)
+    own_title = finder.choose_title("\n".join((*texts, lines)))
+    if not own_title and is_taken_back(finder.deletion_of(finder.lost_records[-1]), people.me):
+        own_title = f"Your words on withdrawn item {cid_text(finder.item)[-6:]}"
+    title = private_copy_title(own_title, finder.item)
     parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
     # A machine that lacked the user's texts must not make a copy that passes for a complete one.
     section_presence_flags = bytes([bool(texts), bool(lines), bool(hidden)])
     dedup_key = _copy_dedup_key([section_presence_flags, *(record.id for record in finder.lost_records)])
     note = UnsignedVersion(parsed, PRIVATE, is_by_others=True, is_rescued=True)
     return [note.with_fields(handle=dedup_key), *files]
+
+
+def is_taken_back(deletion: Record, me: AuthorId) -> bool:
+    """Tell whether another person has retracted their item outside a team, as removing a reader does."""
+    is_outside_team = name_in(deletion.audience or "") is None
+    return isinstance(deletion.body, Retraction) and deletion.author != me and is_outside_team
 
 
 def draft_typing_copy(item: Cid, title: str | None, passages: Sequence[str]) -> UnsignedVersion:

@@ -19,7 +19,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.deleting.annexes import draft_signature_copies
 from pknd.library.deleting.erased_words import ErasedWorkFinder, is_device_removal
-from pknd.library.deleting.kept_drafts import draft_private_copies
+from pknd.library.deleting.kept_drafts import draft_private_copies, is_taken_back
 from pknd.library.deleting.missed_edits import MissedEdits, put_missed_drafts
 from pknd.library.deleting.retract import Retractor
 from pknd.library.publishing.attachments import AttachmentPlan
@@ -84,7 +84,7 @@ class _SavePlan:
     stranded_files: Sequence[AttachmentPlan] = ()
     """Attachments to make private, since the page that they were uploaded for is gone."""
     was_withdrawn: bool = False
-    """Whether an automatic retraction or a device's removal deleted the item, and so no person erased it."""
+    """Whether the item was withdrawn as a whole, so that no person erased the user's words in particular."""
 
 
 class ErasedWorkSaver:
@@ -221,7 +221,7 @@ class ErasedWorkSaver:
             edits.state.late_versions,
             edits.has_moved or is_move_notice(deletion),
             edits.find_stranded_files(self._publisher.people),
-            is_automatic(deletion) or is_device_removal(deletion),
+            is_automatic(deletion) or is_device_removal(deletion) or is_taken_back(deletion, own_keys.author),
         )
 
     async def _delete_duplicate(self, duplicate: Cid, first: Cid) -> None:
