@@ -28,10 +28,33 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
     First print on stderr what the change will do. Afterwards print the items that were published for the new
     readers.
     """
+    confirmed_request = confirm_change(app, item, replace(request, circle=circle))
+    with StatusLine("publishing", enabled=not app.json):
+        reply = app.client.json(CHANGE_READERS.of(item), confirmed_request)
+    if circle is None:
+        published_json = add_undelivered_changes(app, reply["published"] | {"plan": reply["plan"]})
+        print_published(app, app.read_result(Published, published_json))
+        note_deletions(app)
+        return
+    result = read(ReadersChanged, reply)
+    if app.json:
+        app.print_json(add_undelivered_changes(app, reply))
+    else:
+        for moved_item in result.moved:
+            print_published(app, moved_item)
+        for unmoved in result.left:
+            app.note(f"{item_ref(unmoved.id)} {title_of(unmoved.title)} stays: {sanitized(unmoved.reason)}")
+    note_deletions(app)
+    if result.left:
+        raise ReportedFailure(f"{count(len(result.left), 'item')} could not be moved")
+
+
+def confirm_change(app: App, item: str, request: ReadersRequest) -> ReadersRequest:
+    """Show the plan of a change, ask on a terminal, and return the request that carries it out."""
     route = CHANGE_READERS.of(item)
     should_ask = not request.confirmed and can_ask()
     # On a terminal the user reads what would be erased, and can say no.
-    request = replace(request, circle=circle, others=request.others or should_ask)
+    request = replace(request, others=request.others or should_ask)
     with StatusLine("reading", enabled=not app.json):
         try:
             plan = app.client.call(route, replace(request, dry_run=True))
@@ -58,23 +81,4 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
             request = replace(request, signatures=click.confirm(question, err=True))
     # A copy erases nothing, but `others` decides which attachments it gets.
     others = plan.erases or (request.keep and request.others)
-    with StatusLine("publishing", enabled=not app.json):
-        reply = app.client.json(
-            route, replace(request, confirmed=request.confirmed or should_ask, others=others)
-        )
-    if circle is None:
-        published_json = add_undelivered_changes(app, reply["published"] | {"plan": reply["plan"]})
-        print_published(app, app.read_result(Published, published_json))
-        note_deletions(app)
-        return
-    result = read(ReadersChanged, reply)
-    if app.json:
-        app.print_json(add_undelivered_changes(app, reply))
-    else:
-        for moved_item in result.moved:
-            print_published(app, moved_item)
-        for unmoved in result.left:
-            app.note(f"{item_ref(unmoved.id)} {title_of(unmoved.title)} stays: {sanitized(unmoved.reason)}")
-    note_deletions(app)
-    if result.left:
-        raise ReportedFailure(f"{count(len(result.left), 'item')} could not be moved")
+    return replace(request, confirmed=request.confirmed or should_ask, others=others)

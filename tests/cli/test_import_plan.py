@@ -137,7 +137,9 @@ def test_many_failed_files_are_counted_by_problem(run: Run, daemon: FakeDaemon, 
 def test_a_colleagues_items_are_continued_only_after_a_yes(
     run: Run, on_terminal: Terminal, daemon: FakeDaemon, tmp_path: Path
 ) -> None:
-    summary = ImportSummary(1, 0, (), {"team": 1}, unconfirmed=(FileNote("/n/leave.md", "Ann"),))
+    summary = ImportSummary(
+        1, 0, (), {"team": 1}, unconfirmed=(FileNote("/n/leave.md", "Ann"),), editing_audiences=("team",)
+    )
     daemon.stream("POST", "/v1/import", {"event": "summary", "summary": to_json(summary)})
     told = run("import", str(tmp_path), "--yes")
     assert "continues" not in daemon.body() and "--continue" in told.stderr

@@ -71,7 +71,7 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary
 @click.option(
     "--kind",
     type=click.Choice(["page", "note"]),
-    help="Make the notes pages, which their readers can edit; or new files notes again.",
+    help="Make the notes pages, as with pkn import; or new files notes again.",
 )
 @target_folder_option
 @folder_names_option
@@ -270,6 +270,7 @@ def _show_folder(app: App, folder: FollowedFolder) -> None:
     if app.json:
         app.print_json(to_json(folder))
         return
+    editors = "their readers" if folder.readers_edit else "only you"
     print_fields(
         [
             ("folder", sanitized(folder.path)),
@@ -278,7 +279,7 @@ def _show_folder(app: App, folder: FollowedFolder) -> None:
                 "new files",
                 f"to {_describe_audience(folder.audience)}, after {format_duration(folder.rest_s)} of rest",
             ),
-            ("kind", "pages, which their readers can edit" if folder.pages else ""),
+            ("kind", f"pages, which {editors} can edit" if folder.pages else ""),
             ("published", count(folder.files, "file")),
             ("waiting", count(folder.waiting, "file") if folder.waiting else ""),
             ("kept back", f"{len(folder.kept_back)}, until you say yes" if folder.kept_back else ""),

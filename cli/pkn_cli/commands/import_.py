@@ -85,7 +85,9 @@ _NEWER_KEYS = {
 @click.argument("paths", nargs=-1, required=True, type=click.Path())
 @options.audience("Who may read the files; front matter can narrow it.")
 @click.option(
-    "--kind", type=click.Choice(["page"]), help="Make the notes pages, which their readers can edit."
+    "--kind",
+    type=click.Choice(["page"]),
+    help="Make the notes pages, which a team, trusted people or the public can edit.",
 )
 @target_folder_option
 @folder_names_option
@@ -381,8 +383,9 @@ def show_plan(
     _print_moved_items(app, plan)
     _print_first_lines(app, [*folder_lines(plan), *continued_lines(plan)], _MAX_FILES_TO_REVIEW)
     if pages:
-        app.note("the texts become pages, which their readers can edit")
-    elif any(name not in ("private", "trusted", "public") for name in plan.by_audience):
+        editors = "their readers" if plan.editing_audiences else "only you"
+        app.note(f"the texts become pages, which {editors} can edit")
+    elif any(name not in ("trusted", "public") for name in plan.editing_audiences):
         app.note("only you and admins can edit new notes; --kind page lets all members edit them")
     _print_first_lines(
         app,

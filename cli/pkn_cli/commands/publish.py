@@ -6,6 +6,7 @@ import os
 import re
 import unicodedata
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import click
@@ -98,7 +99,8 @@ def publish(
     For folders use pkn import.
 
     Publish a changed file or the same URL again to make a new version. It keeps its readers unless you give
-    --to; more readers need your yes. An unchanged file is left alone.
+    --to. More readers need your yes, and on a terminal they join as with pkn move. An unchanged file is left
+    alone.
 
     The page of a bookmark is fetched, and its text stays on your computers. Your readers get address, title,
     a short excerpt and your note, and find the bookmark by the page's words. An address in a private network,
@@ -204,10 +206,7 @@ def _publish_source(
         source["text"] = text_from_stdin()
 
     def send(request: PublishRequest) -> JsonObject:
-        return send_confirming_readers(
-            lambda widen: _send_with_confirmation(app, replace(request, widen=widen or None), source),
-            yes=request.secret,
-        )
+        return send_confirming_readers(partial(_send_or_move, app, request, source), yes=request.secret)
 
     reply = team_offer.publish(send, request)
     published = read(Published, reply)
@@ -223,6 +222,26 @@ def _publish_source(
         _print_outcome(app, published)
         if published.pictures and pictures is None:
             app.note("to attach its pictures, repeat the command with --pictures")
+
+
+def _send_or_move(app: App, request: PublishRequest, source: dict[str, str], widen: bool) -> JsonObject:
+    """Send a request. If it only adds readers to a file's item, give that item these readers instead."""
+    try:
+        return _send_with_confirmation(app, replace(request, widen=widen or None), source)
+    except Failure as failure:
+        if failure.code != ErrorCode.WIDENS or not failure.candidates or request.audience is None:
+            raise
+        item = failure.candidates[0].ref
+    from pkn_cli.readers import confirm_change
+    from pkn_protocol.control.readers import CHANGE_READERS, ReadersRequest
+
+    change = confirm_change(app, item, ReadersRequest(request.audience))
+    # The file's changes come first, so that the new readers get no words that were taken out of it.
+    update = read(Published, _send_with_confirmation(app, replace(request, audience=None), source))
+    with StatusLine("publishing", enabled=not app.json):
+        moved = read(Published, app.client.json(CHANGE_READERS.of(item), change)["published"])
+    warnings = tuple(dict.fromkeys((*moved.warnings, *(() if update.unchanged else update.warnings))))
+    return to_json(replace(moved, warnings=warnings, pictures=update.pictures))
 
 
 def _finish_with_pictures(

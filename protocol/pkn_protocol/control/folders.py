@@ -126,6 +126,8 @@ class FollowedFolder:
     pages: bool = False
     kept_back: tuple[FileNote, ...] = ()
     """Files and folders that are not shared until the user agrees. The `note` of each is the reason."""
+    readers_edit: bool = False
+    """Whether the folder's readers can edit its pages. Named readers cannot."""
 
 
 @dataclass(frozen=True, slots=True)

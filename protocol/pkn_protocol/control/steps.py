@@ -100,6 +100,7 @@ class Step(StrEnum):
     SEND_ANYWAY = "send-anyway"  # repeat the request, with `consent` in the header Pkn-Consent
     READ_AS_PROSE = "read-as-prose"  # repeat the request, and overrule the lines that look like fields
     IMPORT_AS_PROSE = "import-as-prose"  # import `file` for `audience`, and overrule such lines
+    SHARE_AS_PROSE = "share-as-prose"  # give `item` to `audience`, and overrule such lines
 
 
 @dataclass(frozen=True, slots=True)

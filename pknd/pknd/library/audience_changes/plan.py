@@ -27,7 +27,7 @@ from pknd.library.audience_changes.signatures import AnnexPlan, plan_annexes
 from pknd.library.contents.stored_findings import agreed_lines
 from pknd.library.deleting.losses import protected_versions
 from pknd.library.deleting.plans import has_other_authors
-from pknd.library.editing.copies import loses_readers, require_item_body
+from pknd.library.editing.copies import require_item_body
 from pknd.library.links.tables import targets_in
 from pknd.library.links.titles import is_file_link, name_in_link
 from pknd.library.publishing.attachments import (
@@ -46,7 +46,13 @@ from pknd.library.sources.files import find_source_path
 from pknd.library.versions.editors import controls_item, is_admin, is_own, is_own_version
 from pknd.library.versions.item_text import load_versions, merged_text
 from pknd.social.circles.members.read_only import check_writer
-from pknd.social.trust.audiences import choose_audience, describe_audience, find_audience, widens_audience
+from pknd.social.trust.audiences import (
+    choose_audience,
+    describe_audience,
+    find_audience,
+    loses_readers,
+    widens_audience,
+)
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles

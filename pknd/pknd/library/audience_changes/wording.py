@@ -33,10 +33,11 @@ from pknd.library.publishing.attachments import plan_attachments
 from pknd.library.remarks.note_warnings import warn_of_note_copies, warn_of_sent_copies
 from pknd.library.remarks.signature_files import build_signature_file
 from pknd.library.sources.files import find_source_path
+from pknd.library.versions.editors import lets_readers_edit
 from pknd.library.versions.suggestions import find_open_suggestions
 from pknd.social.circles.legacy.older_members import erasure_undo_warnings, older_members
 from pknd.social.trust.audiences import describe_audience, widens_audience
-from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.own_sets import notices_on_readers
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -70,7 +71,7 @@ def describe_item_change(
         yield "it is public: strangers who use pkn can read it and keep a copy, not only people you know"
         if item.audience in people.circles and not is_copy:
             yield f"it leaves the pages of {old_readers}"
-    if plan.kind is ItemKind.PAGE and (plan.audience in (PUBLIC, TRUSTED) or plan.audience in people.circles):
+    if plan.kind is ItemKind.PAGE and lets_readers_edit(plan.audience, people):
         yield "its readers can edit it"
     elif (
         plan.kind is ItemKind.PAGE

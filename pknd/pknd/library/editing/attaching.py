@@ -31,6 +31,7 @@ from pknd.library.editing.stranded_files import (
     linked_ids_in,
     relink_drafts,
 )
+from pknd.library.links.file_copies import choose_copy
 from pknd.library.links.targets import item_id_in_link, local_hrefs
 from pknd.library.publishing.attachments import MARKUP_SUFFIXES
 from pknd.library.publishing.consent import current_consent
@@ -52,7 +53,7 @@ from pknd.library.versions.item_text import ItemText, merge_version_texts, merge
 from pknd.library.versions.shown_text import fetch_current_text
 from pknd.library.versions.suggestions import StoredSuggestion
 from pknd.social.trust.audiences import find_audience
-from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.items.links import linked_ids
@@ -171,7 +172,11 @@ class AttachmentService:
             if path is None:
                 notes.append(f'"{name}" is not attached: there is no such file in {folder}')
             elif source := await self._store.read(partial(source_at, path=path)):
-                ids_by_name[name] = cid_text(source.item)
+                audience = version.record.audience or PUBLIC
+                choose = partial(
+                    choose_copy, item=source.item, audience=audience, people=self._publisher.people
+                )
+                ids_by_name[name] = cid_text(await self._store.read(choose))
             else:
                 upload = await self.prepare_upload(
                     PublishRequest(path=str(path)), cid_text(version.record.id)

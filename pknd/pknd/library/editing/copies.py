@@ -16,7 +16,6 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
-from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import link_key, unpack_targets
 from pkn_protocol.search.bookmarks import has_page
 from pknd.base.errors import DomainError
@@ -35,8 +34,6 @@ from pknd.library.references import find_previous_version
 from pknd.library.sources.files import digest_of_file
 from pknd.library.versions.item_text import merged_text
 from pknd.library.versions.successors import order_replaced_ids
-from pknd.social.trust.audiences import widens_audience
-from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
@@ -49,15 +46,6 @@ from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
 
 _MOVED_TITLE_SUFFIX = " (moved)"
-
-
-def loses_readers(old_audience: str, new_audience: str, people: PeopleView) -> bool:
-    """Tell whether anyone loses access when an item's readers change from `old_audience` to
-    `new_audience`.
-    """
-    if old_audience == TRUSTED and name_in(new_audience) is not None and people.trusted:
-        return not people.trusted <= people.readers(new_audience)
-    return widens_audience(new_audience, old_audience, people)
 
 
 def require_item_body(version: StoredRecord) -> Item:

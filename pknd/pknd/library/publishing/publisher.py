@@ -154,7 +154,7 @@ class Publisher:
         payload = None if plan is None else plan.payload
 
         body = item_body(draft.fields, content, analysis, payload=payload)
-        body, time, relinked_text = BodyCompleter(self._env, draft).complete(body)
+        body, time, relinked_text = BodyCompleter(self._env, draft, self.people).complete(body)
         if relinked_text is not None and relinked_text != draft.parsed.text:
             # The payload was planned from the old text, so begin again.
             relinked_draft = replace(draft, parsed=_with_text(draft.parsed, relinked_text))

@@ -15,6 +15,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.targets import NOWHERE
 from pknd.formats.capture.parsed_content import ItemKind
+from pknd.library.links.file_copies import prefer_readable_copies
 from pknd.library.links.reused_titles import retarget_reused_titles
 from pknd.library.links.tables import (
     Targets,
@@ -30,6 +31,7 @@ from pknd.library.publishing.next_version import version_time, with_inherited_fi
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.publishing.web_pages import copy_web_page_fields, with_web_page
 from pknd.social.trust.own_circles import TRUSTED
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.states import owner_of, state_of
 from pknd.storage.store.records.items.versions import level_of
@@ -49,8 +51,9 @@ class CompletedBody(NamedTuple):
 class BodyCompleter:
     """Completer of one draft's body."""
 
-    def __init__(self, env: Environment, draft: UnsignedVersion) -> None:
+    def __init__(self, env: Environment, draft: UnsignedVersion, people: PeopleView) -> None:
         self._env = env
+        self._people = people
         self._draft = draft
         self._hrefs = hrefs_of(draft.parsed)
         self._now = env.now()
@@ -69,7 +72,9 @@ class BodyCompleter:
         """Add the editors and links, and read the store only if a link needs it."""
         body = self._with_edit_accepting_device(body, kind_before="")
         if targets := self._resolved_targets():
-            return with_link_table(body, targets, None)
+            return with_link_table(
+                body, self._env.store.read_blocking(lambda db: self._for_readers(db, targets)), None
+            )
         if not self._hrefs:
             return body
         linked_body, _ = self._env.store.read_blocking(lambda db: self._add_links(db, body))
@@ -108,10 +113,10 @@ class BodyCompleter:
         """Return the body with its link table, and the text with updated links (None if the text stays)."""
         draft = self._draft
         if targets := self._resolved_targets():
-            return with_link_table(body, targets, draft.item), None
+            return with_link_table(body, self._for_readers(db, targets), draft.item), None
         if not self._hrefs:
             return body, None
-        targets = draft.targets or self._choose_targets(db)
+        targets = self._for_readers(db, draft.targets or self._choose_targets(db))
         owner = owner_of(db, draft.item) if draft.item else None
         origin = LinkOrigin(self._env.keys.author, draft.audience, body.path or TOP, owner)
         targets, relinked_text = self._retarget_reused_titles(db, targets, origin)
@@ -119,6 +124,9 @@ class BodyCompleter:
             db, self._hrefs, targets, origin, is_import=bool(draft.targets), is_by_others=draft.is_by_others
         )
         return with_link_table(body, targets, draft.item), relinked_text
+
+    def _for_readers(self, db: sqlite3.Connection, targets: Targets) -> Targets:
+        return prefer_readable_copies(db, targets, self._draft.audience, self._people)
 
     def _choose_targets(self, db: sqlite3.Connection) -> Targets:
         """Resolve the links by the files on disk, and by the versions that the draft builds on."""

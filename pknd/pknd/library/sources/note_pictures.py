@@ -12,6 +12,7 @@ from pathlib import Path
 from pkn_protocol.media_types import media_type_for
 from pknd.formats.capture.files.folder import HiddenFiles
 from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.links.file_copies import find_earlier_copy
 from pknd.library.links.targets import local_hrefs
 from pknd.library.publishing.uploads import linked_file_names
 from pknd.social.trust.audiences import widens_audience
@@ -45,7 +46,8 @@ def is_picture_due(
     source = source_at(db, path)
     published_for = audience_of_source(db, source) if source else None
     if source is None or published_for is None or widens_audience(published_for, audience, view):
-        return True
+        copy = find_earlier_copy(db, path, audience, view)
+        return copy is None or changed_at > copy.record.time
     return published_for == audience and changed_at > (time_of(db, source.record) or 0)
 
 

@@ -18,6 +18,7 @@ from pknd.formats.capture.files.reading import capture_file, format_path
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind, ParsedContent
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.contents.payloads import is_content_of
+from pknd.library.links.file_copies import prefer_readable_copies
 from pknd.library.links.tables import Targets, needs_link_update
 from pknd.library.publishing.preconditions import Precondition, not_ended_or_erased, same_heads, same_source
 from pknd.library.publishing.revisions import draft_next_version
@@ -418,25 +419,28 @@ def plan_as_page(db: sqlite3.Connection, plan: FilePlan) -> FilePlan:
     return replace(plan, as_page=True, is_same=False)
 
 
-def lacks_links(db: sqlite3.Connection, plan: FilePlan, links: Targets, me: AuthorId) -> bool:
+def lacks_links(db: sqlite3.Connection, plan: FilePlan, links: Targets, people: PeopleView) -> bool:
     """Tell whether an unchanged file has links to items that are missing from its published version."""
     if not plan.is_same or plan.is_fixed or plan.source is None:
         return False
     file_version = get_record(db, plan.source.record)
     if file_version is None or not needs_link_update(db, file_version.record, links):
         return False
+    copies = prefer_readable_copies(db, links, plan.audience, people)
+    if copies != links and not needs_link_update(db, file_version.record, copies):
+        return False
     # A later version by the user has the links that the user wants.
     return all(
-        head.id == file_version.record.id for head in own_heads(db, state_of(db, plan.source.item), me)
+        head.id == file_version.record.id for head in own_heads(db, state_of(db, plan.source.item), people.me)
     )
 
 
 def draft_with_links(
-    db: sqlite3.Connection, plan: FilePlan, parsed: ParsedContent, links: Targets, me: AuthorId
+    db: sqlite3.Connection, plan: FilePlan, parsed: ParsedContent, links: Targets, people: PeopleView
 ) -> UnsignedVersion | None:
     """Draft a new version of an unchanged file, to add links whose target items now exist."""
     file_version = None if plan.source is None else get_record(db, plan.source.record)
-    if file_version is None or not lacks_links(db, plan, links, me):
+    if file_version is None or not lacks_links(db, plan, links, people):
         return None
     record = file_version.record
     item = file_version.record.body

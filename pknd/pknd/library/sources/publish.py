@@ -7,7 +7,7 @@ from dataclasses import field, replace
 from functools import partial
 from pathlib import Path
 
-from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.items import MAX_COPIED_BYTES, PublishRequest
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import Cid, cid_text
@@ -35,6 +35,7 @@ from pknd.library.publishing.bookmarks import (
     read_bookmark_note,
     title_from_url,
 )
+from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.guessed_lines import settle_file_guess, settle_guess, warn_of_narrowing
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.publisher import Publisher
@@ -49,10 +50,22 @@ from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.library.sources.existing_items import ExistingItemMatcher
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.files import find_source, snapshot_file
-from pknd.library.sources.planning import LEAVES_TRASH_WARNING, AudienceRules, draft_file_version, plan_file
-from pknd.library.versions.editors import check_may_edit
+from pknd.library.sources.planning import (
+    LEAVES_TRASH_WARNING,
+    AudienceRules,
+    FilePlan,
+    draft_file_version,
+    plan_file,
+)
+from pknd.library.versions.editors import check_may_edit, is_own
 from pknd.library.versions.successors import find_replaced_ids
-from pknd.social.trust.audiences import audience_label, check_widening, choose_audience, widens_audience
+from pknd.social.trust.audiences import (
+    audience_label,
+    check_widening,
+    choose_audience,
+    loses_readers,
+    widens_audience,
+)
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -260,6 +273,7 @@ def plan_publication(
         check_audience(
             file_plan.left or SavedFiles(db).audience_limit(db, file_content, source) or PUBLIC,
             file_plan.audience,
+            candidates=_list_movable_item(db, file_plan, file_content, people),
         )
     newest = None if file_plan.current_id is None else get_record(db, file_plan.current_id)
     cautions = () if file_plan.caution is None else (file_plan.caution,)
@@ -298,6 +312,23 @@ def plan_publication(
         keep_metadata=request.keep_metadata,
     )
     return PlannedWrite(draft, tuple(warnings))
+
+
+def _list_movable_item(
+    db: sqlite3.Connection, plan: FilePlan, parsed: ParsedContent, people: PeopleView
+) -> tuple[Candidate, ...]:
+    """Name a file's item to a user who can be asked, if an audience change would only add readers to it."""
+    if (
+        not current_consent().can_ask
+        or plan.left is None
+        or plan.source is None
+        or parsed.audience is not None
+    ):
+        return ()
+    state = state_of(db, plan.source.item)
+    if state.is_trashed or not is_own(state, people.me) or loses_readers(plan.left, plan.audience, people):
+        return ()
+    return (Candidate(cid_text(state.item), state.text_merge.title),)
 
 
 def _new_bookmark(

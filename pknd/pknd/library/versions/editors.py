@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pknd.base.errors import DomainError
 from pknd.social.circles.members.read_only import check_writer, has_reader_role
-from pknd.social.trust.own_circles import TRUSTED
+from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.admission.removed_devices import removed_devices
 
@@ -52,6 +52,11 @@ def controls_item(state: ItemState, view: PeopleView) -> bool:
 def may_edit(state: ItemState, view: PeopleView) -> bool:
     is_open_page = state.kind == PAGE and (state.audience is None or state.circle is not None)
     return controls_item(state, view) or (is_open_page and not has_reader_role(view, state.circle))
+
+
+def lets_readers_edit(audience: str, view: PeopleView) -> bool:
+    """Tell whether the readers of a page for this audience can edit it. Named readers cannot."""
+    return audience in (PUBLIC, TRUSTED) or audience in view.circles
 
 
 def check_may_edit(state: ItemState, view: PeopleView) -> None:

@@ -63,6 +63,15 @@ def widens_audience(old: str, new: str, people: PeopleView | None = None) -> boo
     return not people.readers(new) | people.addressees(new) <= old_readers
 
 
+def loses_readers(old_audience: str, new_audience: str, people: PeopleView) -> bool:
+    """Tell whether anyone loses access when an item's readers change from `old_audience` to
+    `new_audience`.
+    """
+    if old_audience == TRUSTED and name_in(new_audience) is not None and people.trusted:
+        return not people.trusted <= people.readers(new_audience)
+    return widens_audience(new_audience, old_audience, people)
+
+
 def clamp_audience(audience: str, allowed: Collection[str]) -> str:
     """Limit an audience to what is allowed.
 
@@ -75,7 +84,14 @@ def clamp_audience(audience: str, allowed: Collection[str]) -> str:
 
 
 def check_widening(
-    people: PeopleView, subject: str, old: str, new: str, *, confirmed: bool, advice: str = ""
+    people: PeopleView,
+    subject: str,
+    old: str,
+    new: str,
+    *,
+    confirmed: bool,
+    advice: str = "",
+    candidates: tuple[Candidate, ...] = (),
 ) -> None:
     """Refuse an audience change that adds readers, unless the user has confirmed it.
 
@@ -88,6 +104,7 @@ def check_widening(
             f"{subject} is for {describe_audience(people, old)}, and would go to "
             f"{describe_audience(people, new)}",
             Notice(advice, NextStep(Step.CONFIRM_READERS)),
+            candidates,
         )
 
 

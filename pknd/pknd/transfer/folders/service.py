@@ -34,6 +34,7 @@ from pknd.formats.capture.files.folder import mailbox_import_error
 from pknd.formats.capture.files.reading import format_path
 from pknd.library.publishing.consent import current_consent
 from pknd.library.sources.canonical_paths import canonical_path
+from pknd.library.versions.editors import lets_readers_edit
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_sets import ensure_set_stored
 from pknd.storage.config.file import ConfigFile
@@ -388,7 +389,8 @@ class FollowedFolderService:
             Sharing changes nothing on disk, so the folder's follower does not notice it.
             """
             step = note.note.next_step if isinstance(note.note, Notice) else None
-            if step is None or step.step not in (Step.SHARE_ITEM, Step.IMPORT_FOR, Step.IMPORT_AS_PROSE):
+            sharing_steps = (Step.SHARE_ITEM, Step.IMPORT_FOR, Step.SHARE_AS_PROSE, Step.IMPORT_AS_PROSE)
+            if step is None or step.step not in sharing_steps:
                 return False
             source = source_at(db, Path(note.path))
             audience = None if source is None else audience_of_source(db, source)
@@ -428,5 +430,6 @@ class FollowedFolderService:
             ignored,
             unasked=await self._env.store.read(partial(needs_folder_name_consent, folder=folder.path)),
             pages=folder.as_pages,
+            readers_edit=lets_readers_edit(folder.audience or folder.default_audience, people),
             kept_back=tuple(await follower.list_kept_back()),
         )

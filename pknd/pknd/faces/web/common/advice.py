@@ -31,6 +31,7 @@ STEP_LINKS: Mapping[Step, StepLink] = {
     Step.CHANGE_READERS: StepLink("Share with…", "/items/{item}/readers"),
     Step.REPLACE_PAGE: StepLink("Take the new text", "/bookmarks?replace=1&url={url}"),
     Step.SHARE_ITEM: StepLink("Share it", "/items/{item}/readers"),
+    Step.SHARE_AS_PROSE: StepLink("Share with…", "/items/{item}/readers"),
     Step.MAKE_PRIVATE: StepLink("Make it private", "/items/{item}/readers"),
     Step.SHOW_ITEM: StepLink("Open it", "/items/{item}"),
     Step.COMMENT: StepLink("Comment on it", "/items/{item}#answer"),

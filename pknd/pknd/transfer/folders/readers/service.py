@@ -26,10 +26,15 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.library.audience_changes.service import AudienceChanger
 from pknd.library.audience_changes.wording import describe_history
 from pknd.library.deleting.plans import has_other_authors
-from pknd.library.editing.copies import loses_readers
 from pknd.library.publishing.consent import current_consent
 from pknd.social.circles.members.read_only import check_writer
-from pknd.social.trust.audiences import check_widening, describe_audience, find_audience, widens_audience
+from pknd.social.trust.audiences import (
+    check_widening,
+    describe_audience,
+    find_audience,
+    loses_readers,
+    widens_audience,
+)
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.own_sets import ensure_set_stored
 from pknd.storage.environment import Environment

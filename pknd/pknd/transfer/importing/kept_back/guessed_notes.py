@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import FileNote, UnshownFile
+from pkn_protocol.records.ids import cid_text
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.findings import (
@@ -125,18 +126,22 @@ def list_questions(
             yield number, question
 
 
-def narrowing_notes(
-    scan: ImportScan, plans: Mapping[int, FilePlan], people: PeopleView
-) -> Iterator[FileNote]:
+def narrowing_notes(job: ImportJob, scan: ImportScan, plans: Mapping[int, FilePlan]) -> Iterator[FileNote]:
     """Yield notices on the notes that a guess keeps private, and on shared ones that have lost readers."""
+    people = job.people
+    is_script = job.request.unshown is None  # Any other user has been asked.
     for number, plan in plans.items():
         scanned = scan.files[number]
         path = plan.file.path
         guess = scanned.open_guess
         has_lost_readers = plan.left is not None and widens_audience(plan.audience, plan.left, people)
-        if guess is not None and plan.audience == PRIVATE:
+        if guess is not None and plan.audience == PRIVATE and is_script:
             text = f"it is for you alone, because {scanned.rules.reason}"
             step = _step_to_share(path, guess.audience, people)
+            if scanned.links and (item := scan.items.get(number)):
+                # An import of the note alone would leave its pictures private.
+                facts = {"item": cid_text(item), "audience": audience_label(people, guess.audience)}
+                step = NextStep(Step.SHARE_AS_PROSE, facts)
             yield FileNote(format_path(path), Notice(text, step, NoticeCode.NARROWED))
         elif has_lost_readers and scan.keeps_audience and scanned.rules.reason and not scanned.is_attachment:
             readers = describe_audience(people, plan.audience)

@@ -14,10 +14,10 @@ from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.work import ImportSummary, LeftItem, Progress
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import format_path
-from pknd.library.editing.copies import draft_moved_notice, loses_readers, require_item_body
+from pknd.library.editing.copies import draft_moved_notice, require_item_body
 from pknd.library.publishing.attachments import is_note_name
 from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
@@ -27,7 +27,7 @@ from pknd.library.sources.files import MERGED_BOOKMARK_DIGEST
 from pknd.library.sources.planning import FilePlan
 from pknd.library.versions.editors import is_own
 from pknd.library.versions.item_text import load_versions
-from pknd.social.trust.audiences import audience_label, widens_audience
+from pknd.social.trust.audiences import audience_label, loses_readers, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.audience_changes import has_head
@@ -35,7 +35,7 @@ from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.settings import IGNORED_ITEM, NAMED_ONCE
 from pknd.storage.store.sources.former_items import former_items_below
-from pknd.storage.store.sources.source_files import source_at, sources_below
+from pknd.storage.store.sources.source_files import imported_items_linking_to, source_at, sources_below
 from pknd.storage.store.store import Store
 from pknd.transfer.importing.batches import BATCH_FILES
 
@@ -127,7 +127,25 @@ def with_overshared_items(
     secret_file_paths = (Path(file.path) for file in summary.ignored if file.secret)
     for shared_item in find_still_shared(db, secret_file_paths, people):
         left_items.setdefault(shared_item.id, shared_item)
-    return replace(summary, left=tuple(left_items.values()))
+    # Retracting such a copy would take a picture from its note. More readers are still asked about.
+    in_use = {item.id for item in left_items.values() if _serves_other_readers(db, item)}
+    left = (
+        replace(item, too_wide=False) if item.id in in_use else item
+        for item in left_items.values()
+        if item.id not in in_use or (summary.dry_run and item.widened)
+    )
+    return replace(summary, left=tuple(left))
+
+
+def _serves_other_readers(db: sqlite3.Connection, left_item: LeftItem) -> bool:
+    """Tell whether a shared file's earlier item is the copy that a note for its readers shows."""
+    if left_item.now in (PRIVATE, LEFT_OUT_AUDIENCE) or left_item.moves or is_note_name(left_item.path):
+        return False
+    item = parse_cid(left_item.id)
+    audience = _item_audience(db, item)
+    return any(
+        note_audience == audience != PRIVATE for _, note_audience in imported_items_linking_to(db, item)
+    )
 
 
 async def report_overshared_items(
@@ -170,6 +188,7 @@ def find_unreported_attachments(db: sqlite3.Connection, root: Path, people: Peop
         describe_left_item(left_item, people)
         for left_item in _find_overshared_former_items(db, root, people)
         if not (is_note_name(left_item.path) or IGNORED_ITEM.of(left_item.id).exists(db))
+        and not _serves_other_readers(db, left_item)
     ]
 
 

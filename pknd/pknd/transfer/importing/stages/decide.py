@@ -15,6 +15,7 @@ from pkn_protocol.control.work import (
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.formats.capture.files.reading import format_path
+from pknd.library.publishing.uploads import is_empty_file
 from pknd.library.sources.erased_words import ERASED_NOTICE
 from pknd.library.sources.planning import AudienceRules, FilePlan, plan_as_page, plan_file
 from pknd.social.trust.own_circles import PRIVATE
@@ -173,7 +174,7 @@ class _Planner:
         to_relink = [
             number
             for number, plan in _select_plans(self._decisions, Action.KEEP).items()
-            if may_lack_links(db, scan, number, plan, job.people.me)
+            if may_lack_links(db, scan, number, plan, job.people)
         ]
         named_items = find_unnamed_items(db, scan)
         withheld = withheld_file_notes(scan, job.people, named_items, strict=job.selection is None)
@@ -261,6 +262,9 @@ class _Planner:
             return FileDecision(path, Action.SKIP, scanned.export_match.skip_reason)
         if verdict.skip:
             return FileDecision(path, Action.SKIP, verdict.skip.reason)
+        is_blank_change = scanned.source is not None and scanned.is_changed and not scanned.size
+        if is_blank_change and self._scan.is_upload and is_empty_file(self._scan.path(number)):
+            return FileDecision(path, Action.SKIP, "the upload is empty, and would replace its content")
         if verdict.wait:
             return FileDecision(path, Action.WAIT, verdict.wait.reason)
         plan = self._plan_file(scanned, verdict.rules)

@@ -22,6 +22,7 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.formats.hidden_content import hidden_content_warning
 from pknd.library.sources.erased_words import ERASED_NOTICE
 from pknd.library.sources.planning import FilePlan
+from pknd.library.versions.editors import lets_readers_edit
 from pknd.social.circles.members.offered_teams import list_offered_teams
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PRIVATE
@@ -87,7 +88,7 @@ def report(
     credentials = _list_credentials(imported, waiting)
     notes = (
         *credentials,
-        *narrowing_notes(scan, imported if scan.keeps_audience else {**unchanged, **imported}, people),
+        *narrowing_notes(job, scan, imported if scan.keeps_audience else {**unchanged, **imported}),
         *_describe_asides(scan, imported),
         *folder_plan.notes,
         *_scan_notices(scan, imported),
@@ -100,6 +101,7 @@ def report(
         *store.read_blocking(lambda db: sent_copy_notes(db, people, gone_items)),
         *store.read_blocking(lambda db: list(dead_link_notes(db, people, scan, imported))),
     )
+    audiences = {file.audience for file in imported.values()}
     keeps_metadata = job.request.keep_metadata or job.publisher.keep_metadata
     return ImportSummary(
         imported=len(imported),
@@ -133,6 +135,9 @@ def report(
         unshown=tuple(plan.unshown.values()),
         places={format_path(folder): place for folder, place in folder_plan.places.items()},
         credentials=credentials,
+        editing_audiences=tuple(
+            audience_label(people, name) for name in sorted(audiences) if lets_readers_edit(name, people)
+        ),
         unchosen=_find_unchosen_folders(job, scan, plan) if job.request.dry_run else (),
         offered_teams=list_offered_teams(people),
     )

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from pkn_protocol import amounts
 from pkn_protocol.control.work import DEAD_LINKS, FileNote
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.targets import ITSELF, NOWHERE
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -71,7 +71,7 @@ def link_targets(
 
 
 def may_lack_links(
-    db: sqlite3.Connection, scan: ImportScan, number: int, plan: FilePlan, me: AuthorId
+    db: sqlite3.Connection, scan: ImportScan, number: int, plan: FilePlan, people: PeopleView
 ) -> bool:
     """Tell whether an unchanged file may need a new version for its links.
 
@@ -79,7 +79,9 @@ def may_lack_links(
     """
     links = scan.files[number].links
     has_unpublished_target = any(isinstance(link, int) and link not in scan.items for link in links)
-    return has_unpublished_target or (bool(links) and lacks_links(db, plan, link_targets(scan, number), me))
+    return has_unpublished_target or (
+        bool(links) and lacks_links(db, plan, link_targets(scan, number), people)
+    )
 
 
 def dead_link_notes(
@@ -170,7 +172,7 @@ def _draft_link_updates(
         return [
             (number, plan)
             for number, plan in plans
-            if plan is not None and lacks_links(db, plan, link_targets(scan, number), people.me)
+            if plan is not None and lacks_links(db, plan, link_targets(scan, number), people)
         ]
 
     # Files are read while no snapshot of the database is held.
@@ -184,8 +186,7 @@ def _draft_link_updates(
             (number, draft)
             for number, plan, content in parsed
             if content is not None
-            and (draft := draft_with_links(db, plan, content, link_targets(scan, number), people.me))
-            is not None
+            and (draft := draft_with_links(db, plan, content, link_targets(scan, number), people)) is not None
         ]
 
     return env.store.read_blocking(build_drafts)

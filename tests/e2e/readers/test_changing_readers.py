@@ -1,0 +1,77 @@
+"""Notes whose readers differ or change: one item for each, with its pictures."""
+
+from __future__ import annotations
+
+import subprocess
+
+import pytest
+
+from tests.support.chain import on_terminal
+from tests.support.folders import write
+from tests.support.inside_node import settle
+from tests.support.named_readers import TO_BOTH, reads, save_picture
+from tests.support.named_readers import trio as trio
+from tests.support.page import read_view
+
+pytestmark = pytest.mark.slow
+
+
+def has_picture(reader, title):
+    [item] = (item["item"] for item in reader.pkn("list")["items"] if item["title"] == title)
+    sources = read_view(reader, f"/items/{item}").xpath("//article//img/@src")
+    return bool(sources) and reader.run("show", sources[0].split("/")[2]).returncode == 0
+
+
+def test_each_note_keeps_the_copy_of_a_picture_that_its_readers_have(trio, tmp_path):
+    anna, ben, carla = trio
+    trips = write(
+        tmp_path / "trips", {name + ".md": f"# {name}\n\n![](map.png)\n" for name in ("Walk", "Ride")}
+    )
+    save_picture(trips / "map.png")
+    walk = str(trips / "Walk.md")
+    anna.pkn("publish", walk, "--to", "Ben", "--pictures")
+    second = anna.run("publish", str(trips / "Ride.md"), "--to", "Carla", "--pictures", "--yes")
+    assert "retract" not in second.stderr
+    for command, word in (("publish", "noon"), ("import", "dusk")):
+        write(trips, {"Walk.md": f"# Walk\n\nAt {word}.\n\n![](map.png)\n"})
+        assert not anna.pkn(command, walk).get("pictures")
+        settle()
+        assert reads(ben, word) and has_picture(ben, "Walk") and has_picture(carla, "Ride")
+    summary = anna.pkn("import", str(trips))
+    assert (summary["imported"], summary["linked"], summary["left"]) == (0, 0, [])
+
+
+def test_one_more_name_moves_the_item_after_the_files_changes(trio, tmp_path):
+    anna, ben, carla = trio
+    path = str(write(tmp_path, {"plan.md": "# Plan\n\nFriday, and a teapot for Carla.\n"}) / "plan.md")
+    anna.pkn("publish", path, "--to", "Ben")
+    write(tmp_path, {"plan.md": "# Plan\n\nSunday.\n"})
+    with pytest.raises(subprocess.CalledProcessError):
+        on_terminal(anna, "publish", path, *TO_BOTH, typed="")
+    settle()
+    assert not reads(ben, "sunday") and not reads(carla, "plan")
+    assert "links to it keep working" in on_terminal(anna, "publish", path, *TO_BOTH, typed="y")
+    settle()
+    assert [item["title"] for item in ben.pkn("list")["items"]] == ["Plan"]
+    assert reads(carla, "sunday") and not carla.files_with(b"teapot")
+
+
+def test_removing_a_reader_accuses_nobody(trio):
+    anna, ben, carla = trio
+    note = anna.publish("# Plan\n\nFriday.", *TO_BOTH)
+    settle()
+    for reader in ben, carla:
+        reader.pkn("comment", note, "I bring sandwiches.")
+    settle()
+    anna.pkn("move", note, "--to", "Ben", "--yes")
+    settle(15)
+    for reader in ben, carla:
+        news = " ".join(reader.run("news").stdout.split())
+        assert "Your words are in" in news and "erased" not in news
+
+
+@pytest.mark.parametrize(("audience", "editors"), [("Ben, Carla", "only you"), ("trusted", "their readers")])
+def test_a_plan_says_who_can_edit(trio, tmp_path, audience, editors):
+    rota = write(tmp_path / "rota", {"bins.md": "# Bins\n"})
+    plan = trio[0].run("import", str(rota), "--to", audience, "--kind", "page", "--dry-run").stderr
+    assert f"which {editors} can edit" in plan
