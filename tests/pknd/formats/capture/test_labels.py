@@ -126,6 +126,7 @@ def test_a_label_is_believed_however_it_is_joined(form: str) -> None:
         "sudo passwd ec2-user",
         "  password: string;",
         "password = user_input",
+        "var pwd = Vault.Tokens.Generate(Region.East1, host);",
         "postgres://username:password@host/db or postgres://postgres:postgres@localhost/db",
         "DB_PASSWORD=$DB_PASSWORD",
         "password: <your password>",

@@ -52,6 +52,7 @@ _MEASURE = lazy_pattern(
 )
 _CALL = lazy_pattern(
     r"(?:[a-z_][a-z\d_.:]*+|[A-Za-z_.:]++)(?:[(\[<](?:[\"'$:)\]]|(?:[A-Z_]++|[A-Z]?[a-z_.]*+)[)\]>(,]*+$))"
+    r"|[A-Za-z_]{2,}+(?>\.[A-Za-z_]{2,}+)++\("
 )
 _IDENTIFIER = lazy_pattern(
     r"[A-Za-z]*+_[A-Za-z_]*+|[a-z]++(?>[A-Z][a-z]++)++|[A-Z]++|[a-z_]++(?>\.[A-Za-z_]\w*+)++"
