@@ -221,7 +221,12 @@ def read_draft_file(db: sqlite3.Connection, draft_id: str, name: str) -> bytes |
 
 
 def put_draft_file(db: sqlite3.Connection, draft_id: str, name: str, data: bytes, *, is_chosen: bool) -> None:
-    db.execute("INSERT OR REPLACE INTO draft_file VALUES (?, ?, ?, ?)", (draft_id, name, is_chosen, data))
+    """Store a draft's file. An empty one replaces none, since a browser may have lost its bytes."""
+    values = (draft_id, name, is_chosen, data)
+    if data:
+        db.execute("INSERT OR REPLACE INTO draft_file VALUES (?, ?, ?, ?)", values)
+    else:
+        db.execute("INSERT OR IGNORE INTO draft_file VALUES (?, ?, ?, ?)", values)
 
 
 def move_draft_files(db: sqlite3.Connection, draft_id: str, target_id: str) -> None:
