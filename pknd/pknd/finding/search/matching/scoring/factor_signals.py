@@ -12,7 +12,7 @@ from math import inf
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.rank import Rank
-from pkn_protocol.search.weights import COMMENT_SHARE, JUST_BELOW, SOLVED_FACTOR
+from pkn_protocol.search.weights import COMMENT_SHARE, JUST_BELOW, MIN_CEILING_RELEVANCE, SOLVED_FACTOR
 from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.judging.answering import is_solved
 from pknd.finding.search.matching.judging.coverage import Seen
@@ -20,8 +20,6 @@ from pknd.finding.search.matching.judging.ranking_context import Snapshot
 
 _MAX_LISTED_PER_AUTHOR = 3
 """Limit on the summaries of one author that are raised, since lists of frequent words look the same."""
-_MIN_CEILING_RELEVANCE = 0.1
-"""A hit that scores less was lowered for another reason, or by a peer, and must drag no other along."""
 
 Ranks = list[Rank] | None
 
@@ -145,7 +143,7 @@ def _lowest_scores_with_most_words(
 
 
 def _sets_ceiling(snapshot: Snapshot, hit: LocalHit, rank: Rank) -> bool:
-    min_score = _MIN_CEILING_RELEVANCE * sum(snapshot.scoring.statistics.weights())
+    min_score = MIN_CEILING_RELEVANCE * sum(snapshot.scoring.statistics.weights())
     # A passer-by must not drag a friend's item down with it.
     return rank.score > min_score and rank.claim == 1.0
 
