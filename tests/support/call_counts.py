@@ -9,13 +9,12 @@ import sys
 from collections import Counter
 from contextlib import asynccontextmanager, contextmanager
 from contextvars import ContextVar
-from pathlib import Path
 from unittest.mock import patch
 
 import pkn_protocol
 import pknd
 
-_OWN_FOLDERS = tuple(str(Path(package.__file__).parent) for package in (pknd, pkn_protocol))
+_OWN_FOLDERS = (*pknd.__path__, *pkn_protocol.__path__)
 _INLINED = ("<listcomp>", "<dictcomp>", "<setcomp>")
 """These are calls only up to Python 3.11."""
 _is_counted = ContextVar("is_counted", default=False)
@@ -33,7 +32,7 @@ async def marked(opening):
 @contextmanager
 def counting_calls():
     """Count the marked daemon's calls, by the function that makes them."""
-    calls = Counter()
+    calls = Counter[str]()
     loop = asyncio.get_running_loop()
     run_in_executor = loop.run_in_executor
 

@@ -86,7 +86,8 @@ def quoted_rows(hit: Hit, limits: Sequence[int | None]) -> list[str]:
 
     A further one names its section, if that is new.
     """
-    passages = [hit if hit.passage else replace(hit, passage=hit.excerpt), *hit.further_passages]
+    best = hit if hit.passage else replace(hit, passage=hit.excerpt)
+    passages: list[Hit | FurtherPassage] = [best, *hit.further_passages]
     first, *others = shown_order(passages[: len(limits)])
     rows = _passage_rows(passages[first], "", limits[first])
     for number in others:

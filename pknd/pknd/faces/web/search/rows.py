@@ -57,7 +57,7 @@ class ResultRow:
     @property
     def passages(self) -> list[Hit | FurtherPassage]:
         """The hit's passages, in the order in which they are shown."""
-        passages = [self.hit, *self.hit.further_passages] if self.hit else []
+        passages: list[Hit | FurtherPassage] = [self.hit, *self.hit.further_passages] if self.hit else []
         return [passages[index] for index in shown_order(passages)]
 
     @property

@@ -9,7 +9,6 @@ from statistics import fmean
 import numpy as np
 
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Item
 from pkn_protocol.search.meaning import (
     SURE_PLACE,
     Blend,
@@ -24,8 +23,7 @@ from pknd.finding.search.matching.hits import MEANING, LocalHit
 from pknd.finding.search.matching.reading.texts import TextLoader
 from pknd.finding.search.matching.views.filtering import filter_documents
 from pknd.finding.search.meaning.vectors import Floats, VectorIndex, sentence_dtype
-from pknd.finding.search.passages.item_passages import add_section_name, with_further
-from pknd.finding.search.passages.plain_passages import passage_at
+from pknd.finding.search.passages.item_passages import passage_at
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import RankedMatches
@@ -181,14 +179,10 @@ class QueryEmbedding:
                 or len(marked) >= _MIN_QUESTION_WORD_FRACTION * len(query.terms)
             ):
                 return keyword_passage
-        item = stored.record.body
         start = self._offset_of_best_sentence(db, stored.rowid)
-        if start is None or not isinstance(item, Item) or (text := text_of(db, stored)) is None:
+        if start is None or (text := text_of(db, stored)) is None:
             return keyword_passage
-        passage = passage_at(text, start, item, query)
-        if passage is None:
-            return keyword_passage
-        return with_further(add_section_name(db, stored, passage, text, item), keyword_passage)
+        return passage_at(db, stored, text, start, query, keyword_passage)
 
     def _offset_of_best_sentence(self, db: sqlite3.Connection, doc: int) -> int | None:
         """Find the sentence of a document that is nearest in meaning to the query.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import replace
 from math import fsum
 from typing import NamedTuple
 
@@ -12,7 +11,6 @@ from pkn_protocol.file_formats import PAGE_BREAK
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passage_scores import NEIGHBOUR_SHARE, PAIR_SHARE
 from pkn_protocol.search.passages import (
-    PASSAGE_CHARS,
     Passage,
     WordFinder,
     adjacent_terms,
@@ -22,7 +20,6 @@ from pkn_protocol.search.passages import (
 )
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.repetition import all_sentences
-from pkn_protocol.text.titles import without_title_heading
 from pknd.finding.search.passages.layout import Anchor, Layouter
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Span, pieces_around
 from pknd.finding.search.passages.plain_text import Source
@@ -74,14 +71,6 @@ def untitled_passage(text: str, item: Item, query: Query, weights: Sequence[floa
     return plain_passage(
         TextPart(Source(text, item), 0, len(text)), WordFinder(query, item.lang or ""), weights
     )
-
-
-def passage_at(text: str, offset: int, item: Item, query: Query) -> Passage | None:
-    """Make the passage of the sentence at an `offset` after the title, and mark the query's words."""
-    title_end = len(text) - len(without_title_heading(text, item.title))
-    start = title_end + offset
-    passage = first_passage(TextPart(Source(text, item), start, start + PASSAGE_CHARS, title_end), query)
-    return passage and replace(passage, start=start)
 
 
 def first_passage(part: TextPart, query: Query) -> Passage | None:

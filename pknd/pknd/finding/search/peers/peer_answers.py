@@ -15,11 +15,16 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.best_part import Part
+from pkn_protocol.search.other_forms import with_other_forms
+from pkn_protocol.search.query import Query, Term, parse_query
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.languages import STEMMERS
 from pknd.finding.search.matching.hits import LocalHit, Receipt
 from pknd.finding.search.matching.judging.coverage import HolderReport
 from pknd.finding.search.matching.judging.ranking_context import Snapshot
 from pknd.finding.search.matching.judging.standing import Standing
+from pknd.finding.search.matching.parsing.accents import with_accent_variants
+from pknd.finding.search.matching.parsing.affixes import with_affixed_forms
 from pknd.finding.search.matching.query_filters import find_obsolete_ids
 from pknd.finding.search.matching.reading.texts import is_searchable
 from pknd.finding.search.matching.scoring.signals import (
@@ -65,6 +70,9 @@ class PeerHitMerger:
         hits_to_rank = [hit for hit in hits if _needs_ranking(hit, state, view)]
 
         def rank_hits(db: sqlite3.Connection) -> tuple[dict[Cid, LocalHit], list[LocalHit]]:
+            # Only now, since most answers bring no new hit.
+            if state.received_query is state.scoring.query:
+                state.scoring.coverage.received_query = _in_all_languages(state.query)
             weights = self._config.config.rank_weights
             standing = Standing(db, view, weights, now, self._withheld.demoted_records)
             snapshot = Snapshot(db, IndexReader(db), state.scoring, standing)
@@ -82,6 +90,17 @@ class PeerHitMerger:
             state.add_hit(placed_hit.stored, placed_hit.rank, None, confirmed=False)
         ids = (hit.record.id for hit in hits)
         return {cid: state.ranks[cid].score for cid in ids if cid in state.ranks}
+
+
+def _in_all_languages(query: Query) -> Query:
+    """Add to a local query the stems that any peer's sketch may have."""
+    plain = with_affixed_forms(parse_query(query.text, STEMMERS), STEMMERS, None)
+    plain = with_other_forms(with_accent_variants(plain, STEMMERS, None), STEMMERS)
+    terms = tuple(
+        Term(own.word, own.stems | other.stems, (own.local - other.stems) | other.local)
+        for own, other in zip(query.terms, plain.terms, strict=True)
+    )
+    return replace(query, terms=terms, excluded=query.excluded + plain.excluded)
 
 
 def _strip_untrusted_claims(hit: PeerHit, state: QueryState, *, is_known: bool) -> PeerHit:

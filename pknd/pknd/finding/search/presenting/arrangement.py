@@ -48,7 +48,7 @@ def _spread(db: sqlite3.Connection, state: QueryState, hits: list[Ranked], limit
 
     def describe(hit: Ranked) -> Match:
         sentences = state.sentences_of(db, hit.record.id) or frozenset()
-        term_count = count_terms(hit.record, sentences, state.multilingual_query or state.query)
+        term_count = count_terms(hit.record, sentences, state.received_query)
         is_summary = not sentences and not is_complete(db, state.records[hit.record.id].rowid)
         return Match(sentences, term_count, hit.standing * state.ranks[hit.record.id].claim, is_summary)
 
