@@ -120,7 +120,9 @@ class ReadingTools:
         """Return the picture that an item is, or list those that it shows."""
         if _is_picture(item.media_type):
             picture = self._client.call(PICTURE.of(note), self._read_options)
-            return present_fields({JPEG_KEY: picture.jpeg, "missing_picture": picture.problem})
+            return present_fields(
+                {JPEG_KEY: picture.jpeg, "whole": bool(picture.jpeg), "missing_picture": picture.problem}
+            )
         pictures = (target for target in item.linked if _is_picture(target.media_type))
         entries = [{"id": picture.id, "name": picture.name or picture.title} for picture in pictures]
         return present_fields({"pictures": entries})

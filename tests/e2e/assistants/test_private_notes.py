@@ -5,9 +5,11 @@ from __future__ import annotations
 import pytest
 
 from pkn_protocol.control.items import PUBLISH, PublishRequest
+from pkn_protocol.control.kinds import PrivateItems
+from pkn_protocol.control.query import QUERY, QueryRequest
 from tests.support.assistant import assistant
 from tests.support.chain import link
-from tests.support.harness import running
+from tests.support.harness import running, wait_for
 from tests.support.inside_node import InsideNode, settle
 
 pytestmark = pytest.mark.slow
@@ -128,3 +130,27 @@ def test_a_private_note_does_not_lift_a_question_in_the_news(tmp_path):
         anna.pkn("move", "Divorce", "--to", "trusted", "--yes")
         settle()
         assert [note["happened"] for note in reader.call("news")["notes"]] == ["question", "published"]
+
+
+@pytest.mark.needs("model")
+def test_private_notes_change_no_score_of_a_search_by_meaning(tmp_path):
+    anna = InsideNode("Anna", tmp_path)
+    request = QueryRequest("How can I get some days off?", private_items=PrivateItems.NONE)
+
+    def scores():
+        return [(hit.title, round(hit.score, 4)) for hit in anna.control.call(QUERY, request).hits]
+
+    def await_vectors(count):
+        wait_for("the vectors", lambda: anna.pkn("status")["meaning"]["done"] == count)
+
+    with running(anna):
+        for text in ("# Vacation\n\nAsk for leave early.", "# Oven\n\nSwitch it off on some days.", "# Tax"):
+            anna.publish(text, "--to", "public")
+        anna.pkn("config", "set", "meaning", "english")
+        await_vectors(3)
+        without_private_notes = scores()
+        assert "Vacation" in dict(without_private_notes)
+        for subject in ("Holidays", "Sick leave", "Compilers", "Sourdough", "Tides"):
+            anna.publish(f"# {subject}", "--to", "private")
+        await_vectors(8)
+        assert scores() == without_private_notes

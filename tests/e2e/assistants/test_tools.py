@@ -8,6 +8,8 @@ from base64 import b64decode
 from collections.abc import Iterator
 from io import BytesIO
 from pathlib import Path
+from urllib.error import HTTPError
+from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
 from mcp import Client, StdioServerParameters
@@ -338,6 +340,13 @@ def test_a_citation_has_this_daemons_port(tmp_path: Path) -> None:
         origin = anna.pkn("web", "--no-browser")["url"].partition("/enter/")[0]
         reply = client.call("read", note=item)
         assert reply["address"] == f"{origin}/items/{item}" and "address_hint" not in reply
+        click = Request(
+            reply["address"], headers={"Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document"}
+        )
+        with pytest.raises(HTTPError) as refusal:
+            build_opener(ProxyHandler({})).open(click)
+        with refusal.value as page:
+            assert b"pkn web" in page.read()
 
 
 def test_mistakes_are_named(anna: InsideNode, writer: Assistant) -> None:

@@ -77,7 +77,7 @@ def answer_unknown_browser(request: web.Request) -> web.Response:
     if is_link_navigation(request):
         # Safari keeps the cookie back when a link from another site is reloaded, but sends it after a click.
         next_address = _REDIRECT_PATH_PREFIX + request.rel_url.raw_path_qs
-        return face.render(request, "arriving.html", status=403, onward=next_address)
+        return face.render(request, "arriving.html", status=403, onward=next_address, is_unknown=True)
     return face.render_not_admitted(request)
 
 

@@ -86,7 +86,7 @@ class AssistantDrafts:
 
     async def _prepare_for_item(self, request: DraftRequest) -> tuple[DraftContent, dict[str, str]]:
         if not request.item or not request.text.strip() or request.title:
-            problem = f"a draft of the kind {request.kind} needs an item and a text, and takes no title"
+            problem = "a comment or an addition needs a text and the note that it is for, and takes no title"
             raise DomainError(ErrorCode.BAD_REQUEST, problem)
         version = await self._reader.find(request.item, request.private_items)
         item = await self._items.show(cid_text(version.record.item_id), fetch=False, timeout_s=0)
@@ -136,7 +136,7 @@ class AssistantDrafts:
 def _prepare_question(request: DraftRequest) -> tuple[DraftContent, dict[str, str]]:
     title = " ".join(request.title.split())
     if not title or request.item:
-        raise DomainError(ErrorCode.BAD_REQUEST, "a draft of a question needs a title, and takes no item")
+        raise DomainError(ErrorCode.BAD_REQUEST, "a question needs a title, and is for no note")
     return DraftContent(title, text=request.text), {"kind": "question"}
 
 

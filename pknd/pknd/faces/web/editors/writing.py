@@ -18,7 +18,7 @@ from pknd.faces.web.common.usual_readers import choose_default_readers
 from pknd.faces.web.common.words import summarise_names
 from pknd.faces.web.editors.draft_forms import editor_context
 from pknd.faces.web.editors.editor import BLANK_VALUES, EditorForm, handle_editor_form, has_visual_editor
-from pknd.faces.web.face import FACE, Face
+from pknd.faces.web.face import FACE, Face, form_field
 from pknd.faces.web.routing import WebRoute, get, post
 from pknd.formats.capture.notes.guesses import overrule_guess
 from pknd.formats.capture.notes.markdown import capture_markdown
@@ -120,7 +120,7 @@ async def offer_as_new_item(request: web.Request, reason: str) -> web.StreamResp
     """
 
     overrides = {"base": "", "start": "", "origin": "", "live": "", "place": "/write"}
-    overrides["copied_from"] = request.match_info["item"]
+    overrides["copied_from"] = form_field(await request.app[FACE].read_form(request), "item")
 
     async def refuse(_: EditorForm) -> tuple[str, Sequence[str]]:
         raise DomainError(ErrorCode.CONFLICT, reason)
