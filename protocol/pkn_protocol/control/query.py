@@ -258,10 +258,7 @@ class QueryResult:
     silent_behind: tuple[str, ...] = ()
     """The names of people who passed the query on to a peer that did not answer."""
     offline: tuple[str, ...] = ()
-    """The names of trusted people who are not connected, and may have further results.
-
-    They do not affect `complete`.
-    """
+    """The names of trusted people who are not connected. They do not affect `complete`."""
     unasked: tuple[str, ...] = ()
     """The names of connected people who may have further results, but were not asked.
 

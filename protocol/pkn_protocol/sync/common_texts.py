@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import document_of, is_text
-from pkn_protocol.sync.facts import Circles
+from pkn_protocol.sync.facts import PUBLIC_SCOPE, Circles
 from pkn_protocol.sync.marks import Match
 from pkn_protocol.values import value_class
 
@@ -37,18 +37,21 @@ class CommonTexts:
 
     match: Match
     authors: frozenset[AuthorId]
+    leavers: frozenset[AuthorId]
+    """The former colleagues among them. Their public items rank higher if a peer supplies them."""
 
     @classmethod
     def of(cls, match: Match, circles: Circles, sides: Iterable[AuthorId]) -> CommonTexts:
-        """Choose the authors who share a circle with both sides, since neither knows the other's trust."""
+        """Choose the two sides and their common colleagues, as neither knows whom else the other trusts."""
         query = match.query
-        authors = {*sides, *query.scopes}
-        teams = {circles[tag] for tag in query.open_scopes if tag in circles}
-        for team in teams:
-            authors.update((team.owner,), team.members or (), team.former)
+        present = set(sides)
+        former = set[AuthorId]()
+        for team in {circles[tag] for tag in query.open_scopes if tag in circles}:
+            present.update((team.owner,), team.members or ())
+            former.update(team.former)
         # A floor means that one side is at its quota, and lacks the older records.
         whole_authors = {author for author, floor in query.authors.items() if floor is None}
-        return cls(match, frozenset(authors & whole_authors))
+        return cls(match, frozenset((present | former) & whole_authors), frozenset(former - present))
 
     def includes_circle(self, people: Iterable[AuthorId], scopes: Iterable[bytes]) -> bool:
         """Tell whether all records of a named circle's present and former `people` were compared."""
@@ -59,5 +62,7 @@ class CommonTexts:
         """Tell whether an author's records in a scope were compared, and none was refused."""
         query = self.match.query
         if author not in self.authors or not query.covers(scope, author):
+            return False
+        if scope == PUBLIC_SCOPE and author in self.leavers:
             return False
         return not any(row.author == author and row.scope == scope for row in query.refused)

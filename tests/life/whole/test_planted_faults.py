@@ -79,9 +79,8 @@ def test_traces_of_an_erasure_are_found_on_disk(tmp_path: Path, monkeypatch: pyt
 def test_a_private_passage_in_an_answer_is_a_leak(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with living(tmp_path, seed=1, world=SmallWorld) as life:
         bea = life.world.computers["Bea"]
-        monkeypatch.setattr(
-            bea.inside.daemon.finding._responder, "_sync", SimpleNamespace(may_see=lambda *_: True)
-        )
+        careless_sync = SimpleNamespace(may_see=lambda *_: True, common_texts=lambda *_: None)
+        monkeypatch.setattr(bea.inside.daemon.finding._responder, "_sync", careless_sync)
         publish_for(life, bea, life.audience(bea, "private"))
         settle()
         life.send(life.world.computers["Carla"], "POST", "query", query="pump inside", **PATIENT_QUERY)

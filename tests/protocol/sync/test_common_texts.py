@@ -1,4 +1,4 @@
-"""Common texts are those of compared records by people who share a circle with both sides."""
+"""Common texts are those of compared records by the two sides and their common colleagues."""
 
 import pytest
 
@@ -35,7 +35,8 @@ TEAM = Circle(EpochKey(bytes(32)), ME, MEMBERS, open=True, former=frozenset({LEA
     [
         (ME, b"", True),
         (PEER, b"trusted", True),
-        (FRIEND, b"hers", True),
+        (FRIEND, b"hers", False),
+        (LEAVER, b"", False),
         (COLLEAGUE, b"", True),
         (LEAVER, b"team", True),
         (ME, b"private", False),

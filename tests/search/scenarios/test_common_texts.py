@@ -154,11 +154,14 @@ def test_an_asker_whose_index_is_behind_is_answered_in_full(friends, search, mon
 def test_an_asker_without_room_is_answered_in_full_whatever_she_has_opened(friends, search, monkeypatch):
     anna, ben = friends
 
-    async def has_no_room(*_):
-        return False
+    has_room = False
 
-    monkeypatch.setattr(anna.inside.daemon.network.retention, "has_room", has_no_room)
+    async def tell_room(*_):
+        return has_room
+
+    monkeypatch.setattr(anna.inside.daemon.network.retention, "has_room", tell_room)
     settle(COMPARED_SECONDS)
+    assert search(anna, "celadon").is_indexed == [True], "opened files may have taken the room"
     item = ben.publish(f"# Handbook\n\n{FILLER}\n\nTenmoku needs iron.\n", "--to", "trusted")
     settle(10)
     found = search(anna, "tenmoku")
@@ -166,6 +169,18 @@ def test_an_asker_without_room_is_answered_in_full_whatever_she_has_opened(frien
     anna.pkn("show", item)
     settle(10)
     assert search(anna, "tenmoku").is_indexed == [False]
+    has_room = True
+    settle(COMPARED_SECONDS)
+    assert search(anna, "tenmoku").is_indexed == [True]
+
+
+@slow
+def test_a_document_that_was_cut_short_here_is_searched_by_the_friend(friends, search, tmp_path):
+    anna, ben = friends
+    publish_file(ben, tmp_path / "glazes.pdf", pdf("Celadon is green.", title="Glazes"))
+    settle(10)
+    run(anna.inside.env.store.write(lambda db: db.execute("UPDATE document_text SET problem = 'TOO_LARGE'")))
+    assert "Glazes" in search(anna, "celadon").answered
 
 
 @slow
@@ -236,26 +251,27 @@ def office(tmp_path):
 
 @slow
 def test_the_last_line_says_when_all_notes_of_a_team_were_searched_here(office, monkeypatch):
-    arne, carla, olga = office
+    arne, carla, _ = office
     whole = "searched this computer, which has all notes of aero"
     assert f"1 result; {whole};" in " ".join(terminal_rows(arne, "query", "drag"))
     assert f"{whole.capitalize()}." in read_view(arne, "/search?q=drag&wait=30").text_content()
 
-    link(arne, carla)
-    arne.trust(olga)
-    carla.pkn("team", "add", "aero", "Olga")
-    settle(COMPARED_SECONDS)
-    olga.stop()
-    settle(COMPARED_SECONDS)
-    assert arne.pkn("query", "drag")["offline"] == ["Olga"]
-    within_team = arne.pkn("query", "drag", "--team", "aero")
-    assert (within_team["searched_teams"], within_team["offline"]) == (["aero"], [])
-
     monkeypatch.setattr(Fetcher, "_fetch_contents", fetch_nothing)
     carla.publish("# Tail\n\nThe drag of the tail.\n", "--to", "aero")
     settle(10)
-    within_team = arne.pkn("query", "drag", "--team", "aero")
-    assert (within_team["searched_teams"], within_team["offline"]) == ([], ["Olga"])
+    assert arne.pkn("query", "drag")["searched_teams"] == []
+
+
+@slow
+def test_a_leavers_public_note_still_ranks_as_supplied(office, search):
+    arne, carla, olga = office
+    carla.pkn("team", "add", "aero", "Olga")
+    olga.publish("# Sails\n\nThe drag of a sail.\n", "--to", "public")
+    settle(COMPARED_SECONDS)
+    carla.pkn("team", "remove", "aero", "Olga", "--yes")
+    settle(COMPARED_SECONDS)
+    found = search(arne, "drag")
+    assert (found.answered, found.is_indexed[0]) == ({"Sails"}, True)
 
 
 @slow

@@ -204,8 +204,8 @@ class Fetcher:
         self._waiting_files: dict[int, MissingContent] = {}
         """Friends' pictures and files, by row. They are fetched while no round is looking for texts."""
         self._friends = frozenset[AuthorId]()
-        self.fully_fetched_authors = frozenset[AuthorId]()
-        """The authors whose long texts and documents are fetched in the background too, as there is room."""
+        self._opened_without_room: dict[AuthorId, int] = {}
+        """For each author, the size of the largest text that was fetched on request while it had no room."""
         self._tasks = Tasks(on_error=None)
         self._wake = env.store.changes.wakeup(*_WAKE_TOPICS)
         self._has_new_work = False
@@ -230,6 +230,11 @@ class Fetcher:
     def is_fetching_new(self) -> bool:
         """Whether the background fetch is trying some contents for the first time, or soon may be."""
         return self._has_new_work and bool(self._network.connections)
+
+    def fully_fetched_authors(self) -> set[AuthorId]:
+        """Return the authors whose texts are all fetched unasked, so that opening one has changed nothing."""
+        view = self._people.view
+        return {view.me, *view.trusted, *view.all_time_colleagues} - self._opened_without_room.keys()
 
     @property
     def slow_rtt_seconds(self) -> float:
@@ -410,6 +415,8 @@ class Fetcher:
     async def _run_download(
         self, download: ContentDownload, stored: StoredRecord, size: int, *, dial: bool
     ) -> bool:
+        if dial:
+            await self._note_if_without_room(stored.record, size)
         # The ceiling is for the contents of others.
         if size > BACKGROUND_BYTES and stored.record.author != self._env.keys.author:
             stored_bytes = await self._env.store.read(lambda db: sum_record_bytes(db, stored.rowid))
@@ -442,6 +449,23 @@ class Fetcher:
             log.event("fetch.item_gone", LogLevel.DEBUG)
         return False
 
+    async def _note_if_without_room(self, record: Record, size: int) -> None:
+        view = self._people.view
+        author = record.author
+        is_close = author in view.trusted or author in view.all_time_colleagues
+        if is_close and has_text(record) and size <= DOCUMENT_BYTES and not await self._fits_unasked(size):
+            self._opened_without_room[author] = max(size, self._opened_without_room.get(author, 0))
+
+    async def _forget_texts_that_fit(self) -> None:
+        for author, size in list(self._opened_without_room.items()):
+            if await self._fits_unasked(size):
+                del self._opened_without_room[author]
+
+    async def _fits_unasked(self, size: int) -> bool:
+        if size <= BACKGROUND_BYTES:
+            return await self._retention.has_room()
+        return await self._retention.has_room_for_document(size)
+
     def _allowed_sources(self, db: sqlite3.Connection, record: Record) -> tuple[AuthorId, ...]:
         """List the only people who may be asked for the content of a far note.
 
@@ -467,11 +491,7 @@ class Fetcher:
                     author for author, distance in view.distances.items() if distance <= max_distance
                 )
                 size_limits |= dict.fromkeys((*near_authors, *view.all_time_colleagues), size)
-        size_limits[view.me] = PAYLOAD_BYTES
-        self.fully_fetched_authors = frozenset(
-            author for author, size in size_limits.items() if size >= DOCUMENT_BYTES
-        )
-        return size_limits
+        return size_limits | {view.me: PAYLOAD_BYTES}
 
     async def _find_new_rows(self, size_limits: dict[AuthorId, int]) -> set[int]:
         """Update `size_limits` in place, and return the rows of the records whose content to fetch next.
@@ -482,6 +502,7 @@ class Fetcher:
         store = self._env.store
         me = self._env.keys.author
         new_limits = await self._compute_size_limits()
+        await self._forget_texts_that_fit()
         if store.files.damaged_cids and self._connections():
             # Damaged blocks of own items are deleted only on request, since no other device may have them.
             await store.write(lambda db: mark_damaged_as_missing(db, store.files, except_author=me))

@@ -175,7 +175,7 @@ CLOCK_TRIAL = Setting("clock-trial", JSON)
 SKIPPED_QUESTION = Setting("skipped:", _flag_codec(b"1"))  # by question: the user has said "Not me"
 INDEX_CHANGES = Setting("index-changes", DIGITS)  # grows when the index changes; SQL stores an integer
 MODEL_OFFERED = Setting("model-offered", BYTES)
-"""The question whose page has the offer, or `terminal`. Releases up to 0.11 left it empty after a no."""
+"""The question whose page has the offer, or `terminal`. Releases up to 0.11 emptied it, also after a no."""
 MODEL_OFFERED_FOR_HOME = Setting("model-offered-for-home", _flag_codec(b"1"))  # a terminal has shown it
 DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted their sketches
 """Marks an author whose sketches (compact word lists) the search index ignores."""

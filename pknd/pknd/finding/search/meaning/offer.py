@@ -64,8 +64,9 @@ class ModelOffers:
 
 
 def _is_due_for_home(db: sqlite3.Connection, *, stays: bool) -> bool:
-    has_declined_in_earlier_release = MODEL_OFFERED.get(db) == b""
-    if has_declined_in_earlier_release or (not stays and MODEL_OFFERED_FOR_HOME.get(db)):
+    # Earlier releases stored a no in the same way as an offer on a terminal.
+    may_have_declined = MODEL_OFFERED.get(db) == b""
+    if may_have_declined or (not stays and MODEL_OFFERED_FOR_HOME.get(db)):
         return False
     return bool(db.execute("SELECT 1 FROM whole_document LIMIT 1 OFFSET ?", (_MIN_TEXTS - 1,)).fetchone())
 

@@ -88,7 +88,6 @@ class Recipients:
         asked_people = {connection.peer.author for connection in fan_out.requests}
         connected = {connection.peer.author for connection in self.peers.values()}
         colleagues = self._colleagues_to_report(asked_people)
-        whole_teams = self._find_whole_teams(state)
         offline = {person for person in view.trusted - connected if self._may_read(person)}
         unasked = connected - asked_people - view.circle_only_people
         unasked -= self._people_with_nothing_new() & {
@@ -96,12 +95,9 @@ class Recipients:
             for device, connection in self.peers.items()
             if device in state.common_texts
         }
-        if self._readers is not None and whole_teams:
-            # Only that team is searched, so nobody can add anything.
-            offline = unasked = set()
         return replace(
             result,
-            searched_teams=tuple(circle_label(view, team) for team in whole_teams),
+            searched_teams=tuple(circle_label(view, team) for team in self._find_whole_teams(state)),
             asked=self._peer_names(fan_out.requests),
             forwarders=self._peer_names(peer for peer, part in fan_out.parts if part.has_more),
             silent=self._peer_names(fan_out.requests.keys() - answers.keys()),

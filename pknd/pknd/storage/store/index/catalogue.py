@@ -23,7 +23,7 @@ from pkn_protocol.search.bookmarks import page_words
 from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.names import title_index_keys
 from pkn_protocol.sync.common_texts import DOCUMENT_BYTES, CommonTexts, has_text
-from pknd.formats.missing_text import PASSING_PROBLEMS
+from pknd.formats.missing_text import PASSING_PROBLEMS, ExtractionProblem
 from pknd.storage.store.index.document_texts import documents_failed_with
 from pknd.storage.store.index.postings import IndexedTerms, Uint32Array, merge_postings, postings_of
 from pknd.storage.store.index.restricted import DocumentSubset, SubstitutePostings
@@ -115,9 +115,9 @@ class Catalogue:
     def groups_with_unindexed_texts(self, db: sqlite3.Connection) -> set[DocumentGroup]:
         """Return the groups with a text that is missing, or whose words the index may lack."""
         [listed] = db.execute(_SELECT_UNINDEXED).fetchone()
-        docs = np.array(
-            json.loads(f"[{listed or ''}]") + documents_failed_with(db, *PASSING_PROBLEMS), np.intp
-        )
+        # A faster computer may have read a document within the limits of time and memory.
+        failed_docs = documents_failed_with(db, *PASSING_PROBLEMS, ExtractionProblem.TOO_LARGE)
+        docs = np.array(json.loads(f"[{listed or ''}]") + failed_docs, np.intp)
         if not len(docs):
             return set()
         snapshot = self._current_snapshot(db)
