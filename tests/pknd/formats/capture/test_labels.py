@@ -58,6 +58,7 @@ def test_a_labelled_value_is_found_as_uncertain(text: str) -> None:
         *(f"{opening}Tq7bKdf" for opening in ("k;", "b,", "[", "~", "kq(", ":", "<", "$", "'", "{")),
         *("lemon tiger window carpet", "Blue_River_Stone", "blue.river.stone", "Käsebrötchen", "подсолнух"),
         *("TopSecret77!", "Berlin12345!", "SecretGarden", "48151623", "sunflower"),
+        *("WLAN_2024_KX7", "Sommer2024_me", "Yourcenar1951!", "change4Me!now", "$SOMMER24", "!sommer"),
     ],
 )
 @pytest.mark.parametrize(
@@ -85,6 +86,9 @@ def test_a_label_is_believed_whatever_its_value_looks_like(form: str, value: str
     "form",
     [
         "Password: we love the sea",
+        "Password: in vino veritas",
+        "The password is elephant",
+        "user: bob, password: sunflower;",
         "Password: sunflower (ask Bea if it fails)",
         "I changed the password to {} yesterday.",
         "Log in with the password {} and wait.",
@@ -114,6 +118,8 @@ def test_a_label_is_believed_however_it_is_joined(form: str) -> None:
     "text",
     [
         "The password is too short.",
+        "My password is ____\xa0____",
+        "Password: in the safe",
         "If the password is wrong, the password is cached.",
         "Password: at least twelve characters",
         "Password:\n\n## Next steps",
@@ -184,6 +190,14 @@ def test_a_files_name_is_a_label(name: str, text: str, is_found: bool) -> None:
 )
 def test_a_known_form_is_found_once_and_is_certain(text: str) -> None:
     assert [found.is_certain for found in find_credentials(text)] == [True]
+
+
+def test_no_mix_of_labels_and_signs_raises() -> None:
+    chance = random.Random(1)
+    pieces = ("password", " is ", ":", "=", " to ", "\n", "\xa0", "\u3000", " ", "word", *"_*`'\"(.,|-\t")
+    for _ in range(3000):
+        text = "password" + "".join(chance.choices(pieces, k=6))
+        assert all(1 <= found.line <= text.count("\n") + 1 for found in find_credentials(text) if found.line)
 
 
 def test_a_value_keeps_its_fingerprint_whatever_stands_around_it() -> None:

@@ -125,7 +125,7 @@ def _find_beside_label(line: str) -> Iterator[str]:
 def _find_in_commands(line: str) -> Iterator[str]:
     for match in _COMMANDS.finditer(line):
         value = trim(match["value"])
-        if is_real(value) and not value.isupper():
+        if is_real(value) and not (value.isupper() and value.isalpha()):
             yield value
     for pattern in _ENCLOSED:
         yield from (match["value"] for match in pattern.finditer(line) if is_real(match["value"]))
@@ -203,7 +203,9 @@ def _is_setting(label: re.Match[str], before: str, rest: str, words: str) -> boo
 def _is_entry(label: re.Match[str], before: str, rest: str, words: str) -> bool:
     """Tell whether plain words behind a colon or dash are the password, rather than code or a sentence."""
     is_lower_case = label[0][0].islower()
-    is_in_object = rest.rstrip().endswith((",", ";", ")", "}", "{", ":")) and "(" not in rest
+    is_like_code = before[:1].isspace() or is_identifier(words)
+    endings = (",", ";", ")", "}", "{", ":") if is_like_code else (")", "}", "{", ":")
+    is_in_object = rest.rstrip().endswith(endings) and "(" not in rest
     is_method = re.fullmatch(r"(?>[A-Z][a-z]++)++\.[a-z_]++", words)
     if is_lower_case and (is_in_object or is_method or re.search(r"[({][^)}]*+$", before)):
         return False

@@ -13,17 +13,19 @@ _MIN_MIXED_CHARS = 6
 _MIN_KEY_CHARS = 12
 _MAX_PHRASE_WORDS = 8
 
+_OMISSION = lazy_pattern(r"(?i)example|placeholder|redacted|(?-i:xxx|XXX)|\*{3}|\.\.\.|…|•|(.)\1{5}")
 _PLACEHOLDER_WORD = lazy_pattern(
-    r"(?i)example|sample|dummy|fake|your|placeholder|redacted|change.?(?:me|it|this)|replace"
-    r"|(?-i:xxx|XXX)|\*{3}|\.\.\.|…|•|(.)\1{5}|^(?:my|test|some|new|old|enter|insert)[_-]|[_-](?:here|key|pass|name|id|me)$"
+    r"(?i)sample|dummy|fake|your|change[ _.-]?(?:me|it|this)|replace"
+    r"|^(?:my|test|some|new|old|enter|insert)[_-]|[_-](?:here|key|pass|name|id|me)$"
 )
+"""Words of placeholders. A value with digits of its own may have them by chance."""
 _TEMPLATE = lazy_pattern(
     r"^(?:<[\w .'/-]*+>|<[a-z_-]*+|\[[\w .'/-]*+\]|\{[\w .:-]*+\}|\([a-z -]*+\)|%\(?[A-Za-z_]++\)?[%s]?)$"
     r"|\{\{[\w .\"|()'-]*+(?:\}\}|$)|[$#]\{[\w.:?-]++(?:\}|$)"
     r"|^\$\([a-zA-Z]|^<%|^<\w++>|://|^arn:|^--[a-z]|^!![a-z]"
     # Variables, hashes and paths
-    r"|^\$(?:\d\w?\$|(?:apr1|argon2\w*)\$|(?:[A-Z_\d]++|[a-z_:.]++|[A-Za-z]?[a-z:]++(?>[A-Z][a-z]++)++)$)"
-    r"|^[!@&:][a-z_]++$|^(?:~|\.\.?)?/[a-z_.-]++(?:/[\w./-]*+)?$|^[A-Z]:\\\w"
+    r"|^\$(?:\d\w?\$|(?:apr1|argon2\w*)\$|(?:(?>[A-Z_]++\d?)++|[a-z_:.]++|[A-Za-z]?[a-z:]++(?>[A-Z][a-z]++)++)$)"
+    r"|^[@&:][a-z_]++$|^!(?:vault|include|env)$|^(?:~|\.\.?)?/[a-z_.-]++(?:/[\w./-]*+)?$|^[A-Z]:\\\w"
 )
 _EXAMPLE_KEY = lazy_pattern(
     r"(?i)p[a@][s$]{2}(?:w|phrase)|pwd|s[e3]cr[e3]t|token|12345|abcd|abc123|a1b2c3|qwert|^[<{\[(\\~=:|>$%]"
@@ -58,7 +60,7 @@ _IDENTIFIER = lazy_pattern(
     r"[A-Za-z]*+_[A-Za-z_]*+|[a-z]++(?>[A-Z][a-z]++)++|[A-Z]++|[a-z_]++(?>\.[A-Za-z_]\w*+)++"
 )
 _VARIABLE = lazy_pattern(
-    r"[A-Z]++_[A-Z_\d]*+|(?:self|this|args|config|settings|env|var|process|os|req)\.[\w.]++"
+    r"[A-Z]++\d?(?>_[A-Z]++\d?)++|(?:self|this|args|config|settings|env|var|process|os|req)\.[\w.]++"
 )
 _POINTER_WORDS = frozenset(
     """ask see please same as in on at from via use used using enter type leave choose set select specify
@@ -71,13 +73,15 @@ _SMALL_WORDS = _POINTER_WORDS | frozenset(
     """the of be are very too now still also just then already so you we they der die das und sehr zu noch
     schon ein eine""".split()  # noqa: SIM905
 )
+_PHRASE_OPENINGS = ("a", "an", "in", "on", "at")
 _ABOUT_PASSWORDS = lazy_pattern(
     r"(?i)\b(?:characters?|zeichen|users?|username|account|database|default|manager|vault|string|login)\b"
     r"|[的请见在是。，]"
 )
 _ADJECTIVE = lazy_pattern(
-    r"[a-z]{2,}(?:ed|ing|ly|[ai]ble|ive|ous|ful|less|[ao]ry|ant|ent|ig|lich)|ge[a-zäöü]+(?:t|en)"
-    r"|[A-Z][a-z]{4,}ly|weak|short|safe|valid|fine|okay|lost|gone|easy|simple|known|shown|sent|kept|saved|unique|here|there"
+    r"[a-z]{2,}(?:ed|ing|ly|[ai]ble|ive|ous|ful|less|[ao]ry|ig|lich)|ge[a-zäöü]+(?:t|en)"
+    r"|[A-Z][a-z]{4,}ly|weak|short|safe|valid|fine|okay|lost|gone|easy|simple|known|shown|sent|kept|saved"
+    r"|unique|here|there|different|present|absent|current|important|(?:ir)?relevant|sufficient"
     r"|falsch|sicher|schwach|lang|kurz|case-\w+|\w+-based"
 )
 
@@ -89,7 +93,8 @@ def is_real(value: str) -> bool:
     folded = value.lower()
     if folded.rstrip("1234!?") in _ORDINARY_VALUES or not _FILLER.sub("", folded):
         return False
-    if _NAMES_PASSWORD.search(value) and not re.search(r"\d", _FILLER.sub("", folded)):
+    has_own_digits = re.search(r"\d", _FILLER.sub("", folded))
+    if not has_own_digits and (_NAMES_PASSWORD.search(value) or _PLACEHOLDER_WORD.search(value)):
         return False
     return not (_is_stand_in(value) or _VARIABLE.fullmatch(value))
 
@@ -97,7 +102,7 @@ def is_real(value: str) -> bool:
 def _is_stand_in(value: str) -> bool:
     return any(
         (
-            _PLACEHOLDER_WORD.search(value),
+            _OMISSION.search(value),
             _TEMPLATE.search(value),
             _CALL.match(value),
             _MEASURE.fullmatch(value),
@@ -115,9 +120,10 @@ def is_mixed(value: str) -> bool:
 
 
 def is_key(value: str) -> bool:
-    is_example = _EXAMPLE_KEY.search(value) or _is_stand_in(value) or re.search(r"^[\w.:]++[(\[<]", value)
+    is_example = _EXAMPLE_KEY.search(value) or _PLACEHOLDER_WORD.search(value) or _is_stand_in(value)
+    is_call = re.search(r"^[\w.:]++[(\[<]", value)
     is_attribute = re.fullmatch(r"(?i:[a-z_]++(?>\.[a-z_]\w*+)++)|[a-z\d]++(?>\.[a-z-]++){2,}", value)
-    return len(value) >= _MIN_KEY_CHARS and is_mixed(value) and not (is_example or is_attribute)
+    return len(value) >= _MIN_KEY_CHARS and is_mixed(value) and not (is_example or is_call or is_attribute)
 
 
 def is_identifier(value: str) -> bool:
@@ -131,12 +137,17 @@ def is_phrase(value: str) -> bool:
     if not words or len(words) > _MAX_PHRASE_WORDS or _ABOUT_PASSWORDS.search(value):
         return False
     is_code = len(words) > 1 and re.search(r"[=|<>{}()\[\]`$/:_*]| -", value) is not None
-    return not (is_code or words[0] in _POINTER_WORDS) and is_real(value)
+    # "In vino veritas" is a phrase, and "in the safe" is a remark.
+    is_saying = words[0] in _PHRASE_OPENINGS and len(words) > 2 and _SMALL_WORDS.isdisjoint(words[1:])
+    is_remark = words[0] in _POINTER_WORDS and not is_saying
+    return not (is_code or is_remark) and is_real(value)
 
 
 def is_unlike_prose(value: str) -> bool:
     """Tell whether words cannot be the end of a sentence such as "the password is too short"."""
     words = value.split()
+    if not words:
+        return False
     is_predicate = any(word.lower() in _SMALL_WORDS for word in words) or _ADJECTIVE.fullmatch(words[0])
     return not is_predicate and is_phrase(value)
 
