@@ -48,13 +48,14 @@ async def test_a_repeated_form_without_its_bytes_keeps_the_picture(anna: Inside,
     blank, picture = (await browser.get("/write"))[1], photo("PNG")
     fields = {"title": "Cabin", "text": "Password: Quince4Jelly\n\n![](stove.png)", "to": "trusted"}
     assert "arrived empty" in await submit(browser, blank, ("stove.png", b""), **fields)
-    await submit(browser, blank, ("stove.png", picture), **fields)
-    question = await submit(browser, blank, ("stove.png", b""), **fields)
+    await submit(browser, blank, ("stove.png", picture), ("stove.png", picture), **fields)
+    question = await submit(browser, blank, ("stove.png", b""), ("stove.png", b""), **fields)
     [consent] = html.fromstring(question).xpath("//input[@name='secret']/@value")
     page = await submit(browser, question, secret=consent)
-    [source] = html.fromstring(page).xpath("//article//img/@src")
-    async with browser.session.get(browser.address + source) as answer:
-        assert (await answer.read()).startswith(b"\x89PNG")
+    first, second = html.fromstring(page).xpath("//article//img/@src")
+    for source in first, second:
+        async with browser.session.get(browser.address + source) as answer:
+            assert (await answer.read()).startswith(b"\x89PNG")
 
 
 @pytest.mark.slow

@@ -53,7 +53,7 @@ class PendingFiles:
     def add(self, given_name: str, content: IO[bytes], used_names: Collection[str]) -> PendingFile:
         """Store an uploaded file, under a name that is not in `used_names`."""
         key = self._random_bytes(8).hex()
-        name = _unique_name(PureWindowsPath(given_name).name or "file", used_names)
+        name = choose_file_name(given_name, used_names)
         with self._lock:
             # The system may have swept the folder of a daemon that runs for weeks.
             if self._folder is None or not Path(self._folder.name).is_dir():
@@ -82,7 +82,9 @@ class PendingFiles:
         rmtree(file.path.parent, ignore_errors=True)
 
 
-def _unique_name(name: str, used_names: Collection[str]) -> str:
+def choose_file_name(given_name: str, used_names: Collection[str]) -> str:
+    """Return the name that an upload gets beside the other files of its form."""
+    name = PureWindowsPath(given_name).name or "file"
     original = PurePosixPath(name)
     number = 1
     while name in used_names:

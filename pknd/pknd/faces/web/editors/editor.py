@@ -20,7 +20,7 @@ from pkn_protocol.control.items import ItemDetail, PublishRequest
 from pknd.base.errors import DomainError
 from pknd.base.services import Upload
 from pknd.faces.control.replies import explain_error
-from pknd.faces.web.common.pending import PendingFile
+from pknd.faces.web.common.pending import PendingFile, choose_file_name
 from pknd.faces.web.consent import take_question
 from pknd.faces.web.editors.draft_forms import (
     describe_cause,
@@ -99,9 +99,8 @@ class EditorForm:
         drafts = self._face.library.drafts
         draft_id = self.values["draft"]
         names = [name for key, _, name in kept_files if self._face.pending_files.get(key) is None]
-        names += await asyncio.to_thread(
-            lambda: [file.filename for file in self._list_uploads() if _is_empty(file)]
-        )
+        if await asyncio.to_thread(lambda: any(map(_is_empty, self._list_uploads()))):
+            names += [file.name for file in await drafts.list_files(draft_id)]
         draft_files = {name: await drafts.read_file(draft_id, name) for name in names}
         await asyncio.to_thread(self._collect_files, draft_files)
 
@@ -121,16 +120,15 @@ class EditorForm:
                 self.files.append(pending_files.add(name, BytesIO(data), ()))
             else:
                 missing.append(name)
+        kept_names = {file.name for file in self.files}
         for upload in self._list_uploads():
             used_names = {file.name for file in self.files}
             if not _is_empty(upload):
                 self.files.append(pending_files.add(upload.filename, upload.file, used_names))
-            elif upload.filename in used_names:
-                continue
             # A browser that repeats a form may have lost the bytes of its files.
-            elif (data := draft_files.get(upload.filename)) is not None:
+            elif (data := draft_files.get(choose_file_name(upload.filename, used_names))) is not None:
                 self.files.append(pending_files.add(upload.filename, BytesIO(data), used_names))
-            else:
+            elif upload.filename not in kept_names:
                 empty_names.append(f'"{upload.filename}"')
         if missing:
             raise DomainError(
