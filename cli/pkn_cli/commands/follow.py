@@ -212,7 +212,8 @@ def _share_kept_back_files(app: App, path: str, *, yes: bool) -> None:
         paths = choose_files(SHARE_KEPT_QUESTION, {file.path: file.note for file in folder.kept_back})
         if not paths:
             raise Failure(ErrorCode.UNCONFIRMED, "nothing was shared")
-        consent_words.append("prose")  # The question has quoted such lines.
+        # The user has read why each file waits.
+        consent_words = ["ask", "prose"] if click.get_current_context().meta.get("as_prose") else ["ask"]
     request = ShareKeptRequest(folder.path, tuple(paths))
     with app.client.consenting(*consent_words):
         reply = run_with_progress(app, SHARE_KEPT, request, "sharing")

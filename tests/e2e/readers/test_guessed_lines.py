@@ -106,6 +106,15 @@ async def test_the_browser_asks_and_names_a_binding_mark(tmp_path: Path) -> None
         assert "for you alone, because it is tagged private" in page
 
 
+async def test_a_yes_to_a_merge_conflict_overrules_no_guess(tmp_path: Path) -> None:
+    async with following(tmp_path, {"lamp.md": "# Lamp\n"}, "trusted") as garden:
+        write(garden.folder, {"wifi.md": WIFI + "\n<<<<<<< HEAD\nHall\n=======\nAttic\n>>>>>>> main\n"})
+        await garden.rests()
+        with with_consent(Consent(can_ask=True)):
+            await garden.share("wifi.md")
+        assert await garden.has("Wi-Fi") and await garden.shared() == {"Lamp"}
+
+
 async def test_a_followed_folder_raises_one_alert_and_a_shared_note_stays_one_item(tmp_path: Path) -> None:
     files = {"wifi.md": "# Wi-Fi\n\nIn the hall.\n", "diary.md": "# Diary\n"}
     async with following(tmp_path, files, "trusted") as garden:

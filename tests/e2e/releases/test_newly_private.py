@@ -10,6 +10,7 @@ import pytest
 from tests.support.folders import KALE, write
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside_node import InsideNode
+from tests.support.named_readers import befriend
 from tests.support.released import ReleasedNode
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("release")]
@@ -38,6 +39,22 @@ def test_a_followed_folder_names_what_is_covered_now(tmp_path):
         new.pkn("move", item, "--to", "private", "--yes")
         assert {hit["audience"] for hit in new.query("insufferable")} == {"private"}
         assert len(new.pkn("history", "Kale")["versions"]) == 1
+
+
+def test_notes_that_a_guess_kept_private_stay_private(tmp_path):
+    old, new = ReleasedNode("Ann", tmp_path, "0.11.0"), InsideNode("Ann", tmp_path)
+    ben = InsideNode("Ben", tmp_path)
+    lines = ("Status: pending", "Access: through the cellar", "Network: Home\nPassword: Quince4Jelly")
+    files = {f"{number}.md": f"# Note {number}\n\n{line}\n\nHushed.\n" for number, line in enumerate(lines)}
+    notes = write(tmp_path / "notes", files | {"kale.md": KALE})
+    with running(old):
+        old.pkn("follow", str(notes), "--to", "trusted", "--rest", "0", "--yes")
+    write(notes, {name: text + "Rhubarb.\n" for name, text in files.items()})
+    with running(new, ben):
+        wait_for("the scan", lambda: len(new.query("rhubarb", "--local")) == len(files))
+        new.pkn("import", str(notes), "--to", "trusted", "--all", "--yes")
+        befriend(new, ben)
+        assert [item["title"] for item in ben.pkn("list")["items"]] == ["Kale"]
 
 
 def test_an_import_corrects_or_names_earlier_bookmarks(tmp_path):

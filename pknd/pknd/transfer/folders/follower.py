@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import sqlite3
-from collections.abc import AsyncGenerator, Callable, Collection, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Collection, Container, Mapping, Sequence
 from contextlib import aclosing
 from functools import partial
 from math import inf
@@ -38,6 +38,7 @@ from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files.folder import FoundFile, unreadable_file
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.media.facts import COVERED_PICTURE_PREFIX
+from pknd.library.publishing.consent import Consent
 from pknd.library.remarks.note_warnings import SENT_COPY_PREFIX
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
 from pknd.storage.environment import Environment
@@ -211,7 +212,7 @@ class FolderFollower:
         return files + waiting_folders(self.skipped_files)
 
     async def share_kept_back(
-        self, names: Collection[str], *, reads_as_prose: bool
+        self, names: Collection[str], consent: Consent
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Publish files and folders that waited for the user's approval.
 
@@ -253,7 +254,7 @@ class FolderFollower:
             renamed=self.missing.renamed,
             left_out=[*scan_result.skipped_files, *still_kept_back],
             allowed=approved_paths,
-            reads_as_prose=reads_as_prose,
+            prose_paths=self._select_prose(approved_paths, consent),
         )
         request = ImportRequest((str(self.folder.path),), self.folder.audience, pages=self.folder.as_pages)
         async with aclosing(self._importer.run(request, selection)) as steps:
@@ -271,6 +272,15 @@ class FolderFollower:
                     self._relink_notes()
                     self._wakeup.set()
                 yield step
+
+    def _select_prose(self, approved_paths: Sequence[Path], consent: Consent) -> Container[Path]:
+        """Select the files whose guess is overruled: by the option, or by a question that has quoted it."""
+        if consent.reads_as_prose:
+            return approved_paths
+        quoted = (
+            path for path, file in self._kept_back_files.items() if NoticeCode.GUESS.matches(file.reason)
+        )
+        return set(map(Path, quoted)).intersection(approved_paths) if consent.can_ask else ()
 
     async def record_kept_back(self, summary: ImportSummary, stamps: Mapping[str, bytes]) -> None:
         """Remember the files that an import did not share because they need the user's approval.

@@ -167,11 +167,8 @@ class FollowedFolderService:
 
     def share_kept(self, request: ShareKeptRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Publish the files that waited for the user's approval, and that the user has now approved."""
-        consent = current_consent()
-        # A user who can be asked has read why each file waits.
-        reads_as_prose = consent.reads_as_prose or consent.can_ask
         follower = self._find_follower(request.path)
-        return follower.share_kept_back(frozenset(request.files), reads_as_prose=reads_as_prose)
+        return follower.share_kept_back(frozenset(request.files), current_consent())
 
     async def set_audience(self, folder: Path, audience: str) -> None:
         """Give the later files of a followed folder another audience. Those below it get no more readers."""

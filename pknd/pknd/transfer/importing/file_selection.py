@@ -39,8 +39,8 @@ class SelectedFiles:
     """
     allowed: Sequence[Path] = ()
     """Files and folders that waited for the user's approval, and that the user has now agreed to share."""
-    reads_as_prose: bool = False
-    """Whether the yes to `allowed` also overrules their lines that look like a mark for private notes."""
+    prose_paths: Container[Path] = ()
+    """The allowed files whose lines that look like a mark for private notes the user has overruled."""
     later_files: Sequence[Path] = ()
     """Changed files that wait for a later import. They help to recognise a renamed folder."""
     vacated: Container[Path] = ()

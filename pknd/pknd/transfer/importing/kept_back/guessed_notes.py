@@ -99,7 +99,7 @@ class GuessCheck:
         selection = self._job.selection
         if selection is not None and selection.keeps_audience:
             # The option of the command that began to follow the folder is no yes for later files.
-            return selection.reads_as_prose and path in selection.allowed
+            return path in selection.prose_paths
         return self._job.reads_as_prose
 
 
