@@ -226,3 +226,14 @@ def test_friends_friends_change_no_piped_row_of_who(daemon: FakeDaemon, screen: 
     assert run("who", "drag").stdout == rows
     shown = " ".join(screen("who", "drag"))
     assert shown.count("Bea") == 1 and "“Bea” (unverified), through Carla" in shown
+
+
+def test_peers_are_sorted_and_colleagues_at_home_bring_no_advice_on_routers(screen, daemon):
+    zoe = replace(PEER, petname="Zoe", circles=("works",), state=PeerState.OFFLINE, last_seen=TWO_DAYS_AGO)
+    friend = replace(zoe, petname="Bea", circles=(), trust=Trust.TRUSTED, author="did:key:z6MkBeaBeaBea")
+    reach = Reachability("closed", "not reachable", "forward a port on your router")
+    daemon.on("GET", "/v1/peers", Peers((zoe,), (), Announcement.SEEN, reach=reach))
+    assert "router" not in " ".join(screen("peers"))
+    daemon.on("GET", "/v1/peers", Peers((zoe, friend), (), Announcement.SEEN, reach=reach))
+    lines = screen("peers")
+    assert [cells(line)[0] for line in lines[1:3]] == ["Bea", "Zoe"] and "router" in " ".join(lines)

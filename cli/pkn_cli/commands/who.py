@@ -38,6 +38,7 @@ from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.naming import name_by_id, name_far_expert
 from pkn_protocol.search.typed_query import read_query
 
+_MAX_NAMES = 3
 _ITEM_REFERENCE = re.compile(r"(?=.*\d)[a-z2-7]{10}|\d{1,2}")
 """A short reference or a line number. A word of ten letters is neither."""
 
@@ -119,7 +120,7 @@ def _describe_query(names: Sequence[str] | None) -> str:
     """Say whom a search would ask. An older daemon does not tell."""
     if names is None:
         return f"{typed('query')} may ask them"
-    return f"{typed('query')} would ask {summarise_names(names) if names else 'none either'}"
+    return f"{typed('query')} would ask {summarise_names(names, _MAX_NAMES) or 'none either'}"
 
 
 def _describe_left_out(total: int, weak_count: int) -> str:

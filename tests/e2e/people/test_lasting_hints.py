@@ -3,6 +3,7 @@
 import pytest
 
 from pknd.finding.search import expert_search
+from pknd.finding.search.experts.evidence import find_evidence
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 
@@ -11,7 +12,6 @@ pytestmark = pytest.mark.slow
 
 def test_only_a_note_on_its_subject_makes_a_question_search_again(tmp_path, monkeypatch):
     searches = []
-    find_evidence = expert_search.find_evidence
 
     def count_search(*arguments, **options):
         searches.append(arguments)

@@ -156,3 +156,10 @@ def test_a_bystanders_comment_is_not_the_solvers_knowledge(office):
     settle()
     assert [person["author_name"] for person in anna.pkn("who", "damp paper")["people"]] == ["Ben"]
     assert not anna.pkn("who", "kubernetes helm")["people"]
+
+
+def test_who_names_the_friend_whom_a_query_would_ask(office, tmp_path):
+    with running(dora := InsideNode("Dora", tmp_path)):
+        link(office[0], dora)
+        settle()
+        assert "pkn query would ask Dora" in office[0].run("who", "zither").stderr
