@@ -353,6 +353,10 @@ _ITEM_FIELDS = {
     "relays": _FieldCodec(_read_flag, is_inherited=True),
     "feed": _FieldCodec(_lenient_reader(Fields.text, limits.NAME_BYTES), is_inherited=True),
     "own_title": _FieldCodec(_read_flag, is_inherited=True),
+    "episode": _FieldCodec(
+        lambda fields, name: _read_lenient_bytes(fields, name, lambda size: size == limits.EPISODE_BYTES),
+        is_inherited=True,
+    ),
     "duration": _FieldCodec(read_time),
     "referral": _FieldCodec(
         _lenient_reader(_read_referral, limits.MAX_REFERRAL_NAME_BYTES), asdict, is_inherited=True

@@ -92,3 +92,5 @@ DRAFT_FIELD_SIZES = range(8, 8 + 12 * 64 + 1, 12)
 The field has 8 bytes that identify a shared draft. Then it has 12 bytes for each of up to 64 browser tabs,
 which name the tab's last batch of editing steps.
 """
+EPISODE_BYTES = 16
+"""The size of the digest by which a bookmark names an episode."""

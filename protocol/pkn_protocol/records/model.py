@@ -134,6 +134,8 @@ class Item:
     """For a copy of an enclosure, the name of the original's writer, as the copy's author states it."""
     own_title: bool = False
     """True if a person chose the title, so that it does not change with the text."""
+    episode: bytes | None = None
+    """For a bookmark, a digest that tells its episode from the others that link to the same `url`."""
 
 
 @value_class

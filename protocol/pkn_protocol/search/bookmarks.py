@@ -1,13 +1,13 @@
-"""Bookmarks in search: the words of bookmarked pages, and canonical URLs (SPEC, Search, Bookmarks)."""
+"""Bookmarks in search: the words of bookmarked pages (SPEC, Search, Bookmarks)."""
 
 from __future__ import annotations
 
-from urllib.parse import unquote, urlsplit
-
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.sameness import address_of, canonical_address
 from pkn_protocol.text.sketch import BadSketch, Sketch, decode_sketch
 
-_TRACKING_PARAMETERS = ("utm_", "fbclid=", "gclid=", "msclkid=", "mc_cid=", "mc_eid=", "igshid=")
+# Releases offered the first two names here.
+__all__ = ["address_of", "canonical_address", "has_page", "page_words"]
 
 
 def has_page(record: Record) -> bool:
@@ -32,31 +32,3 @@ def page_words(record: Record) -> Sketch | None:
         return decode_sketch(item.page_sketch or b"")
     except BadSketch:
         return None
-
-
-def address_of(record: Record) -> str | None:
-    """Return the canonical address of a bookmark; None for other records."""
-    item = record.body
-    if record.kind != "bookmark" or not isinstance(item, Item) or item.url is None:
-        return None
-    return canonical_address(item.url)
-
-
-def canonical_address(url: str) -> str:
-    """Normalise a URL, so that different spellings of the same address compare equal."""
-    try:
-        parts = urlsplit(url)
-        port = "" if parts.port in (None, 80, 443) else f":{parts.port}"
-    except ValueError:
-        return url
-    if parts.scheme not in ("http", "https") or not parts.hostname or "\\" in parts.netloc:
-        return url
-    query = "&".join(
-        parameter
-        for parameter in parts.query.split("&")
-        if parameter and not parameter.startswith(_TRACKING_PARAMETERS)
-    )
-    # Web applications name their pages in the fragment.
-    route = parts.fragment if "/" in parts.fragment or parts.fragment.startswith("!") else ""
-    path = unquote(parts.path, errors="backslashreplace").rstrip("/")
-    return f"{parts.hostname.removeprefix('www.')}{port}{path}?{query}#{route}"

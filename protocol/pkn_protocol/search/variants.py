@@ -20,8 +20,8 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.sameness import address_of, is_same_page, page_key_of
 from pkn_protocol.search.believed import counted_sketch
-from pkn_protocol.search.bookmarks import address_of
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, BadSketch, decode_sketch
 from pkn_protocol.text.sketches import decode_sketches
 from pkn_protocol.values import dataclass, value_class
@@ -152,13 +152,12 @@ class Variants:
         other_item = other.body
         if not isinstance(shown_item, Item) or not isinstance(other_item, Item):
             return None
-        shown_address = address_of(shown)
-        other_address = address_of(other)
-        if shown_address is not None and other_address is not None:
-            if shown_address != other_address:
+        shown_page = page_key_of(shown)
+        other_page = page_key_of(other)
+        if shown_page is not None and other_page is not None:
+            if shown_page != other_page:
                 return None
-            # One author's bookmarks may be podcast episodes that all name the home page.
-            if shown.author != other.author:
+            if is_same_page(shown, other):
                 return Likeness.SAME
         if (
             shown_item.payload is not None
@@ -202,7 +201,7 @@ class Variants:
 
 def _may_differ(shown: Record, other: Record) -> bool:
     """Tell whether two variants are separate texts, and not one item, one file or one web page."""
-    if shown.item_id == other.item_id or (address_of(shown) and shown.author != other.author):
+    if shown.item_id == other.item_id or is_same_page(shown, other):
         return False
     shown_payload = body_of(shown).payload
     other_payload = body_of(other).payload

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pkn_protocol.search.bookmarks import canonical_address
+from pkn_protocol.records.sameness import canonical_address
 from pknd.formats.capture.secrets.addresses import private_url_reason
 
 
