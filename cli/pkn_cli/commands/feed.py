@@ -91,7 +91,8 @@ def add(app: App, sources: tuple[str, ...], tags: tuple[str, ...], every: int | 
     """Follow feeds.
 
     URL is the address of a feed, or of a site's own page, which names its feed. FILE.opml is a list that
-    another reader of feeds has exported; its folders become tags.
+    another reader of feeds has exported; its folders become tags. A feed that you follow already gets the
+    further tags and the new interval.
 
     Your daemon then looks at each feed every hour (setting feed_hours). The site sees your IP address and the
     times.
@@ -125,6 +126,8 @@ def print_added_feeds(app: App, added: AddedFeeds, *, is_list: bool) -> None:
             )
         for subscription in added.known:
             app.say(f"{sanitized(subscription.title)} is feed {subscription.number} already")
+    if added.changed:
+        app.note(f"the tags and interval that you gave now apply to {count(added.changed, 'known feed')}")
     if added.older:
         app.note(f"pkn takes only the newest, and left out {count(added.older, 'entry', 'entries')}")
     for address in added.refused[:_MAX_LISTED_PROBLEMS]:
@@ -253,7 +256,7 @@ def refresh(app: App, feeds: tuple[str, ...]) -> None:
         app.say(f"{count(summary.feeds, 'feed')}: {count(summary.new, 'new entry', 'new entries')}{changed}")
         for problem in summary.waiting[:_MAX_LISTED_PROBLEMS]:
             app.note(f"{problem.title} was left alone: {problem.problem}")
-        for problem in summary.failed[:_MAX_LISTED_PROBLEMS]:
+        for problem in (*summary.limited, *summary.failed)[:_MAX_LISTED_PROBLEMS]:
             app.note(f"{problem.title}: {problem.problem}")
     if summary.failed:
         raise ReportedFailure(f"{count(len(summary.failed), 'feed')} failed", typed("feed list"))

@@ -86,6 +86,7 @@ def list_items(
 
     PERSON is short for --author, and FOLDER/ for --folder. The table leaves out the pictures and files that
     belong to a note; --kind and --json include them. A terminal gets one screenful, unless you give --limit.
+    Without a filter it gets no entries of feeds, which pkn feed read lists.
     """
     for place in places:
         filters = _narrow_to(filters, place)
@@ -110,14 +111,17 @@ def list_items(
     height = None if app.json else terminal_height()
     if height is not None and _has_default_limit():
         limit = min(limit, max(height - _FRAME_ROWS, 1))
+    # A busy feed would fill the screen. Scripts, and lists that ask for something, keep the entries.
+    has_entries = height is None or item_filter != ListFilter()
+    has_attachments = app.json or filters.kind is not None
     try:
         reply = _fetch_pages(
-            app, replace(item_filter, attachments=app.json or filters.kind is not None), limit
+            app, replace(item_filter, attachments=has_attachments, entries=has_entries), limit
         )
     except Failure as failure:
         if places and failure.code == ErrorCode.NO_SUCH_PERSON and not failure.candidates:
             failure.hint = _advise_on_unknown_place(places[0])
-        if not failure.is_unknown_key("attachments"):
+        if not (failure.is_unknown_key("attachments") or failure.is_unknown_key("entries")):
             raise
         reply = _fetch_pages(app, item_filter, limit)
     listing = app.read_result(ItemList, reply)

@@ -845,7 +845,7 @@ def _build_store_filter(
         item_filter,
         audience=_NON_PUBLIC_FILTER if is_non_public else item_filter.audience,
         # Feed entries would crowd out the user's own items.
-        feeds=not list_filter.mine,
+        feeds=list_filter.entries and not list_filter.mine,
         attachments=list_filter.attachments,
         in_transit=list_filter.attachments,
         owner=view.me if list_filter.mine and filters.author is None else None,

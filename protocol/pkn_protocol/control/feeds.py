@@ -9,7 +9,7 @@ from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import NOTHING, Route, between
 from pkn_protocol.control.summaries import ItemSummary
-from pkn_protocol.control.work import Work
+from pkn_protocol.control.work import FileNote, Work
 from pkn_protocol.values import dataclass
 
 
@@ -120,6 +120,8 @@ class AddedFeeds:
     refused: tuple[str, ...] = ()
     entries: int = 0
     older: int = 0
+    changed: int = 0
+    """The number of `known` feeds that have got further tags or another interval."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,6 +154,8 @@ class RefreshedFeeds:
     changed: int
     failed: tuple[FeedProblem, ...] = ()
     waiting: tuple[FeedProblem, ...] = ()
+    limited: tuple[FeedProblem, ...] = ()
+    """The feeds that brought more new entries than one check takes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -253,7 +257,7 @@ class ExportedFeed:
 
     `entries` counts the feed's entries. `media` counts the pictures and recordings in `folder`, beside the
     feed. `missing` are the titles of items whose content was not available. `earlier` is as in
-    `BundleWritten`.
+    `BundleWritten`. `removed`, `kept` and `last_copies` are about `folder`, and as in `ExportSummary`.
     """
 
     path: str
@@ -262,6 +266,9 @@ class ExportedFeed:
     folder: str | None = None
     missing: tuple[str, ...] = ()
     earlier: str | None = None
+    removed: int = 0
+    kept: tuple[FileNote, ...] = ()
+    last_copies: tuple[FileNote, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

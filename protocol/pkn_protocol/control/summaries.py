@@ -168,6 +168,8 @@ class ListFilter:
     """Only pages and notes."""
     conditions: tuple[str, ...] = ()
     """Further filters, each as it is typed in a query, such as `-tag:sold` or `ext:pdf OR ext:odt`."""
+    entries: bool = field(default=True, kw_only=True)
+    """Also list the entries of followed feeds. `mine` always leaves them out."""
     private_items: PrivateItems = PrivateItems.ALL
 
 

@@ -20,7 +20,7 @@ from pknd.formats.capture.syntax.html_markdown import (
 )
 from pknd.formats.media.article_links import anchor_markup, keep_links_in_code, link_own_sections
 from pknd.formats.media.facts import Facts, encode_facts
-from pknd.formats.media.feed_texts import absolute_url, html_to_markdown, text_to_html
+from pknd.formats.media.feed_texts import absolute_url, html_to_markdown, media_source, text_to_html
 
 _MIN_PROSE_CHARS = 20
 """Minimum length of a piece of text that counts as the article's prose. Shorter pieces occur in menus too."""
@@ -30,7 +30,6 @@ _MIN_ARTICLE_PROSE_FRACTION = 0.8
 The article is the innermost element that contains more than this share.
 """
 _TEXT_BLOCK_TAGS = HEADINGS | {"p", "pre", "ul", "ol", "dl", "blockquote"}
-_SOURCE_ATTRIBUTES = ("data-src", "data-lazy-src", "data-original", "src", "data-srcset", "srcset")
 _BOILERPLATE_NAME = re.compile(
     r"\b(?:nav\w*|aside|footer|form|button|menu|sidebar|shar(?:e|ing)\w*|social|related\w*|promo\w*|ads?|advert\w*"
     r"|newsletter|subscri\w+|comments?|cookies?|banner|editsection|breadcrumbs?|toolbar|noprint|hidden)\b"
@@ -80,11 +79,7 @@ def _resolve_lazy_loaded_media(document: Element) -> None:
     link.
     """
     for element in document.iter("img", "iframe"):
-        # A set of sources has a size behind each address.
-        candidates = (
-            re.split(r"\s+[\d.]+[wx]\b|,\s", element.get(name, ""))[0] for name in _SOURCE_ATTRIBUTES
-        )
-        source = next((url for url in candidates if url and not url.startswith(("data:", "about:"))), None)
+        source = media_source(element)
         if source and element.get("width") not in ("0", "1"):
             element.set("src", source)
             if element.tag == "iframe":

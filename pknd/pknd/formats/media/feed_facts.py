@@ -9,9 +9,11 @@ from typing import Any
 from pkn_protocol.values import value_class
 
 MAX_ENTRIES = 100
-"""How many of a feed's newest entries are read. Some sites list all that they ever published."""
+"""How many of a feed's newest entries are read in full. Some sites list all that they ever published."""
 MAX_EPISODES = 500
-"""How many of a podcast's newest entries are read. Old episodes are often listed nowhere else."""
+"""How many of a podcast's newest entries are read in full. Old episodes are often listed nowhere else."""
+MAX_NEW_ENTRIES = 2_000
+"""How many new entries a later reading of a feed takes. The busiest real feeds bring hundreds a day."""
 MAX_TEXT_CHARS = 256 * 1024
 """Maximum length of an entry's text. A longer text, such as a whole book, is truncated."""
 MAX_ENCLOSURES = 16
@@ -66,6 +68,28 @@ class FeedFacts:
     """The number of older entries that were left out of `entries`."""
     moved_to: str = ""
     """The new URL that the feed announces for itself, or ""."""
+    rest: tuple[FeedEntry, ...] = ()
+    """The older entries, with only id, URL, title and time. An entry without a title has its text too."""
+
+    @property
+    def has_gap(self) -> bool:
+        """Whether the middle of a very long feed was not parsed, so that `rest` lacks it."""
+        return self.older > len(self.rest)
+
+
+@value_class
+class FeedReading:
+    """How much of a feed to read."""
+
+    reach: int = MAX_EPISODES
+    """How many entries are parsed at each end of a long feed. The newest are at one end."""
+    wanted: tuple[int, ...] = ()
+    """The positions in `FeedFacts.rest` of older entries that are read in full too."""
+
+
+USUAL_READING = FeedReading()
+WIDE_READING = FeedReading(reach=MAX_NEW_ENTRIES + 1)
+_MAX_PARSED_ENTRIES = 2 * WIDE_READING.reach
 
 
 @value_class
@@ -92,10 +116,11 @@ def decode_feed(data: bytes) -> FeedFacts:
         _require_type(fields["is_feed"], bool),
         _require_type(fields["title"], str),
         _require_type(fields["site"], str),
-        tuple(_decode_entry(entry) for entry in _require_list(fields["entries"], MAX_EPISODES)),
+        tuple(_decode_entry(entry) for entry in _require_list(fields["entries"], _MAX_PARSED_ENTRIES)),
         _require_strings(fields["feeds"]),
         _require_type(fields["older"], int),
         _require_type(fields["moved_to"], str),
+        tuple(_decode_entry(entry) for entry in _require_list(fields["rest"], _MAX_PARSED_ENTRIES)),
     )
 
 

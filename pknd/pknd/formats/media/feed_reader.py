@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from pkn_protocol.text.encodings import decode_html
 from pknd.formats.capture.traces.changes import reader_of
-from pknd.formats.media.feed_facts import FeedFacts, ListedFeed, decode_feed, decode_feed_list
+from pknd.formats.media.feed_facts import (
+    USUAL_READING,
+    FeedFacts,
+    FeedReading,
+    ListedFeed,
+    decode_feed,
+    decode_feed_list,
+)
 from pknd.formats.media.reader import MediaReader
 
 
@@ -15,13 +22,24 @@ class FeedReader:
         self._reader = MediaReader("feeds")
 
     def read_feed(
-        self, data: bytes, address: str, media_type: str, charset: str | None = None
+        self,
+        data: bytes,
+        address: str,
+        media_type: str,
+        charset: str | None = None,
+        reading: FeedReading = USUAL_READING,
     ) -> FeedFacts | None:
         """Parse a feed, or a web page that links to feeds. Return None if that fails.
 
         `charset` is the encoding that the server declared.
         """
-        request: dict[str, object] = {"do": "feed", "address": address, "type": media_type}
+        request: dict[str, object] = {
+            "do": "feed",
+            "address": address,
+            "type": media_type,
+            "reach": reading.reach,
+            "wanted": reading.wanted,
+        }
         answer = self._send_request(request, decode_html(data, charset).encode("utf-8", "replace"))
         try:
             return decode_feed(answer) if answer else None

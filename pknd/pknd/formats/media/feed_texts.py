@@ -26,13 +26,22 @@ _LABEL_BY_MEDIA_TAG = {
     "video": "Film",
     "source": "Recording or film",
 }
+_SOURCE_ATTRIBUTES = (
+    "data-src",
+    "data-lazy-src",
+    "data-original",
+    "src",
+    "data-lazy-srcset",
+    "data-srcset",
+    "srcset",
+)
 _ALLOWED_TAGS = {*nh3.ALLOWED_TAGS, *_LABEL_BY_MEDIA_TAG, "section", "tfoot", "address", "main"}
 _ALLOWED_ATTRIBUTES = {
     "*": {"id"},
     "a": {"href", "name"},
     "ol": {"start"},
     **{name: {"colspan", "rowspan"} for name in ("td", "th")},
-    **{name: {"src", "alt"} for name in _LABEL_BY_MEDIA_TAG},
+    **{name: {"alt", "title", "width", *_SOURCE_ATTRIBUTES} for name in _LABEL_BY_MEDIA_TAG},
 }
 _TAG = re.compile(r"</?([a-zA-Z][\w:]*)(\s[^<>]*|/)?>")
 _UNSAFE_URL_CHARS = re.compile(r"[\s()<>\\|`\x00-\x1f]")
@@ -49,6 +58,8 @@ def html_to_markdown(source: str, base: str, convert: Callable[[Element], str] =
 
     `convert` gets the sanitised tree, in which all links are absolute.
     """
+    if not source:
+        return ""
     sanitised_html = nh3.clean(
         CONTROL_CHARS.sub(" ", source),
         tags=_ALLOWED_TAGS,
@@ -70,9 +81,20 @@ def html_to_markdown(source: str, base: str, convert: Callable[[Element], str] =
     return convert(root)
 
 
+def media_source(element: Element) -> str | None:
+    """Return the address of a picture or frame, also if only a script would set its `src`."""
+    if element.get("width") in ("0", "1"):
+        # It only counts visitors.
+        return str(element.get("src", "")) or None
+    # A set of sources has a size behind each address.
+    candidates = (re.split(r"\s+[\d.]+[wx]\b|,\s", element.get(name, ""))[0] for name in _SOURCE_ATTRIBUTES)
+    return next((url for url in candidates if url and not url.startswith(("data:", "about:"))), None)
+
+
 def _media_to_link(element: Element) -> None:
     label = (element.get("alt") or "").strip() or _LABEL_BY_MEDIA_TAG[element.tag]
-    source = element.get("src")
+    source = media_source(element)
+    hover_text = to_single_line(element.get("title") or "")
     element.tag = "span"
     if source:
         # Within a link, the label replaces the picture.
@@ -80,7 +102,7 @@ def _media_to_link(element: Element) -> None:
         link = element.makeelement("span" if is_linked else "a", href=source)
         element.text = " "
         link.text = label
-        link.tail = " "
+        link.tail = " " if hover_text in label else f" ({hover_text}) "
         element.insert(0, link)
 
 

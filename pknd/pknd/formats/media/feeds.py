@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import calendar
+import html
 import io
 import json
 import re
 import warnings
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from time import struct_time
-from typing import Any
+from typing import Any, TypeVar
 from urllib.parse import urljoin
 
 import feedparser
@@ -28,6 +29,7 @@ from pknd.formats.media.feed_facts import (
     Enclosure,
     FeedEntry,
     FeedFacts,
+    FeedReading,
     encode_feed,
 )
 from pknd.formats.media.feed_texts import (
@@ -39,6 +41,7 @@ from pknd.formats.media.feed_texts import (
     to_single_line,
 )
 
+T = TypeVar("T")
 _DAY_MS = 86_400_000
 _LATEST_PLAUSIBLE_DATE_MS = 7_258_118_400_000
 """The year 2200, from which dates are ignored. Programs write the years 1, 1970 and 9999 for "no date"."""
@@ -68,13 +71,13 @@ _TRANSCRIPT_FORMAT_RANKS = {"vtt": 0, "srt": 1, "x-subrip": 1}
 
 WebVTT comes first, since it names the speakers.
 """
-_ENTRIES_PER_FEED_END = 2 * MAX_ENTRIES
-"""How many entries are parsed at the start of a long feed, and at its end. The newest are at one end."""
 _MEDIA_ENCLOSURE = re.compile(rb"""<enclosure\s[^<>]{0,4000}type=["'](?:audio|video)/""")
 _MAX_DEPTH = 5_000
 _PLAYABLE_TYPES = ("audio", "video")
 _MAX_LINKED_FEEDS = 10
 _MAX_TOTAL_TEXT_CHARS = 8 * 1024 * 1024
+_MIN_TEXT_CHARS = 2_000
+"""How much of its text an entry keeps once the feed's texts have reached their total."""
 
 # Nothing can be loaded later: the process opens no file once it has begun.
 warnings.simplefilter("ignore")
@@ -82,21 +85,21 @@ feedparser.parse(io.BytesIO(b"<rss><channel><item><pubDate>1 Jan 2026</pubDate><
 html_to_markdown("<p>text</p>", "http://localhost/")
 
 
-def parse_feed(data: bytes, address: str, media_type: str) -> bytes:
+def parse_feed(data: bytes, address: str, media_type: str, reading: FeedReading) -> bytes:
     """Parse a UTF-8 feed, or find the feeds that a web page links to. Return encoded `FeedFacts`."""
-    json_feed = _parse_json_feed(data, address) if data.lstrip()[:1] == b"{" else None
-    return encode_feed(json_feed or _parse_xml_feed(data, address, media_type))
+    json_feed = _parse_json_feed(data, address, reading) if data.lstrip()[:1] == b"{" else None
+    return encode_feed(json_feed or _parse_xml_feed(data, address, media_type, reading))
 
 
-def _parse_xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
+def _parse_xml_feed(data: bytes, address: str, media_type: str, reading: FeedReading) -> FeedFacts:
     if "html" in media_type and _FEED_ROOT_TAG.search(data[:_HEAD_BYTES]) is None:
         return FeedFacts(False, feeds=tuple(_feeds_in_html(data, address)))
-    entries_xml = data.split(b"</item>")
-    max_entries = MAX_EPISODES if 2 * len(_MEDIA_ENCLOSURE.findall(data)) > len(entries_xml) else MAX_ENTRIES
-    entries_per_feed_end = max(_ENTRIES_PER_FEED_END, max_entries + 1)
-    if skipped_entry_count := len(entries_xml[entries_per_feed_end:-entries_per_feed_end]):
-        # Thousands of entries would take too long, and the newest are at one end.
-        data = b"</item>".join(entries_xml[:entries_per_feed_end] + entries_xml[-entries_per_feed_end:])
+    end_tag = max((b"</item>", b"</entry>"), key=data.count)
+    *entries_xml, trailer = data.split(end_tag)
+    is_podcast = 2 * len(_MEDIA_ENCLOSURE.findall(data)) > len(entries_xml) + 1
+    # Thousands of entries would take too long.
+    parsed_xml = _both_ends(entries_xml, reading.reach)
+    data = end_tag.join([*parsed_xml, trailer])
     _check_depth(data)
     data = _MEDIA_CAPTION_TAG.sub(rb"<\1media\2\3>", data)
     data = _TRANSCRIPT_TAG.sub(_make_transcript_tag_unique, data)
@@ -107,22 +110,52 @@ def _parse_xml_feed(data: bytes, address: str, media_type: str) -> FeedFacts:
     if not parsed.get("version"):
         return FeedFacts(False, feeds=tuple(_feeds_in_html(data, address)))
     base = absolute_url(parsed.feed.get("link"), address)
-    entries = _newest_entries(
-        [(_xml_entry_time(raw_entry), raw_entry) for raw_entry in parsed.entries], max_entries
-    )
-    chars_left = _MAX_TOTAL_TEXT_CHARS
-    converted = []
-    for time, raw_entry in entries:
-        entry = _convert_xml_entry(raw_entry, time, address, base or address, min(chars_left, MAX_TEXT_CHARS))
-        chars_left -= len(entry.text)
-        converted.append(
-            replace(
-                entry, transcripts=_transcript_urls(raw_entry, parsed.feed.get("language") or "", address)
-            )
+
+    def convert(raw_entry: Mapping[str, Any], time: int | None, max_chars: int) -> FeedEntry:
+        entry = _convert_xml_entry(raw_entry, time, address, base or address, max_chars)
+        return replace(
+            entry, transcripts=_transcript_urls(raw_entry, parsed.feed.get("language") or "", address)
         )
-    older = skipped_entry_count + len(parsed.entries) - len(converted)
+
+    dated_entries = [(_xml_entry_time(raw_entry), raw_entry) for raw_entry in parsed.entries]
+    entries, rest = _convert_entries(dated_entries, convert, reading, is_podcast=is_podcast)
+    older = len(entries_xml) - len(parsed_xml) + len(parsed.entries) - len(entries)
     moved_to = absolute_url(parsed.feed.get("itunes_new-feed-url"), address)
-    return FeedFacts(True, _clean_title(parsed.feed), base, tuple(converted), (), older, moved_to)
+    return FeedFacts(True, _clean_title(parsed.feed), base, entries, (), older, moved_to, rest)
+
+
+def _both_ends(entries: list[T], reach: int) -> list[T]:
+    return entries if len(entries) <= 2 * reach else entries[:reach] + entries[-reach:]
+
+
+def _convert_entries(
+    dated_entries: list[tuple[int | None, Any]],
+    convert: Callable[[Any, int | None, int], FeedEntry],
+    reading: FeedReading,
+    *,
+    is_podcast: bool,
+) -> tuple[tuple[FeedEntry, ...], tuple[FeedEntry, ...]]:
+    """Return `FeedFacts.entries` and `FeedFacts.rest`. `convert` gets an entry, its time and a text limit.
+
+    If any entry lacks a date, the feed's order stays. Most feeds list their newest entries first.
+    """
+    if all(time is not None for time, _ in dated_entries):
+        dated_entries = sorted(dated_entries, key=lambda entry: entry[0] or 0, reverse=True)
+    newest_count = MAX_EPISODES if is_podcast else MAX_ENTRIES
+    wanted = {newest_count + position for position in reading.wanted}
+    chars_left = _MAX_TOTAL_TEXT_CHARS
+    entries = []
+    rest = []
+    for position, (time, raw_entry) in enumerate(_both_ends(dated_entries, reading.reach)):
+        is_read_in_full = position < newest_count or position in wanted
+        needs_text = is_read_in_full or not _clean_title(raw_entry)
+        entry = convert(raw_entry, time, min(max(chars_left, _MIN_TEXT_CHARS), MAX_TEXT_CHARS) * needs_text)
+        chars_left -= len(entry.text)
+        if is_read_in_full:
+            entries.append(entry)
+        else:
+            rest.append(FeedEntry(entry.id, entry.url, entry.title, entry.text, time=time))
+    return tuple(entries), tuple(rest)
 
 
 def _convert_xml_entry(
@@ -192,7 +225,7 @@ def _is_playable(media: Mapping[str, Any]) -> bool:
     return kind.startswith(_PLAYABLE_TYPES) or media.get("medium") == "audio"
 
 
-def _parse_json_feed(data: bytes, address: str) -> FeedFacts | None:
+def _parse_json_feed(data: bytes, address: str, reading: FeedReading) -> FeedFacts | None:
     """Parse a JSON Feed (version 1 or 1.1). Return None if the JSON is not a feed."""
     document = json.loads(data.decode("utf-8", "replace"), strict=False)
     if not _JSON_FEED_VERSION_URL.match(str(document.get("version")).strip()) and not _has_json_entries(
@@ -205,15 +238,21 @@ def _parse_json_feed(data: bytes, address: str) -> FeedFacts | None:
         (_parse_date(str(entry.get("date_published"))) or _parse_date(str(entry.get("date_modified"))), entry)
         for entry in raw_entries
     ]
+
+    def convert(raw_entry: Mapping[str, Any], time: int | None, max_chars: int) -> FeedEntry:
+        return _convert_json_entry(raw_entry, time, base or address, max_chars)
+
+    is_podcast = 2 * sum(map(_has_json_recording, raw_entries)) > len(raw_entries)
+    entries, rest = _convert_entries(dated_entries, convert, reading, is_podcast=is_podcast)
     return FeedFacts(
-        True,
-        _clean_title(document),
-        base,
-        tuple(
-            _convert_json_entry(entry, time, base or address)
-            for time, entry in _newest_entries(dated_entries, MAX_ENTRIES)
-        ),
-        older=len(dated_entries[MAX_ENTRIES:]),
+        True, _clean_title(document), base, entries, older=len(raw_entries) - len(entries), rest=rest
+    )
+
+
+def _has_json_recording(entry: Mapping[str, Any]) -> bool:
+    return any(
+        _enclosure_type(attachment.get("mime_type"), str(attachment.get("url"))).startswith(_PLAYABLE_TYPES)
+        for attachment in _as_dicts(entry.get("attachments"))
     )
 
 
@@ -232,18 +271,23 @@ def _as_list(value: object) -> list[Any]:
     return value if isinstance(value, list) else [value]
 
 
-def _convert_json_entry(entry: Mapping[str, Any], time: int | None, base: str) -> FeedEntry:
+def _convert_json_entry(entry: Mapping[str, Any], time: int | None, base: str, max_chars: int) -> FeedEntry:
     url = absolute_url(entry.get("url") or entry.get("external_url"), base)
     source = str(entry.get("content_html") or "")
     if not source:
         source = text_to_html(str(entry.get("content_text") or entry.get("summary") or ""))
+    source = source[:max_chars]
+    external_url = absolute_url(entry.get("external_url"), base)
+    if max_chars and external_url not in ("", url):
+        # A link blog's entry is about this page.
+        source += f'<p><a href="{html.escape(external_url)}">{html.escape(external_url)}</a></p>'
     authors = _as_list(entry.get("authors") or entry.get("author"))
     names = (author.get("name") if isinstance(author, dict) else author for author in authors)
     return FeedEntry(
         id=str(entry.get("id") or "")[:MAX_URL_CHARS] or url,
         url=url,
         title=_clean_title(entry),
-        text=html_to_markdown(source[: _MAX_TOTAL_TEXT_CHARS // MAX_ENTRIES], url or base),
+        text=html_to_markdown(source, url or base),
         author=to_single_line(", ".join(str(name) for name in names if name)),
         time=time,
         tags=_clean_tags(_as_list(entry.get("tags"))),
@@ -270,6 +314,8 @@ def _feeds_in_html(data: bytes, address: str) -> Iterator[str]:
         if "alternate" in (link.get("rel") or "").lower().split()
         and (link.get("type") or "").partition(";")[0].strip().lower() in _FEED_TYPES
     ]
+    # Plain JSON is mostly a site's API.
+    links.sort(key=lambda link: link.get("type").strip().lower().startswith("application/json"))
     links.sort(key=lambda link: "comment" in f"{link.get('title')} {link.get('href')}".lower())
     urls = (absolute_url(link.get("href"), base) for link in links)
     yield from [url for url in dict.fromkeys(urls) if url][:_MAX_LINKED_FEEDS]
@@ -287,16 +333,6 @@ def _check_depth(data: bytes) -> None:
             depth += -1 if tag[1] else not tag[2]
             if depth > _MAX_DEPTH:
                 raise ValueError("its tags are nested too deeply")
-
-
-def _newest_entries(entries: Sequence[tuple[int | None, Any]], limit: int) -> list[tuple[int | None, Any]]:
-    """Return up to `limit` entries, newest first. If any lacks a date, keep the feed's order.
-
-    Most feeds list their newest entries first.
-    """
-    if all(time is not None for time, _ in entries):
-        entries = sorted(entries, key=lambda entry: entry[0] or 0, reverse=True)
-    return list(entries[:limit])
 
 
 def _xml_entry_time(entry: Mapping[str, Any]) -> int | None:

@@ -139,11 +139,17 @@ def _media_handlers() -> _RequestHandlers:
 
 
 def _feed_handlers() -> _RequestHandlers:
+    from pknd.formats.media.feed_facts import FeedReading
     from pknd.formats.media.feed_lists import parse_opml
     from pknd.formats.media.feeds import parse_feed
 
     return {
-        "feed": lambda file, request: parse_feed(file.read(), request["address"], request["type"]),
+        "feed": lambda file, request: parse_feed(
+            file.read(),
+            request["address"],
+            request["type"],
+            FeedReading(request["reach"], tuple(request["wanted"])),
+        ),
         "list": lambda file, _: parse_opml(file.read()),
     }
 

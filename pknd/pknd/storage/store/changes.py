@@ -160,7 +160,8 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
         *(f"{event} ON {table}" for event in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),
         "INSERT ON feed",
         "DELETE ON feed",
-        "UPDATE ON feed WHEN (new.url, new.title) <> (old.url, old.title)",
+        "UPDATE ON feed WHEN (new.url, new.title, new.tags, new.every)"
+        " IS NOT (old.url, old.title, old.tags, old.every)",
         "INSERT ON epoch",
         "INSERT ON device_retraction",
         f"INSERT ON circle_member WHEN new.person = {OWNER_SQL}",

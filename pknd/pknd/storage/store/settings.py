@@ -88,6 +88,8 @@ ROLLBACK = Setting("rollback", JSON)  # the last restore or repair
 NIGHTLY_BACKUP = Setting("nightly-backup", JSON)  # the folder and time of the last one
 PEER_REACHABILITY = Setting("reach", JSON)  # ways to friends and colleagues
 FEED_ID_SECRET = Setting("feed-id-secret", BYTES)  # hides the names in the filters of the user's feeds
+FEED_HISTORY = Setting("feed-history:", CBOR)  # by followed feed: marks of the entries that it has listed
+FEED_FAILING_SINCE = Setting("feed-failing:", DIGITS)  # by followed feed: a time, or -1 once it is reported
 
 # The web interface
 WEB_PORT = Setting("web:port", Codec[int](lambda port: port.to_bytes(2), int.from_bytes))

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import re
 import sqlite3
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import field, replace
 from urllib.parse import urlsplit
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records import limits
 from pkn_protocol.records.feed_entries import FeedEntryInfo, read_feed_entry
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
 from pknd.base.sizes import rounded_size
 from pknd.formats.capture.fields.tags import BadTag, clean_tag
@@ -18,27 +21,36 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent, first_l
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.formats.capture.syntax.html_markdown import escape_markdown, link_target
 from pknd.formats.capture.syntax.markdown_stripping import plain_inline
-from pknd.formats.media.feed_facts import MAX_ENTRIES, Enclosure, FeedEntry, FeedFacts
+from pknd.formats.media.feed_facts import Enclosure, FeedEntry, FeedFacts
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
 from pknd.library.versions.successors import find_replaced_ids
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import get_record, stored_versions
+from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
 from pknd.storage.store.sources.feeds import (
     StoredEnclosure,
     StoredEntry,
     StoredFeed,
-    digest_of,
-    entries_by_url_digest,
+    entries_elsewhere,
     entries_of,
+    items_in_other_feeds,
     put_enclosures,
     put_entries,
     put_transcript_addresses,
+    record_entry_version,
     rename_entries,
     update_listed_entries,
 )
-from pknd.transfer.feeds.identity import assign_keys, find_orphaned_item, is_unchanged, list_distinct_entries
+from pknd.transfer.feeds.identity import (
+    ListedEntry,
+    assign_keys,
+    find_orphaned_item,
+    is_unchanged,
+    list_distinct_entries,
+)
 
 _MIN_VERSION_INTERVAL_MS = 6 * 3600 * 1000
 """Some feeds change a word at each request. So an entry gets a new version at most four times a day."""
@@ -49,6 +61,7 @@ Only entries that their feed still lists are renewed.
 """
 _MEDIA_LABELS = {"audio": "Recording", "video": "Film", "image": "Picture"}
 _MAX_TITLE_CHARS = 80
+_BYLINE_OR_ADDRESS = re.compile(r"\A\*[^\n]*\*$|https?://\S+", re.MULTILINE)
 
 
 @value_class
@@ -58,6 +71,8 @@ class PlannedEntry:
     draft: UnsignedVersion
     entry: StoredEntry
     enclosures: tuple[Enclosure, ...]
+    is_own_text: bool = True
+    """False if the version only renews the text that another feed gave."""
 
 
 @value_class
@@ -84,98 +99,152 @@ class EntriesPlan:
         return sum(planned.draft.item is None for planned in self.to_write)
 
 
-def plan_entries(
-    db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, now: int, retention_ms: int
-) -> EntriesPlan:
-    """Decide what to write for a feed's entries, oldest first. An entry expires after `retention_ms`."""
-    stored_entries = entries_of(db, feed.number)
-    by_address = entries_by_url_digest(db, [digest_of(entry.url) for entry in facts.entries if entry.url])
-    to_write: list[PlannedEntry] = []
-    duplicates: list[StoredEntry] = []
-    enclosures = []
-    title = truncate_utf8(feed.title or facts.title or urlsplit(feed.url).hostname or "", limits.NAME_BYTES)
-    listed = assign_keys(
-        db,
-        list_distinct_entries(facts, lambda entry: parse_entry_content(entry, feed, facts)),
-        stored_entries,
-    )
-    # An old entry without a row may have expired or been deleted, unless it was old when the feed was added.
-    # Release 0.6 left those out.
-    never_imported = [entry for entry in facts.entries if entry.time and entry.time <= feed.added][
-        MAX_ENTRIES:
-    ]
-    old_entries = set(facts.entries[MAX_ENTRIES:] if stored_entries else ()).difference(never_imported)
-    for guid, (listed_entry, previous) in listed.items():
-        address = listed_entry.address
-        digest = listed_entry.digest
-        duplicate = by_address.get(address or b"")
-        if previous is None and duplicate is not None and duplicate.feed != feed.number:
-            duplicates.append(
-                StoredEntry(
-                    feed.number,
-                    guid,
-                    address,
-                    digest,
-                    duplicate.item,
-                    duplicate.record,
-                    now,
-                    duplicate.expires,
-                )
-            )
-            continue
-        if previous is None and (orphaned_item := find_orphaned_item(db, listed_entry)):
+class EntryPlanner:
+    """Planner of what to write for one reading of a feed. An entry expires after `retention_ms`."""
+
+    def __init__(
+        self, db: sqlite3.Connection, files: BlockFiles, feed: StoredFeed, *, now: int, retention_ms: int
+    ) -> None:
+        self._db = db
+        self._files = files
+        self._feed = feed
+        self._now = now
+        self._retention_ms = retention_ms
+        self._to_write: list[PlannedEntry] = []
+        self._duplicates: list[StoredEntry] = []
+        self._enclosures: list[tuple[Cid, tuple[Enclosure, ...]]] = []
+        self._shared_items = items_in_other_feeds(db, feed.number)
+
+    def plan(self, facts: FeedFacts, past_entries: Container[FeedEntry]) -> EntriesPlan:
+        """Plan the writes, oldest entry first. None of `past_entries` becomes a new item."""
+        self._feed = feed = replace(self._feed, title=self._feed.title or facts.title)
+        distinct_entries = list_distinct_entries(facts, lambda entry: parse_entry_content(entry, feed))
+        listed = assign_keys(self._db, self._files, distinct_entries, entries_of(self._db, feed.number))
+        new_urls = [entry.entry.url for entry, previous in listed.values() if entry.address and not previous]
+        elsewhere = entries_elsewhere(self._db, feed.number, new_urls)
+        for guid, (entry, previous) in listed.items():
+            if previous is not None:
+                self._plan_known_entry(guid, entry, previous)
+            elif entry.entry not in past_entries:
+                self._plan_new_entry(guid, entry, elsewhere.get(entry.entry.url))
+        return EntriesPlan(
+            tuple(self._to_write),
+            tuple(self._duplicates),
+            frozenset(listed),
+            tuple((old.guid, guid) for guid, (_, old) in listed.items() if old and old.guid != guid),
+            tuple(self._enclosures),
+            {guid: entry.entry.transcripts for guid, (entry, _) in listed.items()},
+        )
+
+    def plan_notice(self, notice: FeedEntry) -> EntriesPlan:
+        """Plan an entry that pkn itself adds to the feed, unless the feed has it already."""
+        stored_entries = entries_of(self._db, self._feed.number)
+        [entry] = list_distinct_entries(
+            FeedFacts(True, entries=(notice,)), lambda entry: parse_entry_content(entry, self._feed)
+        )
+        if entry.guid not in stored_entries:
+            self._plan_new_entry(entry.guid, entry, None)
+        listed_keys = frozenset(guid for guid, stored in stored_entries.items() if stored.is_listed)
+        return EntriesPlan(tuple(self._to_write), listed_keys=listed_keys)
+
+    def _plan_new_entry(self, guid: bytes, entry: ListedEntry, duplicate: StoredEntry | None) -> None:
+        row = self._row_for(guid, entry)
+        # Addresses that differ only in their fragment may be parts of one page.
+        if duplicate is not None and (duplicate.address == entry.address or "#" not in entry.entry.url):
+            row = replace(row, item=duplicate.item, record=duplicate.record, expires=duplicate.expires)
+            self._duplicates.append(row)
+            self._shared_items.add(row.item)
+            self._plan_known_entry(guid, entry, row)
+        elif orphan := find_orphaned_item(self._db, entry):
             # A version without expiry may be the user's edit.
-            version = orphaned_item.id if orphaned_item.expires else orphaned_item.item_id
-            duplicates.append(
-                StoredEntry(
-                    feed.number,
-                    guid,
-                    address,
-                    digest,
-                    orphaned_item.item_id,
-                    version,
-                    now,
-                    orphaned_item.expires,
-                )
-            )
-            enclosures.append((orphaned_item.item_id, listed_entry.entry.enclosures))
-            continue
-        if previous is not None and previous.digest != digest and is_unchanged(db, listed_entry, previous):
-            digest = previous.digest
-        stored = StoredEntry(feed.number, guid, address, digest, Cid(b""), Cid(b""), now, now + retention_ms)
-        if previous is None and listed_entry.entry in old_entries:
-            continue
-        if previous is None:
-            draft = UnsignedVersion(listed_entry.parsed, PRIVATE, expires=stored.expires)
-        elif (
-            _needs_new_version(previous, digest, now=now, retention_ms=retention_ms)
-            and _is_untouched_by_user(db, previous)
-            and (previous_version := get_record(db, previous.record))
-        ):
-            state = state_of(db, previous.item)
-            draft = draft_next_version(
-                state,
-                previous_version.record,
-                listed_entry.parsed,
-                find_replaced_ids(db, {previous.record, *state.heads}),
-            )
-            draft = replace(draft, expires=None if previous.expires is None else stored.expires)
+            version = orphan.id if orphan.expires else orphan.item_id
+            self._duplicates.append(replace(row, item=orphan.item_id, record=version, expires=orphan.expires))
+            self._enclosures.append((orphan.item_id, entry.entry.enclosures))
         else:
-            continue
-        enclosure_fields = tuple(
-            (part.url, part.media_type, part.size) for part in listed_entry.entry.enclosures
+            draft = UnsignedVersion(entry.parsed, PRIVATE, expires=row.expires)
+            self._to_write.append(
+                PlannedEntry(self._as_entry(draft, row, entry), row, entry.entry.enclosures)
+            )
+
+    def _plan_known_entry(self, guid: bytes, entry: ListedEntry, previous: StoredEntry) -> None:
+        db = self._db
+        row = self._row_for(guid, entry)
+        if previous.digest != row.digest and is_unchanged(db, entry, previous):
+            row = replace(row, digest=previous.digest)
+        if previous.digest != row.digest and entry.entry.enclosures:
+            # The new version may have to wait for hours, and the old address may be dead already.
+            self._enclosures.append((previous.item, entry.entry.enclosures))
+        is_due = _needs_new_version(previous, row.digest, now=self._now, retention_ms=self._retention_ms)
+        if not (is_due or previous.item in self._shared_items) or not _is_untouched_by_user(db, previous):
+            return
+        if (base := get_record(db, previous.record)) is None or any(
+            planned.draft.item == previous.item for planned in self._to_write
+        ):
+            return
+        state = state_of(db, previous.item)
+        replaced_ids = find_replaced_ids(db, {previous.record, *state.heads})
+        draft = draft_next_version(state, base.record, entry.parsed, replaced_ids)
+        draft = replace(draft, expires=None if previous.expires is None else row.expires)
+        other_text = self._text_from_other_feed(base, previous)
+        if other_text is None:
+            if is_due:
+                self._to_write.append(
+                    PlannedEntry(self._as_entry(draft, row, entry), row, entry.entry.enclosures)
+                )
+        elif _prose_chars(entry.parsed.text or "") > _prose_chars(other_text):
+            tags = tuple(_clean_tags((*entry.parsed.tags, *body_of(base.record).tags)))[: limits.TAGS]
+            draft = replace(draft, parsed=replace(entry.parsed, tags=tags))
+            self._to_write.append(
+                PlannedEntry(self._as_entry(draft, row, entry), row, entry.entry.enclosures)
+            )
+        elif _expires_soon(previous, self._now, self._retention_ms):
+            parsed = _with_stored_content(entry.parsed, base.record, other_text)
+            draft = replace(draft, parsed=parsed, feed_entry=read_feed_entry(base.record))
+            self._to_write.append(PlannedEntry(draft, row, (), is_own_text=False))
+
+    def _text_from_other_feed(self, version: StoredRecord, row: StoredEntry) -> str | None:
+        """Return the text of an entry's version if another feed gave it, and None if this feed did."""
+        origin = read_feed_entry(version.record)
+        if origin is None or origin.feed in (self._feed.first_url, self._feed.url):
+            return None
+        if origin.digest == row.digest and row.item not in self._shared_items:
+            return None  # Another device knew this feed by another address.
+        return read_text(self._db, self._files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+
+    def _row_for(self, guid: bytes, entry: ListedEntry) -> StoredEntry:
+        """Make an entry's row, which still lacks the ids of its item and version."""
+        expires = self._now + self._retention_ms
+        return StoredEntry(
+            self._feed.number, guid, entry.address, entry.digest, Cid(b""), Cid(b""), self._now, expires
         )
-        draft = replace(
-            draft.with_fields(feed=title),
-            feed_entry=FeedEntryInfo(feed.first_url, guid, address, digest, enclosure_fields),
-        )
-        to_write.append(PlannedEntry(draft, stored, listed_entry.entry.enclosures))
-    renamed = tuple(
-        (previous.guid, guid) for guid, (_, previous) in listed.items() if previous and previous.guid != guid
-    )
-    transcripts = {guid: listed_entry.entry.transcripts for guid, (listed_entry, _) in listed.items()}
-    return EntriesPlan(
-        tuple(to_write), tuple(duplicates), frozenset(listed), renamed, tuple(enclosures), transcripts
+
+    def _as_entry(self, draft: UnsignedVersion, row: StoredEntry, entry: ListedEntry) -> UnsignedVersion:
+        """Add the fields by which the user's other devices recognise an entry."""
+        feed = self._feed
+        title = truncate_utf8(feed.title or urlsplit(feed.url).hostname or "", limits.NAME_BYTES)
+        enclosures = tuple((part.url, part.media_type, part.size) for part in entry.entry.enclosures)
+        origin = FeedEntryInfo(feed.first_url, row.guid, row.address, row.digest, enclosures)
+        return replace(draft.with_fields(feed=title), feed_entry=origin)
+
+
+def _prose_chars(text: str) -> int:
+    """Measure an entry's text without its byline and its addresses, of which a link board's stub consists."""
+    return len(_BYLINE_OR_ADDRESS.sub("", text))
+
+
+def _with_stored_content(parsed: ParsedContent, version: Record, text: str) -> ParsedContent:
+    item = body_of(version)
+    data = text.encode()
+    return replace(
+        parsed,
+        title=item.title,
+        text=text,
+        excerpt=item.excerpt,
+        data=data,
+        size=len(data),
+        tags=item.tags,
+        dated=version.dated,
+        url=item.url,
     )
 
 
@@ -190,11 +259,15 @@ def prepare_entry_updates(
     def store_entries(db: sqlite3.Connection) -> None:
         rename_entries(db, feed, plan.renamed_keys)
         put_entries(db, [*plan.duplicates, *_to_stored_entries(plan.to_write, signed_drafts)])
+        for signed_draft in signed_drafts:
+            record_entry_version(db, signed_draft.record)
         update_listed_entries(db, feed, plan.listed_keys, now=now)
         put_transcript_addresses(db, feed, plan.transcripts)
         written_enclosures = (
             (signed_draft.record.item_id, planned_entry.enclosures)
             for planned_entry, signed_draft in zip(plan.to_write, signed_drafts, strict=True)
+            # A link board's entry leaves the recordings of the show's own entry.
+            if planned_entry.is_own_text
         )
         for item, enclosures in (*plan.enclosures, *written_enclosures):
             put_enclosures(
@@ -251,10 +324,9 @@ def _is_untouched_by_user(db: sqlite3.Connection, previous: StoredEntry) -> bool
     return bool(heads) and all(head.id == previous.record or read_feed_entry(head) for head in heads)
 
 
-def parse_entry_content(entry: FeedEntry, feed: StoredFeed, facts: FeedFacts) -> ParsedContent:
+def parse_entry_content(entry: FeedEntry, feed: StoredFeed) -> ParsedContent:
     """Convert an entry into a bookmark with its text, its author and links to its recordings."""
-    source = feed.title or facts.title
-    byline = ", ".join(escape_markdown(part) for part in (entry.author, source) if part)
+    byline = ", ".join(escape_markdown(part) for part in (entry.author, feed.title) if part)
     enclosures = "\n".join(
         f"- [{_enclosure_label(enclosure)}]({link_target(enclosure.url)})" for enclosure in entry.enclosures
     )

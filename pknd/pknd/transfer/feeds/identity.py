@@ -10,19 +10,21 @@ import sqlite3
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.sameness import EntryFacts, canonical_address, lasting_entry_key, without_origins
 from pkn_protocol.values import value_class
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.media.feed_facts import FeedEntry, FeedFacts
 from pknd.library.sources.existing_items import has_content
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.lookup import decode_stored, get_record
 from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.feeds import StoredEntry, digest_of
 
-_DAY_MS = 86_400_000
 _MAX_UNTRUNCATED_TITLE_CHARS = 60
 """A record's title that is longer than this may have been truncated."""
 
@@ -73,7 +75,10 @@ def _duplicate_key(entry: FeedEntry, site: str) -> tuple[object, ...]:
 
 
 def assign_keys(
-    db: sqlite3.Connection, entries: list[ListedEntry], stored_entries: Mapping[bytes, StoredEntry]
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    entries: list[ListedEntry],
+    stored_entries: Mapping[bytes, StoredEntry],
 ) -> dict[bytes, tuple[ListedEntry, StoredEntry | None]]:
     """Choose a key for each listed entry, and pair the entry with its stored predecessor, if any.
 
@@ -85,8 +90,12 @@ def assign_keys(
         stored = get_record(db, stored_entries[key].record)
         return None if stored is None else stored.record
 
+    def load_text(key: bytes) -> str | None:
+        stored = get_record(db, stored_entries[key].record)
+        return None if stored is None else read_text(db, files, stored, max_bytes=MAX_SHOWN_TEXT_BYTES)
+
     def matches(listed: ListedEntry, key: bytes) -> bool:
-        return _is_same_entry(listed, stored_entries[key], load_record(key))
+        return _is_same_entry(listed, stored_entries[key], load_record(key), partial(load_text, key))
 
     guid_counts = Counter(listed.guid for listed in entries)
     addresses = {listed.address for listed in entries if listed.address}
@@ -162,23 +171,42 @@ def is_unchanged(db: sqlite3.Connection, listed: ListedEntry, previous: StoredEn
     )
 
 
-def _is_same_entry(listed: ListedEntry, previous: StoredEntry, record: Record | None) -> bool:
+def _is_same_entry(
+    listed: ListedEntry, previous: StoredEntry, record: Record | None, load_text: Callable[[], str | None]
+) -> bool:
     """Tell whether a listed entry and a stored one are the same entry, whatever their ids."""
-    same_address = listed.address is not None and listed.address == previous.address
     if record is None or not isinstance(item := record.body, Item):
         # The user has retracted it, and it must not come again.
         return listed.digest == previous.digest
     time = listed.entry.time
     same_title = _has_title(item, listed)
-    if same_address:
-        return (
-            same_title + (time is not None and time == record.dated) + has_content(record, listed.parsed) >= 2
-        )
+
+    def has_same_text() -> bool:
+        if has_content(record, listed.parsed):
+            return True
+        text = load_text()
+        return text is not None and without_origins(text) == without_origins(listed.parsed.text or "")
+
+    if _has_address(listed, previous, item):
+        return same_title + (time is not None and time == record.dated) + has_same_text() >= 2
     if not same_title or time != record.dated:
         return False
-    if item.url == listed.parsed.url:
-        return bool(time and time % _DAY_MS) or has_content(record, listed.parsed)
-    return bool(listed.entry.text or time) and has_content(record, listed.parsed)
+    listed_key = lasting_entry_key(EntryFacts(item.title, time, listed.entry.url if listed.address else None))
+    stored_key = lasting_entry_key(EntryFacts(item.title, time, item.url if previous.address else None))
+    if listed_key is not None and listed_key == stored_key:
+        return True
+    return bool(listed.entry.text or time or item.url == listed.parsed.url) and has_same_text()
+
+
+def _has_address(listed: ListedEntry, previous: StoredEntry, item: Item) -> bool:
+    """Tell whether a listed entry and a stored one have the same address of their own, in any spelling."""
+    if listed.address is None or previous.address is None:
+        return False
+    if listed.address == previous.address:
+        return True
+    # Some blogs keep all entries on one page, and give each a fragment.
+    has_fragment = "#" in listed.entry.url
+    return not has_fragment and canonical_address(listed.entry.url) == canonical_address(item.url or "")
 
 
 def _is_revised_entry(
@@ -197,6 +225,7 @@ def _is_revised_entry(
     same_time = listed.entry.time is not None and listed.entry.time == record.dated
     return (
         same_time
+        or _has_address(listed, previous, item)
         or _has_title(item, listed)
         or (bool(listed.entry.text) and has_content(record, listed.parsed))
     )

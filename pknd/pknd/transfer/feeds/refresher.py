@@ -7,6 +7,8 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
+from functools import partial
+from http import HTTPStatus
 from itertools import chain
 from urllib.parse import urlsplit
 
@@ -19,7 +21,7 @@ from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.formats.http_client.client import FetchLimits, FetchResult, HttpClient, Validators
 from pknd.formats.http_client.failures import FetchError
 from pknd.formats.http_client.urls import parse_web_address, with_login
-from pknd.formats.media.feed_facts import FeedFacts
+from pknd.formats.media.feed_facts import USUAL_READING, WIDE_READING, FeedEntry, FeedFacts, FeedReading
 from pknd.formats.media.feed_reader import FeedReader
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.publisher import Publisher
@@ -27,6 +29,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.social.own_settings import has_met_other_device
+from pknd.storage.store.sources.feed_history import FeedHistory, put_history
 from pknd.storage.store.sources.feeds import (
     StoredFeed,
     all_feeds,
@@ -35,7 +38,9 @@ from pknd.storage.store.sources.feeds import (
     forget_orphaned_entry_data,
     put_feed,
 )
-from pknd.transfer.feeds.entries import EntriesPlan, needs_renewal, plan_entries, prepare_entry_updates
+from pknd.transfer.feeds.entries import EntriesPlan, EntryPlanner, needs_renewal, prepare_entry_updates
+from pknd.transfer.feeds.notices import dead_feed_notice, over_limit_notice, record_failure_streak
+from pknd.transfer.feeds.novelty import Novelty, find_new_entries
 from pknd.transfer.feeds.retention import extend_retention
 from pknd.transfer.feeds.schedule import (
     HOUR_MS,
@@ -49,6 +54,9 @@ from pknd.transfer.feeds.twins import merge_twins
 FEED_LIMITS = FetchLimits(max_bytes=32 * 1024 * 1024, seconds=60)
 """Limits for fetching a feed. They are generous, since a daily podcast lists thousands of episodes."""
 _MAX_PARALLEL_HOSTS = 4
+_MAX_TRIED_FEEDS = 4
+"""How many of the feeds that a web page names are tried. The user is waiting."""
+_UNREADABLE_FEED = "the feed is damaged, or too large to be read"
 _DUE_CHECK_INTERVAL_S = 60.0
 _DEVICE_SYNC_TIMEOUT_S = 20.0
 _ADDRESS_CHANGE_RETRY_MS = 24 * HOUR_MS
@@ -73,6 +81,7 @@ class RefreshResult:
     changed_count: int = 0
     problem: str | None = None
     paused_until: int = 0
+    is_over_limit: bool = False
 
 
 class NoFeedError(DomainError):
@@ -148,8 +157,8 @@ class FeedRefresher:
                 tasks.create_task(refresh_host(host_feeds))
         return results
 
-    async def discover_feed(self, address: str) -> tuple[StoredFeed, FeedFacts]:
-        """Fetch the feed at an address. If the address is a web page, fetch the first feed that it names.
+    async def discover_feed(self, address: str) -> tuple[StoredFeed, FetchResult, FeedFacts]:
+        """Fetch the feed at an address. If the address is a web page, fetch the first working feed it names.
 
         Raises:
             DomainError: no feed is found.
@@ -157,8 +166,7 @@ class FeedRefresher:
         url = address
         response, facts = await self._fetch_new_address(url, NetworkScope.THIS_MACHINE)
         if facts is not None and not facts.is_feed and facts.feeds:
-            url = facts.feeds[0]
-            response, facts = await self._fetch_new_address(url, response.place)
+            url, response, facts = await self._fetch_first_feed(facts.feeds, response.place)
         if facts is None or not facts.is_feed:
             raise NoFeedError(
                 ErrorCode.NOT_CAPTURED,
@@ -167,9 +175,24 @@ class FeedRefresher:
             )
         response, facts, notice = await self._follow_move(StoredFeed(0, url), response, facts)
         # The target of a temporary redirect may work only for minutes.
-        return _with_http_cache_validators(
-            StoredFeed(0, response.moved_to or url, problem=notice), response
-        ), facts
+        feed = StoredFeed(0, response.moved_to or url, problem=notice)
+        return _with_http_cache_validators(feed, response), response, facts
+
+    async def _fetch_first_feed(
+        self, urls: Sequence[str], found_in: NetworkScope
+    ) -> tuple[str, FetchResult, FeedFacts | None]:
+        """Try the feeds that a web page names. If none works, the result is that of the last."""
+        *first_urls, last_url = urls[:_MAX_TRIED_FEEDS]
+        for url in first_urls:
+            try:
+                response, facts = await self._fetch_new_address(url, found_in)
+            except FetchError as error:
+                if error.status == HTTPStatus.TOO_MANY_REQUESTS or error.retry_after:
+                    raise
+                continue
+            if facts is not None and facts.is_feed:
+                return url, response, facts
+        return last_url, *await self._fetch_new_address(last_url, found_in)
 
     async def _fetch_new_address(
         self, url: str, found_in: NetworkScope
@@ -186,19 +209,76 @@ class FeedRefresher:
                     await self._env.store.write(lambda db: _pause_host(db, _host(url), until))
                 raise
 
-    async def store_entries(self, feed: StoredFeed, facts: FeedFacts) -> EntriesPlan:
-        """Write the entries of a feed that are new or have changed."""
+    async def store_entries(self, feed: StoredFeed, response: FetchResult, facts: FeedFacts) -> RefreshResult:
+        """Write the entries of a feed that are new or have changed. `facts` is the parsed `response`."""
+        reading = USUAL_READING
+        novelty = await self._find_new_entries(feed, facts)
+        if facts.has_gap and novelty.new_count >= reading.reach and not novelty.is_first_reading:
+            reading = WIDE_READING
+            facts = await self._parse_again(response, reading)
+            novelty = await self._find_new_entries(feed, facts)
+        if novelty.wanted:
+            facts = await self._parse_again(response, replace(reading, wanted=novelty.wanted))
+        plan = await self._write(
+            feed, lambda planner: planner.plan(facts, novelty.past_entries), novelty.history
+        )
+        if novelty.is_over_limit:
+            await self._write_notice(feed, over_limit_notice(feed, now=self._env.now()))
+        changed_count = len(plan.to_write) - plan.new_count
+        return RefreshResult(feed, plan.new_count, changed_count, is_over_limit=novelty.is_over_limit)
+
+    async def _find_new_entries(self, feed: StoredFeed, facts: FeedFacts) -> Novelty:
+        expired_before = self._env.now() - self._retention_ms
+        return await self._env.store.read(
+            lambda db: find_new_entries(db, feed, facts, expired_before=expired_before)
+        )
+
+    async def _parse_again(self, response: FetchResult, reading: FeedReading) -> FeedFacts:
+        facts = await self._parse(response, reading)
+        if facts is None:
+            raise NoFeedError(ErrorCode.NOT_CAPTURED, _UNREADABLE_FEED)
+        return facts
+
+    async def _write_notice(self, feed: StoredFeed, notice: FeedEntry) -> None:
+        await self._write(feed, lambda planner: planner.plan_notice(notice))
+
+    async def _write(
+        self,
+        feed: StoredFeed,
+        make_plan: Callable[[EntryPlanner], EntriesPlan],
+        history: FeedHistory | None = None,
+    ) -> EntriesPlan:
+        store = self._env.store
         now = self._env.now()
         retention_ms = self._retention_ms
-        plan = await self._env.store.read(
-            lambda db: plan_entries(db, feed, facts, now=now, retention_ms=retention_ms)
+        plan = await store.read(
+            lambda db: make_plan(EntryPlanner(db, store.files, feed, now=now, retention_ms=retention_ms))
         )
         drafts = [planned.draft.with_origin(ContentOrigin.RELAYED) for planned in plan.to_write]
         signed_drafts = await self._publisher.sign(drafts)
-        await self._publisher.commit(
-            signed_drafts, in_transaction=prepare_entry_updates(plan, signed_drafts, feed.number, now=now)
-        )
+        store_rows = prepare_entry_updates(plan, signed_drafts, feed.number, now=now)
+
+        def store_reading(db: sqlite3.Connection) -> None:
+            store_rows(db)
+            if history is not None:
+                put_history(db, feed.number, history)
+
+        await self._publisher.commit(signed_drafts, in_transaction=store_reading)
         return plan
+
+    async def _report_if_dead(self, feed: StoredFeed) -> bool:
+        """Tell the user once that a feed has ended or keeps failing. Return whether that was done now."""
+        now = self._env.now()
+        notice = await self._env.store.read(lambda db: dead_feed_notice(db, feed, now=now))
+        if notice is None:
+            return False
+        try:
+            await self._write_notice(feed, notice)
+        except DomainError as error:
+            # The next failure tries again, and the list of feeds shows the problem.
+            log.event("feeds.not_reported", LogLevel.WARNING, error=error.line())
+            return False
+        return True
 
     async def _refresh_feed(self, feed: StoredFeed) -> RefreshResult:
         async with self._host_locks[_host(feed.url)]:
@@ -209,7 +289,10 @@ class FeedRefresher:
             if current_feed.not_before > self._env.now():
                 return RefreshResult(current_feed, problem="its server asked for a pause")
             result = await self._fetch_and_store(current_feed)
-            await self._env.store.write(lambda db: _store_result(db, result))
+            is_reported = await self._report_if_dead(result.feed)
+            await self._env.store.write(
+                partial(_store_result, result=result, now=self._env.now(), is_reported=is_reported)
+            )
         return result
 
     async def _fetch_and_store(self, feed: StoredFeed) -> RefreshResult:
@@ -229,10 +312,10 @@ class FeedRefresher:
             if facts is not None:
                 response, facts, notice = await self._follow_move(feed, response, facts)
             if facts is None and response.data is not None:
-                raise NoFeedError(ErrorCode.NOT_CAPTURED, "the feed is damaged, or too large to be read")
+                raise NoFeedError(ErrorCode.NOT_CAPTURED, _UNREADABLE_FEED)
             if facts is not None and not facts.is_feed:
                 raise NoFeedError(ErrorCode.NOT_CAPTURED, "there is a page now where the feed was")
-            plan = EntriesPlan() if facts is None else await self.store_entries(feed, facts)
+            result = RefreshResult(feed) if facts is None else await self.store_entries(feed, response, facts)
         except DomainError as error:
             return self._failure_result(feed, error)
         except Exception as error:
@@ -250,9 +333,7 @@ class FeedRefresher:
         if facts is not None:
             updated = replace(updated, title=updated.title or facts.title, site=facts.site or updated.site)
             updated = _with_http_cache_validators(updated, response)
-        return RefreshResult(
-            replace(updated, problem=notice), plan.new_count, len(plan.to_write) - plan.new_count
-        )
+        return replace(result, feed=replace(updated, problem=notice))
 
     def _failure_result(self, feed: StoredFeed, error: DomainError) -> RefreshResult:
         status = None
@@ -334,14 +415,20 @@ class FeedRefresher:
         )
         if response.data is None:
             return response, None
-        facts = await asyncio.to_thread(
-            self._reader.read_feed, response.data, response.address, response.media_type, response.charset
+        return response, await self._parse(response, USUAL_READING)
+
+    async def _parse(self, response: FetchResult, reading: FeedReading) -> FeedFacts | None:
+        data = response.data or b""
+        return await asyncio.to_thread(
+            self._reader.read_feed, data, response.address, response.media_type, response.charset, reading
         )
-        return response, facts
 
 
-def _store_result(db: sqlite3.Connection, result: RefreshResult) -> None:
-    put_feed(db, result.feed)
+def _store_result(db: sqlite3.Connection, result: RefreshResult, *, now: int, is_reported: bool) -> None:
+    if (stored := feed_by_number(db, result.feed.number)) is not None:
+        # The user may have changed these during the fetch.
+        put_feed(db, replace(result.feed, tags=stored.tags, every=stored.every))
+        record_failure_streak(db, result.feed, now=now, is_reported=is_reported)
     forget_orphaned_entry_data(db)
     if result.paused_until:
         _pause_host(db, _host(result.feed.url), result.paused_until)

@@ -31,7 +31,7 @@ from pknd.storage.store.sources.feeds import (
     downloads_to_prolong,
     entries_to_keep,
     feed_title,
-    record_prolonged_entry,
+    record_entry_version,
 )
 from pknd.storage.store.sources.shared_feeds import preferred_duplicates, show_preferred_duplicates
 from pknd.storage.store.store import Store
@@ -60,7 +60,7 @@ async def _extend_expiry(store: Store, publisher: Publisher, item: Cid, expires:
             draft = replace(draft, origin=ContentOrigin.REPEATED, expires=expires)
             [signed_draft] = await publisher.sign([draft])
             await publisher.commit(
-                [signed_draft], in_transaction=lambda db: record_prolonged_entry(db, signed_draft.record)
+                [signed_draft], in_transaction=lambda db: record_entry_version(db, signed_draft.record)
             )
     except DomainError as error:
         # The next turn tries again, and the feeds must not wait for that.

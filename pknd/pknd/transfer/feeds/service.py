@@ -53,6 +53,7 @@ from pknd.storage.store.sources.feeds import (
     feed_by_number,
     feed_by_url,
     forget_orphaned_entry_data,
+    put_feed,
     removable_entries,
     remove_feed,
 )
@@ -60,6 +61,7 @@ from pknd.storage.store.sources.shared_feeds import (
     follow_feed,
 )
 from pknd.transfer.feeds.enclosures import EnclosureDownloader
+from pknd.transfer.feeds.notices import OVER_LIMIT
 from pknd.transfer.feeds.opml import render_opml
 from pknd.transfer.feeds.refresher import FEED_LIMITS, FeedRefresher, RefreshResult
 from pknd.transfer.feeds.schedule import MIN_INTERVAL_MS, schedule_after_success
@@ -104,8 +106,8 @@ class FeedService:
         address = address.strip() if "://" in address else f"https://{address.strip()}"
         existing_feed = await self._env.store.read(lambda db: feed_by_url(db, address))
         if existing_feed is not None:
-            return AddedFeeds((), (await self._describe_feed(existing_feed),))
-        discovered_feed, facts = await self._refresher.discover_feed(address)
+            return await self._add_known(existing_feed, tags, request.every)
+        discovered_feed, response, facts = await self._refresher.discover_feed(address)
         feed = replace(
             discovered_feed,
             title=facts.title,
@@ -120,10 +122,17 @@ class FeedService:
         feed = replace(feed, problem=discovered_feed.problem)
         feed, is_new = await self._env.store.write(lambda db: _add_if_new(db, feed))
         if not is_new:
-            return AddedFeeds((), (await self._describe_feed(feed),))
-        await self._refresher.store_entries(feed, facts)
+            return await self._add_known(feed, tags, request.every)
+        await self._refresher.store_entries(feed, response, facts)
         description = await self._describe_feed(feed)
         return AddedFeeds((description,), entries=description.entries, older=facts.older)
+
+    async def _add_known(
+        self, feed: StoredFeed, tags: tuple[str, ...], interval_ms: int | None
+    ) -> AddedFeeds:
+        updated = await self._env.store.write(lambda db: _change_feed(db, feed, tags, interval_ms))
+        is_changed = (updated.tags, updated.every) != (feed.tags, feed.every)
+        return AddedFeeds((), (await self._describe_feed(updated),), changed=int(is_changed))
 
     async def list_feeds(self) -> Feeds:
         """List the feeds by title."""
@@ -242,6 +251,11 @@ class FeedService:
                 for feed in selected_feeds
                 if feed.not_before > now
             ),
+            tuple(
+                FeedProblem(_display_name(result.feed), OVER_LIMIT)
+                for result in results
+                if result.is_over_limit
+            ),
         )
 
     def download(self, request: DownloadRequest) -> AsyncGenerator[Progress | Download, None]:
@@ -292,11 +306,19 @@ class FeedService:
             ]
 
         feeds_and_is_new = await self._env.store.write(add_feeds)
+        known_feeds = [feed for feed, is_new in feeds_and_is_new if not is_new]
+        updated_feeds = await self._env.store.write(
+            lambda db: [_change_feed(db, feed, tags, interval_ms) for feed in known_feeds]
+        )
         counts = await self._env.store.read(lambda db: entry_counts(db, now=self._env.now()))
         return AddedFeeds(
             tuple(self._to_api_feed(feed, counts) for feed, is_new in feeds_and_is_new if is_new),
-            tuple(self._to_api_feed(feed, counts) for feed, is_new in feeds_and_is_new if not is_new),
+            tuple(self._to_api_feed(feed, counts) for feed in updated_feeds),
             tuple(refused_urls),
+            changed=sum(
+                (old.tags, old.every) != (new.tags, new.every)
+                for old, new in zip(known_feeds, updated_feeds, strict=True)
+            ),
         )
 
     def _read_opml(self, path: Path) -> list[ListedFeed]:
@@ -358,6 +380,22 @@ def _add_if_new(db: sqlite3.Connection, feed: StoredFeed) -> tuple[StoredFeed, b
     if db.execute("SELECT count(*) FROM feed").fetchone()[0] >= MAX_FEEDS:
         raise DomainError(ErrorCode.TOO_MANY, f"you follow {MAX_FEEDS:,} feeds, the maximum", "remove one")
     return follow_feed(db, feed), True
+
+
+def _change_feed(
+    db: sqlite3.Connection, feed: StoredFeed, tags: tuple[str, ...], interval_ms: int | None
+) -> StoredFeed:
+    """Add tags to a followed feed, and set its interval unless that is None. Return the stored feed."""
+    feed = feed_by_number(db, feed.number) or feed
+    if not set(tags) <= set(feed.tags):
+        # The listed entries get the tags when the whole feed is read.
+        feed = replace(feed, tags=tuple(dict.fromkeys((*feed.tags, *tags))), etag=None, modified=None)
+    if interval_ms is not None:
+        feed = replace(feed, every=interval_ms)
+        if feed.due is not None and feed.looked is not None and not feed.failures:
+            feed = replace(feed, due=feed.looked + interval_ms)
+    put_feed(db, feed)
+    return feed
 
 
 def _find_feed(db: sqlite3.Connection, ref: str) -> StoredFeed:

@@ -385,8 +385,7 @@ async def test_old_episodes_that_were_never_taken_come_without_news(anna: Inside
     def episode(number: int) -> str:
         return entry(number, more=ENCLOSURE.replace("1", str(number)))
 
-    # Release 0.6 took only the newest 100. Episode 38 has expired since, when episode 138 displaced it.
-    site.answers["/"] = told(rss(*map(episode, range(39, 138))))
+    site.answers["/"] = told(rss(*map(episode, range(38, 138))))
     await anna.daemon.transfer.feeds.add(AddFeedRequest(site.url("/")))
     await settle()
     new = re.sub("<pubDate>[^<]*", f"<pubDate>{formatdate(anna.now() / 1000 + 60)}", episode(138))
@@ -394,7 +393,7 @@ async def test_old_episodes_that_were_never_taken_come_without_news(anna: Inside
     await refreshed(anna.daemon)
     await settle()
     [followed] = (await anna.daemon.transfer.feeds.list_feeds()).feeds
-    assert (followed.entries, followed.unread) == (138, 100)
+    assert (followed.entries, followed.unread) == (139, 101)
 
 
 @pytest.mark.slow

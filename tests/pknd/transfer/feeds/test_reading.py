@@ -120,3 +120,8 @@ def test_a_podcast_of_many_years_is_read_in_either_order(reader: FeedReader) -> 
     for ordered in (entries, entries[::-1]):
         facts = reader.read_feed(rss(*ordered), "http://wind.example/", "text/xml")
         assert facts is not None and facts.entries[0].title == "Entry 2999"
+
+
+def test_a_podcast_in_json_keeps_its_old_episodes(reader: FeedReader) -> None:
+    episodes = ({"id": number, "attachments": [{"url": f"/{number}.mp3"}]} for number in range(1, 121))
+    assert len(read(reader, json_feed(episodes)).entries) == 120

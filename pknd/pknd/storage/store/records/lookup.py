@@ -482,6 +482,8 @@ def item_counts_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
 def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -> list[tuple[str, int]]:
     """Count the visible items that have each tag. With `author`, count only that author's items.
 
+    The categories of feeds are left out, unlike the tags that the user has given to a feed or an entry.
+
     A tag counts if it was given by the item's author, the user, a trusted person or a member of the item's
     circle.
 
@@ -492,17 +494,22 @@ def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -
         f"record.head AND record.shown AND {no_hidden_lead_sql()} AND {not_carried_copy_sql()}"
         f" AND {no_feed_twin_sql()}{condition}"
     )
+    feed_tags = {tag.casefold() for (tag,) in db.execute("SELECT value FROM feed, json_each(tags)")}
+    is_counted_sql = (
+        f"{is_shown_sql} AND (record.kind <> 'bookmark' OR {no_feed_entry_sql()}"  # noqa: S608
+        " OR tag.tag IN (SELECT value FROM json_each(:feed_tags)))"
+    )
     return [
         (tag, count)
         for tag, count in db.execute(
             "SELECT tag, count(*) AS n FROM ("  # noqa: S608
             f"SELECT tag.tag, {by_known_sql()} AS known FROM tag JOIN record ON record.rowid = tag.record"
-            f" WHERE {is_shown_sql}"
+            f" WHERE {is_counted_sql}"
             f" UNION ALL SELECT tag, 1 FROM (SELECT DISTINCT tag.tag, said.item FROM {TAGGINGS}) AS other"
             f" WHERE EXISTS (SELECT 1 FROM record WHERE record.item = other.item AND {is_shown_sql})"
             " AND NOT EXISTS (SELECT 1 FROM record JOIN tag ON tag.record = record.rowid"
-            f" WHERE record.item = other.item AND {is_shown_sql} AND tag.tag = other.tag)"
+            f" WHERE record.item = other.item AND {is_counted_sql} AND tag.tag = other.tag)"
             ") GROUP BY tag ORDER BY max(known) DESC, n DESC, tag LIMIT :limit",
-            {"author": author, "limit": limit},
+            {"author": author, "limit": limit, "feed_tags": json.dumps(list(feed_tags))},
         )
     ]

@@ -12,12 +12,14 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import RECOGNISED_MARK as WORDS
+from pkn_protocol.records.sameness import address_of, canonical_address, host_of, page_key_of
 from pkn_protocol.values import value_class
 from pknd.formats.media.feed_facts import MAX_ENTRIES
 from pknd.storage.store.records.item_facts import own_date_sql
-from pknd.storage.store.records.lookup import ItemFilter, filter_clauses
+from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, stored_versions
 from pknd.storage.store.rows import select_in, slice_into_batches
 from pknd.storage.store.settings import OWNER_SQL
+from pknd.storage.store.sources.feed_history import forget_history
 
 _FEED_COLUMNS = (
     "number, url, title, site, tags, every, etag, modified, added, looked, due, not_before, failures, problem"
@@ -169,6 +171,7 @@ def remove_feed(db: sqlite3.Connection, number: int) -> None:
         (number,),
     )
     db.execute("DELETE FROM feed WHERE number = ?", (number,))
+    forget_history(db, number)
 
 
 def entries_of(db: sqlite3.Connection, feed: int) -> dict[bytes, StoredEntry]:
@@ -177,14 +180,58 @@ def entries_of(db: sqlite3.Connection, feed: int) -> dict[bytes, StoredEntry]:
     return {entry.guid: entry for entry in map(_entry_from_row, rows)}
 
 
-def entries_by_url_digest(db: sqlite3.Connection, addresses: Collection[bytes]) -> dict[bytes, StoredEntry]:
-    """Find entries of any feed by the digest of their URL."""
-    entries = {}
-    for batch in slice_into_batches(list(addresses), _BATCH_SIZE):
+def entries_elsewhere(db: sqlite3.Connection, feed: int, urls: Collection[str]) -> dict[str, StoredEntry]:
+    """Find the entries that other feeds than `feed` have at these URLs, in any spelling."""
+    entries: dict[str, StoredEntry] = {}
+    for host in set(map(host_of, urls)):
+        for origin in (f"http{secure}://{www}{host}" for secure in ("", "s") for www in ("", "www.")):
+            rows = db.execute(
+                "SELECT url, entry.* FROM record INDEXED BY record_url CROSS JOIN"  # noqa: S608
+                f" (SELECT {_ENTRY_COLUMNS} FROM feed_entry) AS entry ON entry.item = record.item"
+                " WHERE url >= ?1 AND url < ?1 || char(0x10ffff) AND head"
+                " AND feed <> ?2 AND address NOT NULL",
+                (origin, feed),
+            )
+            entries |= {canonical_address(url): _entry_from_row(row) for url, *row in rows}
+    # A deleted entry has only the digest of its address left.
+    url_by_digest = {digest_of(url): url for url in urls}
+    for batch in slice_into_batches(list(url_by_digest), _BATCH_SIZE):
         for row in select_in(db, f"SELECT {_ENTRY_COLUMNS} FROM feed_entry WHERE address IN", batch):  # noqa: S608
             entry = _entry_from_row(row)
-            entries[entry.address or b""] = entry
-    return entries
+            if entry.feed != feed:
+                entries[canonical_address(url_by_digest[entry.address or b""])] = entry
+    return {url: entries[address] for url in urls if (address := canonical_address(url)) in entries}
+
+
+def items_in_other_feeds(db: sqlite3.Connection, feed: int) -> set[Cid]:
+    """List the items of a feed's entries that another feed lists too."""
+    rows = db.execute(
+        "SELECT own.item FROM feed_entry AS own CROSS JOIN feed_entry AS other ON other.item = own.item"
+        " WHERE own.feed = ?1 AND other.feed <> ?1",
+        (feed,),
+    )
+    return {Cid(item) for (item,) in rows}
+
+
+def episode_key(db: sqlite3.Connection, entry: Record) -> bytes | None:
+    """Return the key that tells an entry from others of its feed with the same link, if there may be any."""
+    row = db.execute(
+        "SELECT feed, guid, address, site FROM feed_entry JOIN feed ON number = feed WHERE item = ?"
+        " ORDER BY feed",
+        (entry.item_id,),
+    ).fetchone()
+    if row is not None:
+        feed, guid, address, site = row
+        other_urls = db.execute(
+            "SELECT url FROM feed_entry AS other CROSS JOIN record ON id = other.record"
+            " WHERE feed = ? AND other.item <> ? AND url NOT NULL",
+            (feed, entry.item_id),
+        )
+        other_addresses = {canonical_address(url) for (url,) in (*other_urls, (site,))}
+        return bytes(guid) if address is None or address_of(entry) in other_addresses else None
+    # The user no longer follows the feed.
+    keys = (page_key_of(version.record) for version in stored_versions(db, entry.item_id))
+    return next((key.episode for key in keys if key and key.episode), None)
 
 
 def entries_to_keep(db: sqlite3.Connection) -> list[Cid]:
@@ -220,8 +267,8 @@ def downloads_to_prolong(db: sqlite3.Connection, device: bytes, *, now: int) -> 
     ).fetchall()
 
 
-def record_prolonged_entry(db: sqlite3.Connection, version: Record) -> None:
-    """Point a feed entry to a new version of its item, with that version's expiry time."""
+def record_entry_version(db: sqlite3.Connection, version: Record) -> None:
+    """Point an item's entries in all feeds to its new version, with that version's expiry time."""
     values = (version.id, version.expires, version.item_id)
     db.execute("UPDATE feed_entry SET record = ?, expires = ? WHERE item = ?", values)
 
