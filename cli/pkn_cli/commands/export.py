@@ -185,7 +185,8 @@ def export_feed(app: App, file: str, base: str, **selection: Any) -> None:
     lie in a folder beside FILE: put both on your site.
 
     --podcast writes your recordings as RSS 2.0, which Apple's player needs, and requires --base. Apple's
-    directory also wants --description, --lang, --cover and --category.
+    directory also wants --description, --lang, --cover and --category. A note that links to one recording
+    becomes that episode's show notes.
 
     pkn feed serve gives a program on this computer a feed that is always up to date.
     """
@@ -200,7 +201,12 @@ def export_feed(app: App, file: str, base: str, **selection: Any) -> None:
         else ""
     )
     app.say(f"{count(summary.entries, 'entry', 'entries')} in {sanitized(file)}{media}")
+    if summary.removed:
+        app.note(
+            f"removed {count(summary.removed, 'file')} that the feed no longer has; do so on the server too"
+        )
     _report_kept_old_export(app, summary.earlier)
+    _print_file_notes(app, [*summary.last_copies, *summary.kept])
     for title in summary.missing:
         app.note(f"the content of '{title}' is missing: no connected computer has it")
 

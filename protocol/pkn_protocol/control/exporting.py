@@ -52,7 +52,7 @@ class ExportSummary:
 
     `kept` lists the files that were not overwritten, because they did not come from an export or were changed
     afterwards. `last_copies` lists the files of earlier exports that stay, because this computer does not
-    have their contents.
+    have their contents. Those of a site or feed have moved into the home, and `path` is their place there.
 
     `missing` lists the items whose content no connected computer has. `notes` lists the items with conflicts
     or unmerged versions. `notes` also lists the pages that are left out because the user only co-wrote them.

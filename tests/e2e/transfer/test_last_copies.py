@@ -65,7 +65,11 @@ async def test_an_export_keeps_items_and_versions_that_a_restore_lost(tmp_path: 
         there = files_with(out, b"")
         await export(anna, form, out)
         assert files_with(out, b"") == there
-        assert all(files_with(out, words) for words in (b"in May", b"in June", b"about Leek", b"namesake"))
+        assert all(files_with(out, words) for words in (b"in May", b"namesake"))
+        # What is meant for a web server holds only what is published now.
+        place = anna.folder / "last-copies" if form in ("site", "feed") else out
+        assert all(files_with(place, words) for words in (b"in June", b"about Leek"))
+        assert place == out or not files_with(out, b"in June")
 
 
 @pytest.mark.parametrize("form", ["markdown", "site", "bundle"])
@@ -82,8 +86,9 @@ async def test_an_export_keeps_a_content_whose_original_is_gone(tmp_path: Path, 
         await export(anna, form, out)
         scan.unlink()
         await export(anna, form, out, timeout_ms=100)
+        assert len(files_with(out, data[:100])) == 1
         await export(anna, form, out, tags=["none"])
-    assert len(files_with(out, data[:100])) == 1
+    assert len(files_with(anna.folder / "last-copies" if form == "site" else out, data[:100])) == 1
 
 
 @pytest.mark.slow

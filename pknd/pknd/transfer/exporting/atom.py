@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime, timedelta
+from html import escape
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from pkn_protocol.values import value_class
@@ -44,6 +45,9 @@ class AtomEntry:
     lang: str | None = None
     tags: Sequence[str] = ()
     media: Sequence[AtomMedia] = ()
+    related: str | None = None
+    """The address that a bookmark is about, if `url` is the bookmark's own web page."""
+    transcripts: Sequence[AtomMedia] = ()
 
 
 @value_class
@@ -87,14 +91,19 @@ def _fill_entry(element: Element, entry: AtomEntry) -> None:
         _add_element(author, "uri", entry.uri)
     for tag in entry.tags:
         SubElement(element, "category", term=sanitize_xml_text(tag))
-    _add_links(element, [("alternate", entry.url)])
+    _add_links(element, [("alternate", entry.url), ("related", entry.related)])
     for media in entry.media:
         attributes = {"rel": "enclosure", "type": media.media_type, "length": str(media.size)}
         SubElement(element, "link", {**attributes, "href": sanitize_xml_text(media.url)})
     # An entry without an alternate link must have content (4.1.2), even if it is empty.
     if entry.summary:
         _add_element(element, "summary", entry.summary)
-    _add_element(element, "content", entry.html, type="html")
+    content = entry.html
+    if entry.related:
+        # Few readers show a related link, and most show no summary beside a content.
+        address = escape(entry.related)
+        content = f'<p><a href="{address}">{address}</a></p>{content or escape(entry.summary)}'
+    _add_element(element, "content", content, type="html")
 
 
 def _add_links(parent: Element, links: Iterable[tuple[str, str | None]]) -> None:

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable
-from dataclasses import replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import field, replace
 from functools import partial
 from hashlib import blake2b
 
@@ -19,7 +19,9 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import MAX_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
-from pkn_protocol.records.ids import Cid, did_key, parse_cid, parse_did_key
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid, parse_did_key
+from pkn_protocol.records.model import Record
 from pkn_protocol.search.filter_types import spell_filter
 from pkn_protocol.search.typed_query import as_text, read_query, with_first_filters_only
 from pkn_protocol.values import value_class
@@ -30,16 +32,18 @@ from pknd.formats.html.renderer import Renderer
 from pknd.library.contents.saved_files import record_saved_file
 from pknd.library.items import Items
 from pknd.library.reading.filters import saved_filters
+from pknd.library.references import find_record
 from pknd.library.versions.incomplete_text import incomplete_item_warning
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
-from pknd.social.trust.view import CurrentView
+from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.watches import find_watch
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.settings import FEED_ID_SECRET
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, render_atom
 from pknd.transfer.exporting.feed_labels import FeedLabel, label_feed
+from pknd.transfer.exporting.posts import EpisodeParts, episode_parts, publication_time
 from pknd.transfer.exporting.rss import render_rss
 
 _FETCH_TIMEOUT_S = 10.0
@@ -47,8 +51,8 @@ _ID_SECRET_BYTES = 32
 _EMBEDDED_MEDIA_TYPES = ("image/", "audio/", "video/")
 _EPISODE_MEDIA_TYPES = ("audio/", "video/", "application/ogg")
 
-ContentUrlFor = Callable[[ItemDetail], str]
-"""Function that returns the URL of an item's content."""
+ContentUrlFor = Callable[[sqlite3.Connection, Record], str]
+"""Function that returns the URL of a version's content. It runs within a read of the store."""
 
 
 def is_allowed_in_feed(choice: FeedChoice, audience: str) -> bool:
@@ -64,6 +68,17 @@ def _suits_feed_type(choice: FeedChoice, item: ItemSummary) -> bool:
     return choice.podcast is None or (item.media_type or "").startswith(_EPISODE_MEDIA_TYPES)
 
 
+def _newest_first(db: sqlite3.Connection, items: Sequence[ItemSummary]) -> list[tuple[int, ItemSummary]]:
+    """Sort items by their time of publication, and return each with that time."""
+    dated_items = ((publication_time(db, parse_cid(item.item), item.dated), item) for item in items)
+    return sorted(dated_items, key=lambda pair: (pair[0], pair[1].item), reverse=True)
+
+
+def _transcript_type(transcript: Record) -> str:
+    is_subrip = (body_of(transcript).name or "").lower().endswith(".srt")
+    return "application/x-subrip" if is_subrip else "text/vtt"
+
+
 @value_class
 class FeedItems:
     """The items of a feed, newest first. `etag` changes whenever one of the items changes."""
@@ -74,8 +89,10 @@ class FeedItems:
     versions: tuple[Cid, ...] = ()
     """The ids of the versions that make up the items' texts, which `etag` also covers.
 
-    They include the current versions that cannot be merged.
+    They include the current versions that cannot be merged, and those of the `episodes`.
     """
+    episodes: Mapping[str, EpisodeParts] = field(default_factory=dict)
+    """The notes and transcripts of a podcast's items."""
 
     @property
     def etag(self) -> str:
@@ -92,6 +109,10 @@ class FeedWriter:
         self._people = people
         self.items = items
         self._query_service = queries
+
+    @property
+    def people(self) -> PeopleView:
+        return self._people.view
 
     async def select_items(self, choice: FeedChoice, *, first_filters_only: bool = False) -> FeedItems:
         """Find the items of a feed. `StoredServedFeed` explains `first_filters_only`.
@@ -115,12 +136,19 @@ class FeedWriter:
             for item in found_items
             if is_allowed_in_feed(choice, item.audience) and _suits_feed_type(choice, item)
         ]
-        allowed_items.sort(key=lambda item: (item.time, item.id), reverse=True)
-        items = tuple(allowed_items[: choice.limit])
-        states = await self._env.store.read(lambda db: [state_of(db, parse_cid(item.item)) for item in items])
-        return FeedItems(
-            choice, label, items, tuple(cid for state in states for cid in state.readable_versions)
-        )
+
+        def may_show(record: Record) -> bool:
+            return is_allowed_in_feed(choice, audience_label(view, record.audience or PUBLIC))
+
+        def select_newest(db: sqlite3.Connection) -> FeedItems:
+            items = tuple(item for _, item in _newest_first(db, allowed_items)[: choice.limit])
+            ids = [parse_cid(item.item) for item in items]
+            episodes = {cid_text(cid): episode_parts(db, cid, may_show) for cid in ids if choice.podcast}
+            ids += [record.item_id for parts in episodes.values() for record in parts.records]
+            versions = tuple(version for cid in ids for version in state_of(db, cid).readable_versions)
+            return FeedItems(choice, label, items, versions, episodes)
+
+        return await self._env.store.read(select_newest)
 
     async def record_saved_feed(self, text: bytes, choice: FeedChoice) -> None:
         """Remember who may read a feed that is written to a file, so that pkn recognises the file later."""
@@ -146,8 +174,7 @@ class FeedWriter:
         renderer = Renderer()
         try:
             built_entries = [
-                await self._build_entry(item, selection.choice, renderer, content_url)
-                for item in selection.items
+                await self._build_entry(item, selection, renderer, content_url) for item in selection.items
             ]
         finally:
             await renderer.close()
@@ -192,16 +219,22 @@ class FeedWriter:
                 mine=choice.author is None and not choice.everybody,
                 limit=MAX_ITEMS if choice.podcast else choice.limit,
             )
-            list_filter = Filters.of(choice).applied_to(list_filter)
-            # Newer pictures and documents must not hide a podcast's episodes.
-            target_count = len(found_items) + choice.limit
-            while len(found_items) < target_count:
-                batch = await self.items.list_items(list_filter)
-                found_items += [item for item in batch.items if _suits_feed_type(choice, item)]
-                if batch.cursor is None:
-                    break
-                list_filter = replace(list_filter, cursor=batch.cursor)
+            found_items += await self._list_newest(choice, Filters.of(choice).applied_to(list_filter))
         return found_items
+
+    async def _list_newest(self, choice: FeedChoice, list_filter: ListFilter) -> list[ItemSummary]:
+        """List the items that were published last. Lists are in the order of the items' last changes."""
+        items: list[ItemSummary] = []
+        while True:
+            batch = await self.items.list_items(list_filter)
+            # Newer pictures and documents must not hide a podcast's episodes.
+            items += [item for item in batch.items if _suits_feed_type(choice, item)]
+            newest = (await self._env.store.read(partial(_newest_first, items=items)))[: choice.limit]
+            items = [item for _, item in newest]
+            # An item that was last changed before these were published is older than they are.
+            if batch.cursor is None or (len(newest) == choice.limit and batch.items[-1].time < newest[-1][0]):
+                return items
+            list_filter = replace(list_filter, cursor=batch.cursor)
 
     async def _query_items(self, choice: FeedChoice, query: str) -> list[ItemSummary]:
         """Find a feed's items by a local search.
@@ -234,7 +267,7 @@ class FeedWriter:
         ]
 
     async def _build_entry(
-        self, summary: ItemSummary, choice: FeedChoice, renderer: Renderer, content_url: ContentUrlFor
+        self, summary: ItemSummary, selection: FeedItems, renderer: Renderer, content_url: ContentUrlFor
     ) -> AtomEntry | None:
         """Build an item's feed entry. Return None for a picture that other items link to."""
         item = await self.items.show(summary.item, fetch=True, timeout_s=_FETCH_TIMEOUT_S)
@@ -245,11 +278,18 @@ class FeedWriter:
             item.size > 0 and item.text is None and not (item.media_type or "").startswith("text/")
         )
         owner = (item.begun_by or item).author
-        return AtomEntry(
+        choice = selection.choice
+        media = []
+        if is_media_file:
+            url = await self._url_of(item.id, content_url)
+            media.append(AtomMedia(url, item.media_type or "", item.size, item.duration_ms))
+        entry = AtomEntry(
             id=f"pkn:{item.item}",
             title=item.title,
             updated=item.time,
-            published=item.dated if item.dated is not None else item.time,
+            published=await self._env.store.read(
+                lambda db: publication_time(db, parse_cid(item.item), item.dated)
+            ),
             # The name that the user gave a person is not for the readers of a feed.
             author=self._people.view.names.get(parse_did_key(owner), owner),
             uri=owner,
@@ -258,14 +298,38 @@ class FeedWriter:
             html=await self._render_html(item, choice, renderer, content_url),
             lang=item.lang,
             tags=item.tags,
-            media=[AtomMedia(content_url(item), item.media_type or "", item.size, item.duration_ms)]
-            if is_media_file
-            else (),
+            media=media,
         )
+        parts = selection.episodes.get(item.item, EpisodeParts())
+        if parts.notes is not None:
+            notes = await self.items.show(
+                cid_text(parts.notes.item_id), fetch=True, timeout_s=_FETCH_TIMEOUT_S
+            )
+            entry = replace(
+                entry,
+                title=notes.title if item.title == item.name else item.title,
+                updated=max(item.time, notes.time),
+                html=await self._render_html(notes, choice, renderer, content_url, without=item.item),
+            )
+        transcripts = [
+            AtomMedia(await self._url_of(cid_text(file.id), content_url), _transcript_type(file), 0)
+            for file in parts.transcripts
+        ]
+        return replace(entry, transcripts=transcripts)
+
+    async def _url_of(self, version: str, content_url: ContentUrlFor) -> str:
+        return await self._env.store.read(lambda db: content_url(db, find_record(db, version).record))
 
     async def _render_html(
-        self, item: ItemDetail, choice: FeedChoice, renderer: Renderer, content_url: ContentUrlFor
+        self,
+        item: ItemDetail,
+        choice: FeedChoice,
+        renderer: Renderer,
+        content_url: ContentUrlFor,
+        *,
+        without: str = "",
     ) -> str:
+        """Render an item's text. The item `without` is not embedded, as an episode in its own notes."""
         if not item.text:
             return ""
         markup = prepend_notice(
@@ -273,10 +337,10 @@ class FeedWriter:
         )
         media_urls = {}
         for linked in item.linked:
-            if (linked.media_type or "").startswith(_EMBEDDED_MEDIA_TYPES):
+            if (linked.media_type or "").startswith(_EMBEDDED_MEDIA_TYPES) and linked.id != without:
                 media_item = await self.items.show(linked.id, fetch=False, timeout_s=_FETCH_TIMEOUT_S)
                 if is_allowed_in_feed(choice, media_item.audience):
-                    media_urls[f"/items/{linked.id}"] = content_url(media_item)
+                    media_urls[f"/items/{linked.id}"] = await self._url_of(media_item.id, content_url)
         # Templates and their libraries take memory, and most daemons write no feed.
         from pknd.formats.html.sanitizer import sanitize_html
         from pknd.library.links.resolved import Links

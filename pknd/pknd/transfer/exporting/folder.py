@@ -48,14 +48,20 @@ _FOREIGN_FILE_MESSAGE = "no export wrote this file, so it stays; move it away, a
 _CHANGED_FILE_MESSAGE = "it was changed since the last export, so it stays; import it, or move it away"
 _CHANGED_ORPHAN_MESSAGE = "it is no longer in pkn, but the file was changed, so it stays"
 _LAST_COPY_MESSAGE = "it stays, since this computer lacks what it has; import it, or delete it"
+_MOVED_COPY_MESSAGE = "it was {} in the export, and this computer lacks what it has; import it, or delete it"
+_IMPORTED_ORPHAN_MESSAGE = "it no longer belongs to the export, but you have imported it, so it stays"
 _SYMLINK_MESSAGE = "a link leads out of the folder here; move it away, and export again"
 
 
 class ExportFolder:
     """An export's target folder, with the manifests of the previous export. All methods block."""
 
-    def __init__(self, root: Path, last_copy_checker: LastCopyChecker) -> None:
+    def __init__(
+        self, root: Path, last_copy_checker: LastCopyChecker, *, lists_changed_files: bool = False
+    ) -> None:
         """Open the folder `root`, or create it.
+
+        With `lists_changed_files`, a file that the user changed stays in the manifest when its item goes.
 
         Raises:
             DomainError: `root` is a file, or cannot be read or written.
@@ -65,6 +71,7 @@ class ExportFolder:
         self.untouched_files: list[FileNote] = []
         self.last_copies: list[FileNote] = []
         self._last_copy_checker = last_copy_checker
+        self._lists_changed_files = lists_changed_files
         try:
             root.mkdir(parents=True, exist_ok=True)
             (root / _TEMP_FILE_NAME).unlink(missing_ok=True)
@@ -92,6 +99,21 @@ class ExportFolder:
                 if not manifest_entry.aside:
                     paths[parse_cid(manifest_entry.item)] = path
         return paths
+
+    @property
+    def previous_files(self) -> Mapping[str, ManifestEntry]:
+        """The files of the previous export, by path."""
+        return self._previous_files
+
+    def adopt(self, path: str, manifest_entry: ManifestEntry) -> None:
+        """Count a file that pkn wrote in another way among those of the previous export.
+
+        An entry without a digest gets that of the file as it is now.
+        """
+        if digest := manifest_entry.digest or _hash_file(self.root / path):
+            self._previous_files[path] = self._last_copy_checker.adopt_if_imported(
+                self.root / path, replace(manifest_entry, digest=digest)
+            )
 
     def last_copy_paths(self) -> set[str]:
         """Find the previous export's files that may be the last remaining copy of their item.
@@ -232,11 +254,19 @@ class ExportFolder:
             raise _write_error(target, error) from error
 
     def _save_last_copy(self, path: str, successor: ManifestEntry) -> None:
-        """Rename a file that is about to be overwritten, if it may be the last copy of its item."""
-        if self._is_last_copy(path, rewritten=self._previous_files[path].item == successor.item):
+        """Move away a file that is about to be overwritten, if it may be the last copy of its item."""
+        if not self._is_last_copy(path, rewritten=self._previous_files[path].item == successor.item):
+            return
+        if self._last_copy_checker.is_for_upload:
+            self._move_into_home(path)
+        else:
             backup_path = set_aside(self.root / path).relative_to(self.root).as_posix()
             self._current_files[backup_path] = replace(self._previous_files[path], aside=True)
             self.last_copies.append(FileNote(backup_path, _LAST_COPY_MESSAGE))
+
+    def _move_into_home(self, path: str) -> None:
+        new_path = self._last_copy_checker.move_into_home(self.root / path)
+        self.last_copies.append(FileNote(format_path(new_path), _MOVED_COPY_MESSAGE.format(path)))
 
     def _is_last_copy(self, path: str, *, rewritten: bool = False) -> bool:
         manifest_entry = self._previous_files[path]
@@ -278,7 +308,7 @@ class ExportFolder:
     def finish(self) -> None:
         """Remove the previous export's files that this export did not write or keep. Write the manifests.
 
-        A file that may be the last copy of its item stays.
+        A file that may be the last copy of its item stays, or moves into the home.
 
         Raises:
             DomainError: a file cannot be removed or written.
@@ -301,16 +331,22 @@ class ExportFolder:
         if self._previous_files[path].original:
             # The store may read a content from there.
             self.keep_previous(path)
+            if self._last_copy_checker.is_for_upload:
+                self.untouched_files.append(FileNote(path, _IMPORTED_ORPHAN_MESSAGE))
             return
         if not self._matches_manifest_digest(path, disk_digest):
             self.untouched_files.append(FileNote(path, _CHANGED_ORPHAN_MESSAGE))
+            if self._lists_changed_files:
+                self.keep_previous(path)
             return
-        if self._is_last_copy(path):
+        if not self._is_last_copy(path):
+            target.unlink()
+            self.removed += 1
+        elif self._last_copy_checker.is_for_upload:
+            self._move_into_home(path)
+        else:
             self.keep_previous(path)
             self.last_copies.append(FileNote(path, _LAST_COPY_MESSAGE))
-            return
-        target.unlink()
-        self.removed += 1
 
     def _write_manifests(self) -> None:
         by_folder: dict[str, dict[str, ManifestEntry]] = {"": {}}

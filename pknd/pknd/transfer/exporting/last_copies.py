@@ -6,7 +6,9 @@ absence from the database is no reason to delete its exported file.
 
 from __future__ import annotations
 
+import itertools
 import re
+import shutil
 import sqlite3
 from dataclasses import replace
 from pathlib import Path
@@ -16,6 +18,7 @@ from pkn_protocol.records.circles import CannotOpen, open_sealed
 from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, is_record_cid, parse_cid
 from pkn_protocol.records.model import Sealed
+from pknd.base.disk import FileReplacement
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.notes.export_manifest import ManifestEntry
 from pknd.library.sources.exported_files import (
@@ -37,20 +40,41 @@ _FEED_ENTRY_ID_PATTERN = re.compile(rb"<(?:entry|item)\b[^>]*>\s*<(?:id|guid)\b[
 _PKN_FEED_MARKER = re.compile(rb"<id>did:key:|<generator>pkn</generator>")
 """Text that identifies an Atom feed or a podcast as written by pkn."""
 _HEAD_BYTES = 4096
+_LAST_COPIES_FOLDER = "last-copies"
+_MAX_STEM_CHARS = 56
 
 
 class LastCopyChecker:
     """Checker of whether an exported file is the last copy of its item. All methods block.
 
-    Pass `public` if the export is a static web site.
+    Pass `public` if the export is a static web site, and `for_upload` if it is meant for a web server.
     """
 
-    def __init__(self, env: Environment, view: PeopleView, *, public: bool = False) -> None:
+    def __init__(
+        self, env: Environment, view: PeopleView, *, public: bool = False, for_upload: bool = False
+    ) -> None:
+        self.is_for_upload = public or for_upload
+        """Whether a last copy must leave the export, where everybody could read it."""
         self._is_site_export = public
         self._env = env
         self._view = view
         self.exporter = did_key(view.me)
         """The user's key, as manifests name it."""
+
+    def move_into_home(self, path: Path) -> Path:
+        """Move a last copy into the home, and return its new path."""
+        folder = self._env.home / _LAST_COPIES_FOLDER
+        folder.mkdir(mode=0o700, exist_ok=True)
+        target = folder / path.name
+        numbers = itertools.count(2)
+        while target.exists():
+            target = folder / f"{path.stem[:_MAX_STEM_CHARS]}.{next(numbers)}{path.suffix}"
+        # The home may be on another disk, and the copy must be safe there before the file goes.
+        with open_regular(path) as file, FileReplacement(target, private=True) as replacement:
+            shutil.copyfileobj(file, replacement.file)
+            replacement.commit()
+        path.unlink()
+        return target
 
     def with_origin(self, manifest_entry: ManifestEntry) -> ManifestEntry:
         """Return a manifest entry with the facts added that later exports need in order to check the file.
@@ -154,18 +178,18 @@ def _lacks_block(db: sqlite3.Connection, cid: Cid, block: bytes, path: Path, now
     return record.is_item and not is_stored_or_retracted(db, record.id) and (record.expires or now + 1) > now
 
 
-def is_last_copy_feed(db: sqlite3.Connection, path: Path) -> bool:
-    """Tell whether the file at `path` must be saved before a feed overwrites it.
-
-    That is so if the file is not a feed written by pkn, or has an entry that this machine's store lacks.
-    """
+def read_own_feed(path: Path) -> bytes:
+    """Return the feed at `path` if pkn wrote it, and no bytes otherwise."""
     if not path.is_file():
-        return False
+        return b""
     with open_regular(path) as file:
         head = file.read(_HEAD_BYTES)
-        if not _PKN_FEED_MARKER.search(head):
-            return bool(head)
-        entry_ids = _FEED_ENTRY_ID_PATTERN.findall(head + file.read())
+        return head + file.read() if _PKN_FEED_MARKER.search(head) else b""
+
+
+def is_last_copy_feed(db: sqlite3.Connection, path: Path, feed: bytes) -> bool:
+    """Tell whether the `feed` that pkn wrote at `path` has an entry that this machine's store lacks."""
+    entry_ids = _FEED_ENTRY_ID_PATTERN.findall(feed)
     try:
         items = [parse_cid(entry_id.decode("ascii", "replace")) for entry_id in entry_ids]
     except BadId:

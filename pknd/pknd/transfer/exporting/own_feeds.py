@@ -9,7 +9,7 @@ from base64 import urlsafe_b64encode
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing
 from dataclasses import replace
-from pathlib import Path, PurePath
+from pathlib import Path
 from urllib.parse import quote
 
 from pkn_protocol.control.codec import from_json, to_json
@@ -21,9 +21,10 @@ from pkn_protocol.control.feeds import (
     ServedFeed,
     ServedFeeds,
 )
-from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.work import Progress
-from pkn_protocol.media_types import suffix_for
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.model import Record
 from pknd.base.disk import (
     FileReplacement,
     replace_file,
@@ -44,12 +45,12 @@ from pknd.storage.store.sources.served_feeds import (
 )
 from pknd.storage.store.store import Store
 from pknd.transfer.exporting.feed_labels import FeedLabel
+from pknd.transfer.exporting.feed_media import FeedMediaFolder, media_file_name
 from pknd.transfer.exporting.feed_writer import FeedWriter, is_allowed_in_feed
-from pknd.transfer.exporting.file_names import portable_name
-from pknd.transfer.exporting.last_copies import is_last_copy_feed
+from pknd.transfer.exporting.last_copies import LastCopyChecker, is_last_copy_feed, read_own_feed
+from pknd.transfer.exporting.posts import versions_with_same_content
 
 _FETCH_TIMEOUT_S = 30.0
-_FILE_NAME_ID_CHARS = 10
 _SECRET_BYTES = 24
 _CONTENT_TIMEOUT_S = 30.0
 
@@ -57,60 +58,90 @@ _CONTENT_TIMEOUT_S = 30.0
 class FeedExport:
     """Export of a feed to a file, with its media in a folder next to it."""
 
-    def __init__(self, store: Store, writer: FeedWriter) -> None:
+    def __init__(self, store: Store, writer: FeedWriter, last_copy_checker: LastCopyChecker) -> None:
         self._store = store
         self._writer = writer
+        self._last_copy_checker = last_copy_checker
 
     async def run(self, request: ExportFeedRequest) -> AsyncGenerator[Progress | ExportedFeed, None]:
-        """Write a feed's media files into a folder beside the feed's file, and then write that file.
+        """Write a feed's media files, then the feed, and then remove the files that it no longer names.
 
         Raises:
             DomainError: nothing can be written there, or a filter names something that does not exist.
         """
-        path = Path(request.path)
-        folder = path.with_name(f"{path.stem}-files")
-        media: dict[str, ItemDetail] = {}
-
-        def content_url(item: ItemDetail) -> str:
-            name = _media_file_name(item)
-            media[name] = item
-            return request.base + quote(f"{folder.name}/{name}")
-
-        selection = await self._writer.select_items(request.choice)
-        url = request.base + quote(path.name, errors="surrogateescape") if request.base else None
-        text, entry_count = await self._writer.write(selection, content_url, url=url)
-        missing = []
         try:
-            for number, (name, item) in enumerate(media.items()):
-                yield Progress(number, len(media), item.title)
-                folder.mkdir(exist_ok=True)
-                if not await self._save_content(item, folder / name):
-                    missing.append(item.title)
-            backup_path = None
-            if await self._store.read(lambda db: is_last_copy_feed(db, path)):
-                backup_path = format_path(await asyncio.to_thread(set_aside, path))
-            await self._writer.record_saved_feed(text, request.choice)
-            # The feed comes last, so that it never names what is not there yet.
-            await asyncio.to_thread(replace_file, path, text, sync=False)
+            async with aclosing(self._export(request)) as steps:
+                async for step in steps:
+                    yield step
         except OSError as error:
             raise DomainError(
                 ErrorCode.CONFLICT,
-                f"{format_path(path)} cannot be written: {error.strerror}",
+                f"{format_path(Path(request.path))} cannot be written: {error.strerror}",
                 "choose another place",
             ) from error
-        yield ExportedFeed(
-            str(path), entry_count, len(media), str(folder) if media else None, tuple(missing), backup_path
+
+    async def _export(self, request: ExportFeedRequest) -> AsyncGenerator[Progress | ExportedFeed, None]:
+        path = Path(request.path)
+        selection = await self._writer.select_items(request.choice)
+        folder = await asyncio.to_thread(FeedMediaFolder, self._store, path, self._last_copy_checker)
+        media: dict[str, Record] = {}
+
+        def content_url(db: sqlite3.Connection, version: Record) -> str:
+            name = folder.choose_name(db, version)
+            media[name] = version
+            return request.base + quote(f"{folder.root.name}/{name}")
+
+        url = request.base + quote(path.name, errors="surrogateescape") if request.base else None
+        text, entry_count = await self._writer.write(selection, content_url, url=url)
+        missing = []
+        for number, (name, version) in enumerate(media.items()):
+            yield Progress(number, len(media), body_of(version).title)
+            is_new = await asyncio.to_thread(folder.needs_file, name)
+            if is_new and not await self._save_content(version, folder.root / name):
+                missing.append(body_of(version).title)
+            else:
+                await asyncio.to_thread(folder.keep, name, version, is_new=is_new)
+        earlier_path = await asyncio.to_thread(self._save_earlier_file, path)
+        await self._writer.record_saved_feed(text, request.choice)
+        # The feed never names what is not there.
+        await asyncio.to_thread(replace_file, path, text, sync=False)
+        summary = ExportedFeed(
+            str(path),
+            entry_count,
+            len(media),
+            str(folder.root) if media else None,
+            tuple(missing),
+            None if earlier_path is None else format_path(earlier_path),
         )
+        if (files := await asyncio.to_thread(folder.finish)) is not None:
+            kept = {
+                note.path: replace(note, path=f"{folder.root.name}/{note.path}")
+                for note in files.untouched_files
+            }
+            summary = replace(
+                summary,
+                removed=files.removed,
+                kept=tuple(kept.values()),
+                last_copies=tuple(files.last_copies),
+            )
+        yield summary
 
-    async def _save_content(self, item: ItemDetail, path: Path) -> bool:
-        """Save an item's content at `path`, unless a file of the same size is there already.
+    def _save_earlier_file(self, path: Path) -> Path | None:
+        """Move the file at `path` away if the feed must not overwrite it, and return its new path."""
+        feed = read_own_feed(path)
+        if not feed:
+            is_users_file = path.is_file() and path.stat().st_size > 0
+            return set_aside(path) if is_users_file else None
+        if self._store.read_blocking(lambda db: is_last_copy_feed(db, path, feed)):
+            return self._last_copy_checker.move_into_home(path)
+        return None
 
-        Return False if the content is unavailable.
-        """
-        if path.exists() and path.stat().st_size == item.size:
-            return True
+    async def _save_content(self, version: Record, path: Path) -> bool:
+        """Save a version's content at `path`. Return False if the content is unavailable."""
         try:
-            content = await self._writer.items.payload(item.id, timeout_s=_FETCH_TIMEOUT_S, saves=True)
+            content = await self._writer.items.payload(
+                cid_text(version.id), timeout_s=_FETCH_TIMEOUT_S, saves=True
+            )
             async with aclosing(content.chunks) as chunks:
                 with FileReplacement(path) as file_replacement:
                     async for chunk in chunks:
@@ -119,12 +150,6 @@ class FeedExport:
         except DomainError:
             return False
         return True
-
-
-def _media_file_name(item: ItemDetail) -> str:
-    """Make a media file's name from its id, so that the file keeps its URL when the feed is written again."""
-    extension = PurePath(item.name or "").suffix or suffix_for(item.media_type or "")
-    return portable_name(item.id[-_FILE_NAME_ID_CHARS:], extension)
 
 
 class OwnFeeds:
@@ -141,7 +166,8 @@ class OwnFeeds:
         self._start_site = start_site
 
     def export(self, request: ExportFeedRequest) -> AsyncGenerator[Progress | ExportedFeed, None]:
-        return FeedExport(self._env.store, self._writer).run(request)
+        checker = LastCopyChecker(self._env, self._writer.people, for_upload=True)
+        return FeedExport(self._env.store, self._writer, checker).run(request)
 
     async def serve(self, choice: FeedChoice) -> ServedFeed:
         """Serve a feed from now on, also after a restart."""
@@ -188,10 +214,11 @@ class OwnFeeds:
         if selection.etag == known_etag:
             return selection.etag, None, media_type
 
-        def content_url(item: ItemDetail) -> str:
+        def content_url(db: sqlite3.Connection, version: Record) -> str:
+            first = versions_with_same_content(db, version)[0]
             # Apple's player wants a plain name with a suffix.
-            name = _media_file_name(item) if choice.podcast else item.name or "content"
-            return f"{site}{_feed_url_path(secret)}/{item.id}/{quote(name, safe='')}"
+            name = media_file_name(first) if choice.podcast else body_of(first).name or "content"
+            return f"{site}{_feed_url_path(secret)}/{cid_text(first.id)}/{quote(name, safe='')}"
 
         url = f"{site}{_feed_url_path(secret)}/feed.xml"
         text, _ = await self._writer.write(selection, content_url, url=url)

@@ -14,6 +14,7 @@ from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, format_timestamp
 
 _NAMESPACES = {
     "xmlns:itunes": "http://www.itunes.com/dtds/podcast-1.0.dtd",
+    "xmlns:podcast": "https://podcastindex.org/namespace/1.0",
     "xmlns:atom": "http://www.w3.org/2005/Atom",
 }
 _APPLE_MEDIA_TYPES = {"audio/mp4": "audio/x-m4a"}
@@ -59,9 +60,9 @@ def _fill_episode(element: Element, entry: AtomEntry) -> None:
     _add_element(element, "guid", entry.id, isPermaLink="false")
     _add_element(element, "title", entry.title or "Untitled")
     _add_element(element, "pubDate", _format_date(entry.published))
-    if entry.summary:
-        # Players take a description for HTML.
-        _add_element(element, "description", escape(entry.summary, quote=False))
+    # Players take a description for HTML.
+    if description := entry.html or escape(entry.summary, quote=False):
+        _add_element(element, "description", description)
     for tag in entry.tags:
         _add_element(element, "category", tag)
     media_type = _APPLE_MEDIA_TYPES.get(recording.media_type, recording.media_type)
@@ -71,6 +72,10 @@ def _fill_episode(element: Element, entry: AtomEntry) -> None:
         "type": sanitize_xml_text(media_type),
     }
     SubElement(element, "enclosure", attributes)
+    for transcript in entry.transcripts:
+        SubElement(
+            element, "podcast:transcript", url=sanitize_xml_text(transcript.url), type=transcript.media_type
+        )
     _add_element(element, "itunes:author", entry.author or "Unknown")
     if recording.duration_ms:
         _add_element(element, "itunes:duration", str(max(round(recording.duration_ms / 1000), 1)))

@@ -53,6 +53,7 @@ class ManifestEntry:
     private: bool = False  # It has text that only this machine stores.
     original: bool = False  # The user imported this very file.
     merged: tuple[str, ...] = ()  # The versions whose texts the file has, besides that of `version`.
+    content: str | None = None  # Beside a feed: the id of the content, whose file keeps its name.
 
 
 @value_class

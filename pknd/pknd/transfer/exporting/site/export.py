@@ -53,6 +53,7 @@ from pknd.transfer.exporting.contents import ContentFetcher, read_chunks
 from pknd.transfer.exporting.folder import ExportFolder, finish_or_abort
 from pknd.transfer.exporting.last_copies import LastCopyChecker
 from pknd.transfer.exporting.layout import CoWrittenFilter, ExportedItem, describe_item, select_versions
+from pknd.transfer.exporting.posts import publication_time
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX_FILE, assign_page_paths, content_file_path
 from pknd.transfer.exporting.site.contents import Chapter, build_table_of_contents
 from pknd.transfer.exporting.site.web_pages import Attachment, SiteEntry, SiteRenderer
@@ -151,7 +152,7 @@ class SiteExport:
             links[exported.item] = {
                 cid for version in merged_versions for cid in linked_ids(db, version.record)
             }
-            dates[exported.item] = record.time if record.dated is None else record.dated
+            dates[exported.item] = publication_time(db, exported.item, record.dated)
         assign_page_paths((exported for exported, _ in self._items.values()), folder.previous_paths)
         for cid in sorted(dates, key=lambda cid: (dates[cid], cid), reverse=True):
             exported, item = self._items[cid]
@@ -215,6 +216,8 @@ class SiteExport:
             )
         except (LookupError, BadManifest, BadChunk, OriginalChanged) as error:
             self._fetcher.missing.setdefault(exported.row, FileNote(exported.title, str(error)))
+            if entry.file is not None:
+                folder.keep_previous(entry.file.path)
             entry.file = None
             return ""
         return text
@@ -269,6 +272,7 @@ class SiteExport:
                     author=entry.author,
                     uri=did_key(exported.owner),
                     url=self._base_url + quote(entry.path),
+                    related=entry.url,
                     summary="" if html else entry.excerpt,
                     html=str(assemble_html(rendered, partial(self._sanitize_html, site_root=self._base_url))),
                     lang=entry.lang,

@@ -1,0 +1,196 @@
+"""A blog with a podcast that is corrected, renamed, narrowed and exported again and again."""
+
+from __future__ import annotations
+
+import json
+import os
+import wave
+from pathlib import Path
+
+import feedparser
+import pytest
+from lxml import etree
+
+from pkn_protocol.control.exporting import SiteRequest
+from pkn_protocol.control.feeds import ExportedFeed, ExportFeedRequest, FeedChoice, Podcast
+from pkn_protocol.control.items import EditRequest, Published, PublishRequest
+from pknd.daemon import Daemon
+from tests.support.feeds import BASE
+from tests.support.harness import running
+from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
+from tests.support.page import anna
+from tests.support.recordings import VTT
+from tests.support.released import ReleasedNode
+
+__all__ = ["anna"]
+DAY_MS = 86_400_000
+SHOW = FeedChoice(podcast=Podcast("Birds"))
+
+
+def record(path: Path, frames: int = 2000) -> Path:
+    with wave.open(str(path), "wb") as sound:
+        sound.setparams((1, 1, 8000, 0, "NONE", ""))
+        sound.writeframes(os.urandom(frames))
+    return path
+
+
+async def publish(daemon: Daemon, content: Path | str, audience: str = "public") -> Published:
+    path, text = (str(content), None) if isinstance(content, Path) else (None, content)
+    return await daemon.library.items.publish(PublishRequest(path=path, text=text, audience=audience))
+
+
+async def export(daemon: Daemon, path: Path, choice: FeedChoice = SHOW) -> ExportedFeed:
+    *_, summary = [
+        step async for step in daemon.transfer.own_feeds.export(ExportFeedRequest(str(path), choice, BASE))
+    ]
+    assert isinstance(summary, ExportedFeed)
+    return summary
+
+
+def listed(path: Path) -> list[tuple[str, str, list[str]]]:
+    """Return what a reader of feeds takes for the identity of each entry."""
+    entries = feedparser.parse(path.read_bytes()).entries
+    return [
+        (entry.id, entry.published, [file.href for file in entry.get("enclosures", ())]) for entry in entries
+    ]
+
+
+def media(folder: Path) -> set[bytes]:
+    return {path.read_bytes() for path in folder.iterdir() if not path.name.startswith(".")}
+
+
+@pytest.mark.slow
+async def test_corrections_move_only_the_date_of_the_update(anna: Inside, tmp_path: Path) -> None:
+    daemon = anna.daemon
+    feeds = [tmp_path / "show.xml", tmp_path / "blog.xml", tmp_path / "site/feed.xml"]
+
+    async def export_all() -> list[object]:
+        await export(daemon, feeds[0])
+        await export(daemon, feeds[1], FeedChoice(limit=2))
+        async for _ in daemon.transfer.exports.export_site(SiteRequest(str(tmp_path / "site"), base=BASE)):
+            pass
+        return [listed(feed) for feed in feeds]
+
+    posts = []
+    contents: list[Path | str] = [record(tmp_path / "gulls.wav"), "# One\n\nteh", "# Two", "# Three"]
+    for day, content in enumerate(contents):
+        anna.offset = day * DAY_MS
+        posts.append(await publish(daemon, content))
+    before = await export_all()
+    anna.offset = 9 * DAY_MS
+    await daemon.library.items.edit(posts[0].item, EditRequest(title="Herring gulls"))
+    await daemon.library.items.edit(posts[1].item, EditRequest(text="# One\n\nthe"))
+    assert await export_all() == before
+    corrected = feedparser.parse(feeds[2].read_bytes()).entries[2]
+    assert corrected.title == "One" and corrected.updated > corrected.published
+    assert len(media(tmp_path / "show-files")) == 1
+
+
+@pytest.mark.slow
+def test_a_post_is_dated_from_when_it_got_its_readers(tmp_path: Path) -> None:
+    with running(ann := InsideNode("Ann", tmp_path)):
+        early = ann.publish("# Early", "--to", "private")
+        stated = ann.publish("---\ndate: 2020-05-01\n---\n# Stated", "--to", "private")
+        ann.publish("# Later", "--to", "public")
+        for post in (early, stated):
+            ann.pkn("move", post, "--to", "public", "--yes")
+        ann.pkn("export", "feed", str(tmp_path / "feed.xml"))
+    entries = feedparser.parse((tmp_path / "feed.xml").read_bytes()).entries
+    assert [entry.title for entry in entries] == ["Early", "Later", "Stated"]
+
+
+@pytest.mark.slow
+async def test_the_folder_holds_what_is_published_and_the_files_of_the_user(
+    anna: Inside, tmp_path: Path
+) -> None:
+    daemon, feed, folder = anna.daemon, tmp_path / "show.xml", tmp_path / "show-files"
+    files = {name: record(tmp_path / f"{name}.wav") for name in ("stays", "gone", "cut", "tagged")}
+    items = {name: (await publish(daemon, file)).item for name, file in files.items()}
+    await export(daemon, feed)
+    (folder / "background.jpg").write_bytes(b"cover")
+    [tagged] = [path for path in folder.iterdir() if path.read_bytes() == files["tagged"].read_bytes()]
+    tagged.write_bytes(b"my own work")
+    for name in ("gone", "tagged"):
+        await daemon.library.items.retract(items[name])
+    await publish(daemon, record(files["cut"], 1000))
+    summary = await export(daemon, feed)
+    assert (summary.removed, [note.path for note in summary.kept]) == (2, [f"show-files/{tagged.name}"])
+    assert not (await export(daemon, feed)).removed
+    assert media(folder) == {files["stays"].read_bytes(), files["cut"].read_bytes(), b"cover", b"my own work"}
+
+
+@pytest.mark.slow
+async def test_a_last_copy_moves_into_the_home(anna: Inside, tmp_path: Path) -> None:
+    daemon, feed = anna.daemon, tmp_path / "show.xml"
+    original = record(tmp_path / "long.wav", 2 << 20)
+    sound = original.read_bytes()
+    await publish(daemon, original)
+    await export(daemon, feed)
+    original.unlink()
+    assert not (await export(daemon, feed)).last_copies and media(tmp_path / "show-files") == {sound}
+    [note] = (await export(daemon, feed, FeedChoice(tags=("none",)))).last_copies
+    assert not media(tmp_path / "show-files") and media(anna.folder / "last-copies") == {sound}
+    assert "last-copies" in note.path
+
+
+@pytest.mark.slow
+@pytest.mark.needs("release")
+def test_the_files_of_an_earlier_release_are_recognised(tmp_path: Path) -> None:
+    feed, folder = tmp_path / "show.xml", tmp_path / "show-files"
+    command = ("export", "feed", str(feed), "--podcast", "--base", BASE)
+    files = [record(tmp_path / f"{number}.wav") for number in range(3)]
+    with running(old := ReleasedNode("Ann", tmp_path, "0.11.0")):
+        items = [old.pkn("publish", str(file), "--to", "public")["item"] for file in files]
+        old.pkn(*command)
+        for file in files:
+            old.pkn("publish", str(file), "--title", f"Episode {file.stem}")
+        old.pkn(*command)
+        old.pkn("retract", items[0], "--yes")
+        old.pkn(*command)
+        old.stop()
+    before = {guid: urls for guid, _, urls in listed(feed)}
+    (folder / "background.wav").write_bytes(b"mine")
+    with running(ann := InsideNode("Ann", tmp_path)):
+        ann.pkn("move", items[1], "--to", "private", "--yes")
+        assert ann.pkn(*command)["removed"] == 5
+        ann.pkn("publish", str(files[2]), "--title", "Renamed")
+        ann.pkn(*command)
+    [(guid, _, urls)] = listed(feed)
+    assert urls == before[guid] and media(folder) == {files[2].read_bytes(), b"mine"}
+    assert len(json.loads((folder / ".pkn-export.json").read_text())["files"]) == 1
+
+
+@pytest.mark.slow
+async def test_an_episode_has_the_notes_and_transcript_that_its_listeners_may_read(
+    anna: Inside, tmp_path: Path
+) -> None:
+    daemon, feed = anna.daemon, tmp_path / "show.xml"
+    gulls, terns = [await publish(daemon, record(tmp_path / f"{name}.wav")) for name in ("gulls", "terns")]
+    for name, audience in (("gulls", "public"), ("terns", "private")):
+        (tmp_path / f"{name}.vtt").write_text(VTT + name)
+        await publish(daemon, tmp_path / f"{name}.vtt", audience)
+    await publish(daemon, f"# All\n\n[One](pkn:{gulls.item}) and [two](pkn:{terns.item})")
+    await publish(daemon, f"# Secret\n\n[Cut this](pkn:{terns.item})", "private")
+    await publish(daemon, f"# How gulls call\n\nWith a *ranger*.\n\n![](pkn:{gulls.item})")
+    await export(daemon, feed)
+    bare, full = etree.parse(feed).iterfind("channel/item")
+    assert (bare.findtext("title"), bare.find("description"), bare.find("{*}transcript")) == (
+        "terns.wav",
+        None,
+        None,
+    )
+    assert full.findtext("title") == "How gulls call" and "<em>ranger</em>" in full.findtext("description")
+    transcript = full.find("{*}transcript")
+    assert transcript.get("type") == "text/vtt"
+    assert (tmp_path / transcript.get("url").removeprefix(BASE)).read_text() == VTT + "gulls"
+
+
+async def test_a_bookmark_in_the_feed_of_a_site_has_its_address(anna: Inside, tmp_path: Path) -> None:
+    url = "https://sea.example/?a=1&b=2"
+    await anna.daemon.library.items.publish(PublishRequest(url=url, text="salty", audience="public"))
+    async for _ in anna.daemon.transfer.exports.export_site(SiteRequest(str(tmp_path / "site"), base=BASE)):
+        pass
+    [entry] = feedparser.parse((tmp_path / "site/feed.xml").read_bytes()).entries
+    assert [link.href for link in entry.links if link.rel == "related"] == [url]
+    assert "sea.example" in entry.content[0].value and "salty" in entry.content[0].value
