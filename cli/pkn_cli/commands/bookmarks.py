@@ -67,7 +67,8 @@ def _bookmark_lines(number: int, bookmark: Bookmark) -> Iterator[str]:
         yield ""
     reference = item_ref(bookmark.kept_by[0].item)
     title = title_of(bookmark.title)
-    people_count_text = f"  {len(bookmark.kept_by)} people" if len(bookmark.kept_by) > 1 else ""
+    people_count = len({keeper.author for keeper in bookmark.kept_by})
+    people_count_text = f"  {people_count} people" if people_count > 1 else ""
     if (max_width := terminal_width()) is not None:
         title = clip(title, max_width - len(f"{number:2}  {reference}  {people_count_text}"))
     yield f"{number:2}  {accent(reference)}  {bold(title)}{people_count_text}"

@@ -67,7 +67,7 @@ _FATAL_ERROR_CODES = frozenset(
 @click.option("--folder", metavar="PATH", help="Folder in the tree, such as policies/travel.")
 @click.option("--note", metavar="TEXT", help="Your note on a bookmark; - reads it from standard input.")
 @click.option("--offline", is_flag=True, help="Do not fetch the page of a bookmark.")
-@click.option("--replace-page", is_flag=True, help="Replace a saved page even by a much shorter one.")
+@click.option("--replace-page", is_flag=True, help="Take a web page even if it seems not to be the article.")
 @options.audience("Who may read it (default: the setting default_audience).")
 @click.option(
     "--pictures/--no-pictures",

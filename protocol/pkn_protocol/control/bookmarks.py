@@ -27,9 +27,10 @@ class BookmarkFilter:
 
 @dataclass(frozen=True, slots=True)
 class Keeper:
-    """One person's bookmark of a web address.
+    """One person's bookmark of a web address, for one audience.
 
-    `note` is the beginning of the person's note on the address, if this computer has the note.
+    `note` is the beginning of the person's note on the address, if this computer has the note. If the
+    person has several such bookmarks, `item` is the newest, and `note` and `tags` are those of all.
     """
 
     item: str

@@ -95,7 +95,11 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
             copied_from=(version.record.id,),
             expires=version.record.expires,
             web_page=saved_page(db, version.record),
-        ).with_fields(handle=handle_of(db, old_item), was=state_of(db, old_item).lineage)
+        ).with_fields(
+            handle=handle_of(db, old_item),
+            was=state_of(db, old_item).lineage,
+            episode=require_item_body(version).episode,
+        )
     )
 
 

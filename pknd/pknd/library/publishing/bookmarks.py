@@ -1,4 +1,4 @@
-"""Creation and lookup of bookmarks. Publishing the same URL again updates the same item."""
+"""Creation and lookup of bookmarks. Publishing the same page again updates the same item."""
 
 from __future__ import annotations
 
@@ -6,12 +6,14 @@ import sqlite3
 from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item
+from pkn_protocol.records.sameness import canonical_address, host_of
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.parsed_content import CaptureError, ItemKind, ParsedContent
-from pknd.social.trust.own_circles import PUBLIC
+from pknd.library.publishing.web_pages import WebPage
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
@@ -47,28 +49,40 @@ def title_from_url(url: str) -> str:
     return url.partition("://")[2].rstrip("/")
 
 
-def find_own_bookmark(
-    db: sqlite3.Connection, me: AuthorId, url: str, *, kind: str, audience: str | None
-) -> StoredRecord | None:
-    """Find the user's newest bookmark of a URL, preferring a bookmark that is shared with `audience`.
+def find_own_bookmarks(
+    db: sqlite3.Connection, me: AuthorId, url: str, *, kind: str, web_page: WebPage
+) -> list[StoredRecord]:
+    """Find the user's bookmarks of a page: those with this spelling of its URL first, and then the newest.
 
-    An item of the kind `kind`, such as a note, also counts as a bookmark if it has this URL.
+    An item of the kind `kind`, such as a note, also counts as a bookmark if it has exactly this URL.
     """
+    host = host_of(url)
     rows = db.execute(
-        "SELECT rowid FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown AND url = ?"  # noqa: S608
-        f" AND {no_feed_entry_sql()}"
-        " ORDER BY time DESC, rowid DESC",
-        (me, ItemKind.BOOKMARK.value, kind, url.encode("utf-8", errors="replace").decode()),
+        "SELECT rowid, url, kind FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown"  # noqa: S608
+        f" AND instr(lower(url), ?) AND {no_feed_entry_sql()} ORDER BY time DESC, rowid DESC",
+        # SQLite knows the case of ASCII letters alone.
+        (me, ItemKind.BOOKMARK.value, kind, host if host.isascii() else ""),
     ).fetchall()
-    bookmarks = [
-        stored
-        for (row,) in rows
-        if (stored := get_by_rowid(db, row)) is not None and _is_bookmark_of(stored, url)
-    ]
-    return next(
-        (stored for stored in bookmarks if audience == (stored.record.audience or PUBLIC)),
-        next(iter(bookmarks), None),
+    address = canonical_address(url)
+    candidates = (
+        get_by_rowid(db, row)
+        for row, stored_url, stored_kind in rows
+        if stored_url == url
+        or (stored_kind == kind == ItemKind.BOOKMARK and canonical_address(stored_url) == address)
     )
+    bookmarks = [stored for stored in candidates if stored and _is_bookmark_of(stored, web_page)]
+    return sorted(bookmarks, key=lambda stored: body_of(stored.record).url != url)
+
+
+def join_notes(old_note: str, new_note: str) -> str:
+    """Add a note to an earlier one, unless one of them has the other's paragraphs already."""
+    old_paragraphs = f"\n\n{old_note.strip()}\n\n"
+    new_paragraphs = f"\n\n{new_note.strip()}\n\n"
+    if not new_note.strip() or new_paragraphs in old_paragraphs:
+        return old_note
+    if not old_note.strip() or old_paragraphs in new_paragraphs:
+        return new_note
+    return f"{old_note.rstrip()}\n\n{new_note}"
 
 
 def is_feed_entry(db: sqlite3.Connection, stored: StoredRecord) -> bool:
@@ -76,14 +90,13 @@ def is_feed_entry(db: sqlite3.Connection, stored: StoredRecord) -> bool:
     return feed_title(db, stored.record) is not None
 
 
-def _is_bookmark_of(stored: StoredRecord, url: str) -> bool:
+def _is_bookmark_of(stored: StoredRecord, web_page: WebPage) -> bool:
     item = stored.record.body
     # A wiki page may have an address as well; its content is no note.
-    return (
-        isinstance(item, Item)
-        and item.url == url
-        and (item.payload is None or item.payload.type == _NOTE_TYPE)
-    )
+    if not isinstance(item, Item) or (item.payload is not None and item.payload.type != _NOTE_TYPE):
+        return False
+    # Earlier releases shared an episode without its key.
+    return item.episode == web_page.episode or (item.episode is None and item.title == web_page.title)
 
 
 def read_bookmark_note(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:

@@ -11,12 +11,11 @@ from contextlib import suppress
 from dataclasses import replace
 
 from pkn_protocol.file_formats import PDF
-from pkn_protocol.pages.history import body_of
 from pkn_protocol.records import limits
-from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.sameness import canonical_address
 from pkn_protocol.records.saved_pages import MAX_PAGE_BYTES, SavedPage
 from pkn_protocol.search.believed import analysed_as
-from pkn_protocol.search.bookmarks import page_words
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.text.sketch import make_sketch
@@ -26,9 +25,10 @@ from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.formats.capture.syntax.excerpts import excerpt_of, truncate_utf8
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.traces.changes import reader_of
+from pknd.formats.html.detours import Detour, find_detour, refresh_target
 from pknd.formats.http_client.client import FetchLimits, FetchResult, HttpClient
 from pknd.formats.http_client.failures import FetchError
-from pknd.formats.http_client.urls import parse_web_address
+from pknd.formats.http_client.urls import parse_web_address, redirect_target
 from pknd.formats.media.facts import Facts, decode_facts
 from pknd.formats.media.reader import MediaReader
 from pknd.storage.store.sources.web_pages import plain_text
@@ -38,6 +38,7 @@ _FETCH_LIMITS = FetchLimits(max_bytes=16 * 1024 * 1024, seconds=20)
 
 The size allows for a research paper as a PDF. The time is short, because the user is waiting.
 """
+_MAX_META_REFRESHES = 4
 _MAX_HTML_BYTES = 4 * 1024 * 1024
 """Maximum amount of HTML that is parsed.
 
@@ -59,6 +60,11 @@ class WebPage:
     problem: str | None = None
     is_private: bool = False  # the page is on a private network
     is_markdown: bool = False
+    is_redirected: bool = False
+    detour: Detour | None = None
+    """What the page seems to be, if it is not what the address stands for."""
+    episode: bytes | None = None
+    """For the text of a feed's entry, the key that tells it from other episodes with this address."""
 
     @property
     def saved_page(self) -> SavedPage | None:
@@ -80,30 +86,56 @@ class WebPageFetcher:
     async def fetch(self, url: str) -> WebPage:
         """Fetch a web page and extract its title and text. Raises FetchError if `url` is no web address."""
         host = parse_web_address(url).host or ""
-        is_private_host = scope_of_host(host, self._client.intranet()) is not NetworkScope.INTERNET
+        is_private = scope_of_host(host, self._client.intranet()) is not NetworkScope.INTERNET
         try:
             response = await self._client.fetch(url, types=_ACCEPTED_MEDIA_TYPES, limits=_FETCH_LIMITS)
+            for _ in range(_MAX_META_REFRESHES):
+                is_private = is_private or response.is_private
+                web_page, next_url = await asyncio.to_thread(self._read_page, url, response)
+                if next_url is None:
+                    return replace(web_page, is_private=is_private)
+                response = await self._client.fetch(
+                    next_url, types=_ACCEPTED_MEDIA_TYPES, limits=_FETCH_LIMITS, found_in=response.place
+                )
         except FetchError as error:
             problem = "; ".join(filter(None, (error.message, error.hint)))
-            return WebPage(problem=problem, is_private=is_private_host or error.is_private)
-        extracted_content, is_markdown = await asyncio.to_thread(self._extract_text, response)
+            return WebPage(problem=problem, is_private=is_private or error.is_private)
+        return WebPage(problem=f"{host} redirects too often", is_private=is_private)
+
+    def _read_page(self, url: str, response: FetchResult) -> tuple[WebPage, str | None]:
+        """Read the page at which a fetch of `url` has ended. Also return the address that it leads on to."""
+        source = "" if response.media_type == PDF else decode_html(response.data or b"", response.charset)
+        extracted_content, is_markdown = self._extract_text(response, source)
         text = truncate_utf8(extracted_content.text[:MAX_PAGE_BYTES], MAX_PAGE_BYTES).strip()
         title = truncate_utf8(
             " ".join(extracted_content.title[: limits.TITLE_BYTES].split()), limits.TITLE_BYTES
         ).strip()
-        text_problem = None if text else "the page has no readable text"
-        return WebPage(title, text, text_problem, is_private_host or response.is_private, is_markdown)
+        web_page = WebPage(
+            title,
+            text,
+            None if text else "the page has no readable text",
+            is_markdown=is_markdown,
+            is_redirected=canonical_address(url) != canonical_address(response.address),
+        )
+        if response.media_type not in _HTML_TYPES:
+            return web_page, None
+        plain_text = web_page.plain_text
+        if target := refresh_target(source, plain_text):
+            next_url = str(redirect_target(parse_web_address(response.address), target))
+            if canonical_address(next_url) != canonical_address(response.address):
+                return web_page, next_url
+        detour = find_detour(url, response.address, title=title, text=plain_text, source=source)
+        return replace(web_page, detour=detour), None
 
     def close(self) -> None:
         """End the child process that parses HTML."""
         self._article_reader.close()
 
-    def _extract_text(self, response: FetchResult) -> tuple[Facts, bool]:
+    def _extract_text(self, response: FetchResult, source: str) -> tuple[Facts, bool]:
         """Extract title and text, and tell whether the text is Markdown."""
         data = response.data or b""
         if response.media_type == PDF:
             return self._media.read_facts(PDF, reader_of(data), len(data)) or Facts(), False
-        source = decode_html(data, response.charset)
         if response.media_type not in _HTML_TYPES:
             return Facts(text=source), False
         data = source.encode("utf-8", "replace")[:_MAX_HTML_BYTES]
@@ -117,10 +149,12 @@ class WebPageFetcher:
         return Facts(title=title or "", text=text), False
 
 
-def entry_as_web_page(title: str, markdown: str) -> WebPage:
+def entry_as_web_page(title: str, markdown: str, episode: bytes | None) -> WebPage:
     """Build a WebPage from the text of an RSS or Atom entry."""
     # Strip the URLs: in a paid feed they contain a secret.
-    return WebPage(title, truncate_utf8(_URL_OR_MARKUP.sub("", markdown), MAX_PAGE_BYTES).strip())
+    return WebPage(
+        title, truncate_utf8(_URL_OR_MARKUP.sub("", markdown), MAX_PAGE_BYTES).strip(), episode=episode
+    )
 
 
 def with_web_page(item: Item, text: str) -> Item:
@@ -145,14 +179,3 @@ def copy_web_page_fields(item: Item, previous: Item) -> Item:
     if previous.page_sketch is None or previous.url != item.url:
         return item
     return replace(item, excerpt=previous.excerpt, page_sketch=previous.page_sketch)
-
-
-def is_much_shorter(web_page: WebPage, bookmark: Record) -> bool:
-    """Tell whether a web page now has under two thirds as many words as when the bookmark saved it.
-
-    That happens, for example, when the page has moved behind a paywall.
-    """
-    saved_words = page_words(bookmark)
-    if saved_words is None or not web_page.text:
-        return False
-    return 3 * len(analyse(web_page.plain_text, analysed_as(body_of(bookmark)))) < 2 * saved_words.length

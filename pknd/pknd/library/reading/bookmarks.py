@@ -9,9 +9,10 @@ from typing import NamedTuple
 
 from pkn_protocol.caches import WordDict
 from pkn_protocol.control.bookmarks import Bookmark, BookmarkFilter, Bookmarks, Keeper
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, cid_text
-from pkn_protocol.records.model import Item, Record
-from pkn_protocol.search.bookmarks import address_of
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.sameness import PageKey, page_key_of
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.formats.capture.syntax.excerpts import markdown_excerpt
@@ -24,7 +25,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.discussion.remarks import remarks_on
-from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, get_by_rowid
+from pknd.storage.store.records.lookup import ItemFilter, StoredRecord, filter_clauses, get_by_rowid
 
 _NOTE_EXCERPT_BYTES = 4096
 """Number of bytes of a bookmark's note that are read to make an excerpt."""
@@ -44,7 +45,7 @@ class BookmarkList:
     def __init__(self, files: BlockFiles) -> None:
         self._files = files
         # Cache of each bookmark's URL and date, since decoding is slow.
-        self._address_cache: dict[bytes, tuple[str | None, int]] = {}
+        self._address_cache: dict[bytes, tuple[PageKey | None, int]] = {}
 
     def list_bookmarks(
         self, db: sqlite3.Connection, request: BookmarkFilter, view: PeopleView, now: int
@@ -68,8 +69,8 @@ class BookmarkList:
         self, db: sqlite3.Connection, view: PeopleView, now: int
     ) -> list[list[_BookmarkRow]]:
         people = view.neighbours
-        new_cache = WordDict[bytes, tuple[str | None, int]]()
-        groups: dict[str, list[_BookmarkRow]] = defaultdict(list)
+        new_cache = WordDict[bytes, tuple[PageKey | None, int]]()
+        groups: dict[PageKey, list[_BookmarkRow]] = defaultdict(list)
         for row, cid, author in _select_rows(db, ItemFilter(kind=ItemKind.BOOKMARK, now=now, feeds=False)):
             if author in people:
                 address, time = new_cache[cid] = self._address_cache.get(cid) or _address_and_date(db, row)
@@ -81,34 +82,50 @@ class BookmarkList:
     def _describe_group(
         self, db: sqlite3.Connection, group: Sequence[_BookmarkRow], view: PeopleView, now: int
     ) -> Bookmark:
-        newest = {bookmark.author: bookmark for bookmark in sorted(group)}
-        items = []
-        bookmark_owners = []
-        for bookmark in sorted(
-            newest.values(),
-            key=lambda bookmark: (view.distances.get(bookmark.author, _FALLBACK_TRUST_DISTANCE), bookmark),
-        ):
-            stored = get_by_rowid(db, bookmark.row)
-            if stored is None or not isinstance(item := stored.record.body, Item):
-                continue
-            items.append(item)
-            bookmark_owners.append(
-                Keeper(
-                    cid_text(stored.record.item_id),
-                    *identify_person(view, bookmark.author),
-                    own=bookmark.author == view.me,
-                    time=bookmark.time,
-                    audience=audience_label(view, stored.record.audience or PUBLIC),
-                    tags=tuple(dict.fromkeys((*item.tags, *_added_tags(db, stored.record, view, now)))),
-                    note=markdown_excerpt(
-                        read_text(db, self._files, stored, max_bytes=_NOTE_EXCERPT_BYTES) or "", item.title
-                    ),
-                )
-            )
+        by_keeper: defaultdict[tuple[AuthorId, str], list[StoredRecord]] = defaultdict(list)
+        times: dict[tuple[AuthorId, str], int] = {}
+        for bookmark in sorted(group, reverse=True):
+            if (stored := get_by_rowid(db, bookmark.row)) is not None:
+                keeper = bookmark.author, stored.record.audience or PUBLIC
+                by_keeper[keeper].append(stored)
+                times.setdefault(keeper, bookmark.time)
+        keepers = sorted(
+            by_keeper,
+            key=lambda keeper: (view.distances.get(keeper[0], _FALLBACK_TRUST_DISTANCE), times[keeper]),
+        )
+        items = [body_of(stored.record) for keeper in keepers for stored in by_keeper[keeper]]
+        bookmark_owners = [
+            self._describe_keeper(db, by_keeper[keeper], times[keeper], view, now) for keeper in keepers
+        ]
         # A bookmark without its web page is called by its address.
         title = next((item.title for item in items if item.title not in (item.url or "")), items[0].title)
         excerpt = next((item.excerpt for item in items if item.page_sketch is not None), "")
         return Bookmark(items[0].url or "", title, excerpt, tuple(bookmark_owners))
+
+    def _describe_keeper(
+        self, db: sqlite3.Connection, bookmarks: Sequence[StoredRecord], time: int, view: PeopleView, now: int
+    ) -> Keeper:
+        """Join one person's bookmarks of a page for one audience, which are given newest first.
+
+        There may be several from earlier releases, imports, or computers that were not connected.
+        """
+        tags: list[str] = []
+        notes = []
+        for stored in reversed(bookmarks):
+            item = body_of(stored.record)
+            tags += [*item.tags, *_added_tags(db, stored.record, view, now)]
+            note = read_text(db, self._files, stored, max_bytes=_NOTE_EXCERPT_BYTES)
+            notes.append(markdown_excerpt(note or "", item.title))
+        newest = bookmarks[0].record
+        return Keeper(
+            cid_text(newest.item_id),
+            *identify_person(view, newest.author),
+            own=newest.author == view.me,
+            time=time,
+            audience=audience_label(view, newest.audience or PUBLIC),
+            tags=tuple(dict.fromkeys(tags)),
+            note=" · ".join(dict.fromkeys(filter(None, notes))),
+        )
 
 
 def _select_rows(db: sqlite3.Connection, record_filter: ItemFilter) -> list[tuple[int, bytes, AuthorId]]:
@@ -116,13 +133,13 @@ def _select_rows(db: sqlite3.Connection, record_filter: ItemFilter) -> list[tupl
     return db.execute(f"SELECT rowid, id, author FROM record WHERE {clause}", values).fetchall()  # noqa: S608
 
 
-def _address_and_date(db: sqlite3.Connection, row: int) -> tuple[str | None, int]:
+def _address_and_date(db: sqlite3.Connection, row: int) -> tuple[PageKey | None, int]:
     stored = get_by_rowid(db, row)
     if stored is None:
         return None, 0
     record = stored.record
     # An imported bookmark keeps the date that its original program gave it.
-    return address_of(record), min(record.time, max(record.dated or record.time, 0))
+    return page_key_of(record), min(record.time, max(record.dated or record.time, 0))
 
 
 def _added_tags(db: sqlite3.Connection, record: Record, view: PeopleView, now: int) -> list[str]:

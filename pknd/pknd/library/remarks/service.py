@@ -79,6 +79,7 @@ from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.records.quotas.supplied import copy_of
+from pknd.storage.store.sources.feeds import episode_key
 
 VALID_RATINGS = range(1, 6)
 _MAX_TITLE_CHARS = 60
@@ -442,7 +443,9 @@ class RemarkService:
                 "publish a bookmark or a note of your own",
             )
         web_page = await store.read(
-            lambda db: entry_as_web_page(item.title, read_bookmark_note(db, store.files, item))
+            lambda db: entry_as_web_page(
+                item.title, read_bookmark_note(db, store.files, item), episode_key(db, target.record)
+            )
         )
         # The new bookmark takes nothing from an earlier one that was for other readers.
         request = PublishRequest(url=item.url, text=note or None, audience=audience, widen=True)

@@ -10,6 +10,7 @@ from pathlib import Path
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.items import MAX_COPIED_BYTES, PublishRequest
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.bookmarks import has_page
@@ -30,7 +31,8 @@ from pknd.library.links.targets import aliases_of
 from pknd.library.publishing.attachments import plan_attachments
 from pknd.library.publishing.bookmarks import (
     bookmark_with_note,
-    find_own_bookmark,
+    find_own_bookmarks,
+    join_notes,
     make_bookmark,
     read_bookmark_note,
     title_from_url,
@@ -38,12 +40,13 @@ from pknd.library.publishing.bookmarks import (
 from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.guessed_lines import settle_file_guess, settle_guess, warn_of_narrowing
 from pknd.library.publishing.origins import ContentOrigin
+from pknd.library.publishing.page_checks import reason_to_refuse_page
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.stated_circles import with_stated_audience
 from pknd.library.publishing.typed_folders import checked_optional_folder
 from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
-from pknd.library.publishing.web_pages import WebPage, is_much_shorter
+from pknd.library.publishing.web_pages import WebPage
 from pknd.library.references import parse_item_id
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
@@ -239,8 +242,8 @@ def plan_publication(
     if file is None or file_content is None:
         parsed = settle_guess(parsed, people, request.audience)
         publish_input = replace(publish_input, parsed=parsed)
-        if (url := request.url) is not None:
-            existing = find_own_bookmark(db, me, url, kind=parsed.kind, audience=request.audience)
+        if request.url is not None:
+            existing = _choose_bookmark(db, publish_input, request, people, default_audience)
             if existing is not None:
                 outcome = _update_bookmark(
                     db, files, publish_input, request, existing, people, default_lang=default_lang
@@ -331,6 +334,33 @@ def _list_movable_item(
     return (Candidate(cid_text(state.item), state.text_merge.title),)
 
 
+def _choose_bookmark(
+    db: sqlite3.Connection,
+    publish_input: PublishInput,
+    request: PublishRequest,
+    people: PeopleView,
+    default_audience: str,
+) -> StoredRecord | None:
+    """Find the user's bookmark that a request updates, or else one of the same URL for other readers."""
+    url = request.url or ""
+    parsed = publish_input.parsed
+    bookmarks = find_own_bookmarks(db, people.me, url, kind=parsed.kind, web_page=publish_input.web_page)
+    # All spellings have one host, so a private network reveals nothing new.
+    has_secret = private_url_reason(url) not in (None, IN_PRIVATE_NETWORK)
+    has_own_words = bool(request.text or request.tags or request.title)
+    usual_audience = choose_audience(request.audience, parsed.audience, default_audience)
+    for bookmark in bookmarks:
+        audience = bookmark.record.audience or PUBLIC
+        if choose_audience(request.audience, parsed.audience, audience) != audience:
+            continue
+        if body_of(bookmark.record).url == url or audience == PRIVATE:
+            return bookmark
+        # The user may not know that this is a page which they have shared more widely.
+        if not has_secret and not (has_own_words and widens_audience(usual_audience, audience, people)):
+            return bookmark
+    return next((bookmark for bookmark in bookmarks if body_of(bookmark.record).url == url), None)
+
+
 def _new_bookmark(
     publish_input: PublishInput,
     request: PublishRequest,
@@ -341,15 +371,16 @@ def _new_bookmark(
     parsed = publish_input.parsed
     web_page = publish_input.web_page
     audience = choose_audience(request.audience, parsed.audience, default_audience)
+    if not request.replace_page and (refusal := reason_to_refuse_page(web_page, None)):
+        web_page = WebPage(problem=refusal)
     warnings = [] if web_page.problem is None else [f"saved without the page's text: {web_page.problem}"]
     warnings += warn_of_narrowing(parsed, request.audience or default_audience, audience, people)
     if audience != PRIVATE and (reason := _reason_to_stay_private(publish_input, request)) is not None:
         audience = PRIVATE
         warnings.append(Notice(f"it stays private: {reason}", NextStep(Step.CHOOSE_READERS)))
     bookmark_content = apply_request_fields(_with_page_metadata(web_page, parsed, default_lang), request)
-    return PlannedWrite(
-        UnsignedVersion(bookmark_content, audience, web_page=web_page.saved_page), tuple(warnings)
-    )
+    draft = UnsignedVersion(bookmark_content, audience, web_page=web_page.saved_page)
+    return PlannedWrite(draft.with_fields(episode=web_page.episode), tuple(warnings))
 
 
 def _update_bookmark(
@@ -379,10 +410,10 @@ def _update_bookmark(
     if has_page(record) and not request.fetch:
         # The text of a shared entry does not replace an article.
         web_page = WebPage()
-    elif not request.replace_page and is_much_shorter(web_page, record):
+    elif not request.replace_page and (refusal := reason_to_refuse_page(web_page, record)):
         web_page = WebPage()
         next_step_arguments = {"url": request.url or "", "audience": audience_label(people, old_audience)}
-        problem = "the page is much shorter now, as behind a paywall, so the saved text stays"
+        problem = f"{refusal}, so {'the saved text stays' if has_page(record) else 'no text is saved'}"
         warnings.append(Notice(problem, NextStep(Step.REPLACE_PAGE, next_step_arguments)))
     if (
         web_page.text
@@ -394,16 +425,18 @@ def _update_bookmark(
         web_page = WebPage()
         warnings.append(Notice(f"the page's words are left out: {reason}", NextStep(Step.CHOOSE_READERS)))
     note = restore_hidden_comments(db, record, read_bookmark_note(db, files, item))
-    has_new_text = request.text is not None and request.text != note
+    new_note = note if request.text is None else request.text
+    if item.url != request.url:
+        # Under another spelling the user may not know of the earlier note.
+        new_note = join_notes(note, new_note)
+    has_new_text = new_note != note
     if (
         not has_new_text
         and _matches_request(db, record, request)
         and web_page.saved_page in (None, saved_page(db, record))
     ):
         return UnchangedItem(record, warnings=tuple(warnings))
-    bookmark_content = bookmark_with_note(
-        existing, item, request.text or "" if has_new_text else note, is_note_changed=has_new_text
-    )
+    bookmark_content = bookmark_with_note(existing, item, new_note, is_note_changed=has_new_text)
     parsed = apply_request_fields(
         bookmark_content
         if has_page(record)

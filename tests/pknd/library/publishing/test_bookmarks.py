@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.bookmarks import BookmarkFilter
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ListFilter
+from pknd.library.publishing.bookmarks import make_bookmark
+from pknd.library.publishing.version_drafts import UnsignedVersion
+from tests.support.authoring import hits
 from tests.support.inside import Inside
 
 URL = "https://example.org/sloes"
@@ -87,3 +92,49 @@ async def test_other_readers_get_a_private_note_only_if_it_is_given_again(tmp_pa
             shown = await items.show(whole.item, fetch=False, timeout_s=1)
             assert (shown.text, shown.tags) == ("table", ("sea",))
             assert "lacks" not in str(whole.warnings)
+
+
+async def test_another_spelling_adds_to_the_bookmark(tmp_path: Path) -> None:
+    async with Inside("Ann", tmp_path).running() as daemon:
+        items = daemon.library.items
+        first = await items.publish(PublishRequest(url=URL, text="ripe late", tags=("fruit",)))
+        for spelling in (f"{URL}?utm_source=news", "http://WWW.Example.org/sloes/#top"):
+            assert (await items.publish(PublishRequest(url=spelling))).unchanged
+        request = PublishRequest(url=f"{URL}?fbclid=1", text="ripe", tags=("gin",))
+        assert (await items.publish(request)).item == first.item
+        assert (await items.publish(request)).unchanged
+        shown = await items.show(first.item, fetch=False, timeout_s=1)
+        assert (shown.text, shown.tags, shown.url) == ("ripe late\n\nripe", ("fruit", "gin"), URL)
+
+
+@pytest.mark.parametrize(
+    ("first_audience", "url", "audience", "result"),
+    [
+        ("trusted", "https://ann:secret@example.org/sloes", None, "private"),
+        ("trusted", f"{URL}#access_token=Zk3v9Qx72LmA", None, "private"),
+        ("public", f"{URL}?utm_source=news", None, "trusted"),
+        ("private", f"{URL}?utm_source=news", "public", "public"),
+    ],
+)
+async def test_another_spelling_gives_no_note_a_new_reader(
+    tmp_path: Path, first_audience: str, url: str, audience: str | None, result: str
+) -> None:
+    async with Inside("Ann", tmp_path).running() as daemon:
+        items = daemon.library.items
+        first = await items.publish(PublishRequest(url=URL, text="old", audience=first_audience))
+        second = await items.publish(PublishRequest(url=url, text="new", audience=audience))
+        assert (await items.show(first.item, fetch=False, timeout_s=1)).id == first.id
+        [listed] = (await items.bookmarks(BookmarkFilter())).bookmarks
+        notes = {keeper.audience: keeper.note for keeper in listed.kept_by}
+        assert (second.audience, notes) == (result, {first_audience: "old", result: "new"})
+
+
+async def test_old_duplicates_show_together(tmp_path: Path) -> None:
+    async with Inside("Ann", tmp_path).running() as daemon:
+        for url, note, tag in ((URL, "ripe late", "fruit"), (f"{URL}?utm_source=news", "after frost", "gin")):
+            parsed = replace(make_bookmark(url, note, None), tags=(tag,))
+            await daemon.library.publisher.publish([UnsignedVersion(parsed, "trusted")])
+        [listed] = (await daemon.library.items.bookmarks(BookmarkFilter())).bookmarks
+        [keeper] = listed.kept_by
+        assert set(keeper.note.split(" · ")) == {"ripe late", "after frost"}
+        assert set(keeper.tags) == {"fruit", "gin"} and len(await hits(daemon, "sloes")) == 1

@@ -238,3 +238,31 @@ async def test_lazy_pictures_and_frames_stay_as_links(tmp_path: Path) -> None:
         async with browser_of(ann) as browser:
             _, view = await browser.get(f"/items/{kept.item}")
         assert all(site.url(path) in view for path in ("/a.png", "/b.png", "/film"))
+
+
+async def test_an_article_is_followed_but_not_replaced_by_something_else(tmp_path: Path) -> None:
+    shop = "".join(f"<p>We sell paint, rope and {n} other things for your boat.</p>" for n in range(60))
+    shop_page = told(f"<title>Shop</title><article>{shop}</article>".encode())
+    consent = b"<title>Before you continue</title><p>We and our partners use cookies on your device.</p>"
+    detours = {
+        "/en/?from=old": (shop_page, "a home page"),
+        "/account/login?next=/t": (shop_page, "a login page"),
+        "/choice": (told(consent), "a consent page"),
+        "/boats": (shop_page, "another page"),
+    }
+    async with serving() as site, Inside("Ann", tmp_path).running() as ann:
+        site.answers["/t"] = told(PAGE)
+        first = await keep(ann, site.url("/t"), "trusted")
+        for number, (path, (answer, reason)) in enumerate(detours.items()):
+            site.answers |= {"/t": redirect(path), f"/new{number}": redirect(path), path: answer}
+            again = await keep(ann, site.url("/t"), "trusted")
+            assert again.unchanged and f"{reason}, so the saved text stays" in again.warnings[0]
+            if reason != "another page":
+                new = await keep(ann, site.url(f"/new{number}"), "trusted")
+                assert reason in new.warnings[0] and new.title.endswith(f"/new{number}")
+                assert not (await seen(ann, new.id)).has_page
+        moved = PAGE.replace(b"syzygy", b"perigee").replace(b"moons", b"floods")
+        refresh = b'<meta http-equiv="Refresh" content="0; URL=/moved?a=1&amp;b=2"><p>It has moved.'
+        site.answers |= {"/t": told(refresh), "/moved?a=1&b=2": told(moved)}
+        assert not (await keep(ann, site.url("/t"), "trusted")).warnings
+        assert "perigee" in ((await seen(ann, first.item)).page_text or "")
