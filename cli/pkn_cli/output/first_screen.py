@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from functools import cache
 from itertools import accumulate
 from typing import NamedTuple
@@ -39,6 +39,10 @@ class _Slot(NamedTuple):
     passage: int
 
 
+_Limits = dict[_Slot, int | None]
+"""The most rows of each passage that is shown. None means all."""
+
+
 class _Bid(NamedTuple):
     """A passage's claim to a number of rows."""
 
@@ -64,7 +68,7 @@ def first_screen(hits: Sequence[Hit], notes: Sequence[str], option_for_all: str)
     if free_rows is None:
         return all_hits(hits)
     painter = _Painter(hits, option_for_all)
-    limits = {_Slot(number, 0): 1 for number, _ in enumerate(painter.hits[:_MIN_HITS])}
+    limits: _Limits = {_Slot(number, 0): 1 for number, _ in enumerate(painter.hits[:_MIN_HITS])}
     screen = painter.paint(limits)
     closed = set[_Slot]()
     for _, slot, rows in sorted(_list_bids(painter.hits), key=lambda bid: -bid.worth):
@@ -73,11 +77,12 @@ def first_screen(hits: Sequence[Hit], notes: Sequence[str], option_for_all: str)
             continue
         larger_screen = painter.paint(limits | {slot: rows})
         is_too_high = len(larger_screen.rows) > free_rows
-        if is_too_high or painter.is_whole(slot, limits | {slot: rows}):
-            closed.add(slot)
         if not is_too_high:
-            limits[slot] = rows
+            # A whole passage stays whole, also if a later one is put before it.
+            limits[slot] = None if painter.is_whole(slot, limits | {slot: rows}) else rows
             screen = larger_screen
+        if is_too_high or limits[slot] is None:
+            closed.add(slot)
     return screen
 
 
@@ -104,7 +109,7 @@ class _Painter:
         self._tail = cache(lambda number, limit: tail_rows(self.hits[number], limit))
         self._rows = cache(lambda number, limits: quoted_rows(self.hits[number], limits))
 
-    def paint(self, limits: dict[_Slot, int]) -> Screen:
+    def paint(self, limits: _Limits) -> Screen:
         shown = self.hits[: len({slot.hit for slot in limits})]
         rows = []
         for number in range(len(shown)):
@@ -121,14 +126,14 @@ class _Painter:
             rows += ["", dim(f"{' and '.join(rest)}; {self._option_for_all} shows all")]
         return Screen(shown, rows[1:], counts_rest=bool(rest))
 
-    def is_whole(self, slot: _Slot, limits: dict[_Slot, int]) -> bool:
+    def is_whole(self, slot: _Slot, limits: _Limits) -> bool:
         """Tell whether a higher limit would add no row, neither to a passage nor to its hit's comment."""
         if not slot.passage and self._tail(slot.hit, limits[slot]) != self._tail(slot.hit, None):
             return False
-        unlimited = _limits_of(slot.hit, {**limits, slot: None})
+        unlimited = _limits_of(slot.hit, limits | {slot: None})
         return self._rows(slot.hit, _limits_of(slot.hit, limits)) == self._rows(slot.hit, unlimited)
 
 
-def _limits_of(hit: int, limits: Mapping[_Slot, int | None]) -> tuple[int | None, ...]:
+def _limits_of(hit: int, limits: _Limits) -> tuple[int | None, ...]:
     """List the limits of a hit's passages. A passage gets its slot only after the better ones."""
     return tuple(limit for slot, limit in limits.items() if slot.hit == hit)

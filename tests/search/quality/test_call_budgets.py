@@ -6,6 +6,7 @@ If a change saves calls, lower the budgets. `pytest -s` prints the counts.
 
 import asyncio
 import random
+from functools import partial
 from urllib.parse import quote_plus
 
 import pytest
@@ -13,16 +14,21 @@ import pytest
 from pkn_client import connect
 from pkn_protocol.caches import clear_text_caches
 from pkn_protocol.control.items import PublishRequest
-from pkn_protocol.control.query import QueryRequest, Scope
-from pknd.finding.search.unquoted_retry import final_result
+from pkn_protocol.control.query import QUERY, QueryRequest, Scope
 from tests.support.call_counts import counting_calls, marked
 from tests.support.inside import Inside
 from tests.support.machines import befriend, meet
 from tests.support.page import browser_of
 from tests.support.settling import settle
 
-BUDGETS = {"local query": 30_000, "answer to a peer": 23_000, "search in the browser": 75_000}
-"""The most calls for one of the `QUERIES`, on average. Each leaves room for other versions of Python."""
+BUDGETS = {
+    "local query": 26_800,
+    "query with new hits": 43_400,
+    "answer to a stranger": 19_800,
+    "answer to a friend": 3_200,
+    "search in the browser": 73_300,
+}
+"""The most calls for one of the `QUERIES`, on average. Versions of Python differ by a percent."""
 QUERIES = ("boiler valve", "how do I replace the filter of the garden pump", "invoice", "ladder stored shed")
 
 _THINGS = [
@@ -93,6 +99,11 @@ def note(number):
     return f"# {_THINGS[number % len(_THINGS)].title()} {number}\n\n" + "\n\n".join(sections)
 
 
+async def publish_notes(person, numbers):
+    for number in numbers:
+        await person.daemon.library.items.publish(PublishRequest(text=note(number), audience="public"))
+
+
 async def calls_of(search):
     """Count the calls for each query, with templates and patterns compiled, and no words cached."""
     for words in QUERIES:
@@ -109,31 +120,30 @@ async def calls_of(search):
 async def test_searches_stay_within_their_budgets_of_calls(tmp_path, no_decoys):
     anna, friend, stranger = (Inside(name, tmp_path) for name in ("Anna", "Ben", "Carla"))
     async with marked(anna.running()), friend.running(), stranger.running():
-        for number in range(60):
-            await anna.daemon.library.items.publish(PublishRequest(text=note(number), audience="public"))
+        await publish_notes(anna, range(60))
+        # A friend has all texts, so she is answered among the other items.
+        (picture := tmp_path / "boiler.png").write_bytes(b"\x89PNG\r\n\x1a\n" + bytes(64))
+        await anna.daemon.library.items.publish(PublishRequest(path=str(picture), audience="public"))
 
-        async def query_locally(words):
-            result = await asyncio.to_thread(connect(anna.folder).query, words, local=True)
+        async def query(person, scope, words):
+            request = QueryRequest(words, scope=scope, timeout_ms=60_000)
+            result = await asyncio.to_thread(connect(person.folder).call, QUERY, request)
             assert len(result.hits) == 10
-
-        async def ask_as_peer(words):
-            result = await final_result(
-                stranger.daemon.finding.queries.query(
-                    QueryRequest(words, scope=Scope.EVERYONE, timeout_ms=60_000)
-                )
-            )
-            assert len(result.hits) == 10
+            assert result.complete and bool(result.peers_answered) == (scope is not Scope.LOCAL)
 
         async def search_in_browser(words):
             address = f"/search?q={quote_plus(words)}"
             assert "wait=usual" in (await browser.get(address, Accept="text/html"))[1]
             assert "went to Ben" in (await browser.get(f"{address}&wait=60"))[1]
 
-        calls = {"local query": await calls_of(query_locally)}
+        calls = {"local query": await calls_of(partial(query, anna, Scope.LOCAL))}
         await meet(stranger, anna)
-        calls["answer to a peer"] = await calls_of(ask_as_peer)
-        await befriend(anna, friend)
-        await settle()
+        calls["answer to a stranger"] = await calls_of(partial(query, stranger, Scope.EVERYONE))
+        await publish_notes(stranger, range(60, 90))
+        calls["query with new hits"] = await calls_of(partial(query, anna, Scope.EVERYONE))
+        await befriend(friend, anna)  # He dials, so that her end of the connection is marked.
+        await settle(60)
+        calls["answer to a friend"] = await calls_of(partial(query, friend, Scope.HORIZON))
         async with marked(browser_of(anna.daemon)) as browser:
             calls["search in the browser"] = await calls_of(search_in_browser)
     counts = {name: counter.total() // len(QUERIES) for name, counter in calls.items()}

@@ -121,6 +121,16 @@ def test_passages_of_one_paragraph_keep_their_order_and_no_row_is_a_bare_mark(an
     assert [" ".join(link.text_content().split()[:2]) for link in links] == openings
 
 
+def test_the_best_passage_stays_whole_when_an_earlier_one_is_put_before_it(anna) -> None:
+    filler = "Nobody has complained about any of this so far, and so it stays as it is. " * 9
+    best = "Then check the pressure valve " + "at the top " * 9 + "by the door."
+    anna.publish(f"# Boiler\n\nClose the valve, whatever the pressure. {filler}\n\n{best}\n\n{PARTS}")
+    settle()
+    rows = terminal_rows(anna, "query", "pressure valve")
+    start = next(number for number, row in enumerate(rows) if row.startswith("    › Then check"))
+    assert " ".join(map(str.strip, rows[start : start + 3])).replace("**", "") == f"› {best}"
+
+
 def test_a_results_number_opens_it_at_the_passage(anna) -> None:
     item = anna.publish(RULES.replace("## Part 1\n", "<!-- only for me, " + "so " * 99 + "-->\n## Part 1\n"))
     settle()

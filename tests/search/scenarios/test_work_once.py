@@ -3,9 +3,10 @@
 import pytest
 
 from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.query import QueryRequest, Scope
 from pknd.finding.search.local_search import LocalSearch
 from tests.support.inside import Inside
-from tests.support.machines import befriend, key
+from tests.support.machines import befriend, key, meet
 from tests.support.page import browser_of, part_of
 from tests.support.settling import leap, settle
 
@@ -13,7 +14,7 @@ SEARCH = "/search?q=nettles"
 
 
 @pytest.fixture
-async def ben(tmp_path):
+async def ben(tmp_path, no_decoys):
     person = Inside("Ben", tmp_path)
     async with person.running():
         yield person
@@ -71,6 +72,18 @@ async def test_the_second_request_resumes_the_first_once_and_soon(anna, local_se
         await leap(61)
         assert await later_titles(browser) == {"Soup"}
         assert len(local_searches) == 4
+
+
+async def test_an_answer_leaves_the_hits_that_it_does_not_change_as_they_were_built(anna, tmp_path):
+    carla = Inside("Carla", tmp_path)
+    async with carla.running():
+        await publish(carla, "# Dye\n\nSoak the nettles overnight.", "public")
+        await meet(anna, carla)
+        await settle()
+        request = QueryRequest("nettles", scope=Scope.EVERYONE, timeout_ms=60_000)
+        first, *_, last = [update.result.hits async for update in anna.daemon.finding.queries.query(request)]
+    assert [hit.title for hit in last] == ["Soup", "Dye"]
+    assert last[0] is first[0]
 
 
 async def test_the_second_request_shows_what_has_changed_since_the_first(anna, ben):

@@ -42,7 +42,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.items.versions import PUBLIC_SCOPE
-from pknd.storage.store.records.lookup import StoredRecord, get_record, passes_filter
+from pknd.storage.store.records.lookup import StoredRecord, get_records, passes_filter
 
 
 class PeerHitMerger:
@@ -186,12 +186,14 @@ class _AnswerRanker:
 
     def _drop_unshowable(self, hits: Sequence[PeerHit]) -> dict[Cid, tuple[PeerHit, StoredRecord]]:
         db = self._db
-        stored_by_id = {hit.record.id: get_record(db, hit.record.id) for hit in hits}
-        obsolete_ids = find_obsolete_ids(db, (hit.record for hit in hits if not stored_by_id[hit.record.id]))
+        stored_by_id = get_records(db, (hit.record.id for hit in hits))
+        obsolete_ids = find_obsolete_ids(
+            db, (hit.record for hit in hits if hit.record.id not in stored_by_id)
+        )
         current = {}
         for hit in hits:
             cid = hit.record.id
-            stored = self._make_rankable_record(hit.record, stored_by_id[cid])
+            stored = self._make_rankable_record(hit.record, stored_by_id.get(cid))
             is_current = cid not in obsolete_ids and stored.head and stored.shown
             if is_current and hit.record.author not in self._view.blocked:
                 current[cid] = hit, stored
