@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -49,10 +49,14 @@ def _connected(client: Client) -> Iterator[Assistant]:
         yield Assistant(client, portal)
 
 
-def started_assistant(node: AnyNode, *flags: str) -> AbstractContextManager[Assistant]:
+def started_assistant(
+    node: AnyNode, *flags: str, command: Sequence[str] = (str(PKN),)
+) -> AbstractContextManager[Assistant]:
     """Start `pkn mcp` in a process of its own."""
     environment = {name: value for name, value in node.environment.items() if isinstance(value, str)}
-    return _connected(Client(StdioServerParameters(command=str(PKN), args=["mcp", *flags], env=environment)))
+    return _connected(
+        Client(StdioServerParameters(command=command[0], args=[*command[1:], "mcp", *flags], env=environment))
+    )
 
 
 def assistant(node: AnyNode, *flags: str) -> AbstractContextManager[Assistant]:

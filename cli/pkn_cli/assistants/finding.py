@@ -108,7 +108,8 @@ class FindingTools:
 
     def related(self, note: Note, limit: Limit = 5, brief: Brief = False) -> JsonObject:
         """List notes that are similar to one."""
-        similar = self._client.call(RELATED.of(note), RelatedFilter(limit, self._permissions.private_items))
+        related_filter = RelatedFilter(limit, self._permissions.private_items, self._permissions.people)
+        similar = self._client.call(RELATED.of(note), related_filter)
         builder = ReplyBuilder(self._client, similar.items, brief=brief)
         return builder.finish({"notes": list(map(builder.summary, similar.items))})
 

@@ -137,14 +137,16 @@ class ReadingTools:
         """Show what a version of a note changed, as a unified diff, and who wrote its latest versions."""
         item = self._fetch_item(note)
         builder = ReplyBuilder(self._client, [item], brief=True)
-        history = self._client.call(HISTORY.of(item.item), HistoryOptions(page=1))
+        history = self._client.call(HISTORY.of(item.item), HistoryOptions(1, self._permissions.people))
         versions = [entry for entry in history.versions if entry.hidden is None][:_MAX_LISTED_VERSIONS]
         reply = builder.summary(item) | {"passage": "", "versions": list(map(_version_json, versions))}
         is_first = version == 1 or not (version or item.replaces)
         if is_first and not since_version:
             return builder.finish(reply | {"hint": "this is its first version, so nothing was changed"})
         comparison = Comparison(
-            before=str(since_version) if since_version else None, after=str(version) if version else None
+            before=str(since_version) if since_version else None,
+            after=str(version) if version else None,
+            fetch=self._permissions.people,
         )
         changes = self._client.call(CHANGES.of(item.id), comparison)
         part = text_part_json(changes.diff, skip)

@@ -105,10 +105,7 @@ def _as_mcp_tool(tool: Callable[..., JsonObject], home: Path) -> Callable[..., C
 
 def _error_text(failure: Error, home: Path) -> str:
     candidates = (f"id {candidate.ref}: {candidate.label}" for candidate in failure.candidates)
-    lines = [failure.message, *candidates, failure.hint]
-    if failure.code == "no-such-route" or "private_items" in failure.message:
-        lines.append("the daemon is older than this command; the user can restart it with: pkn restart")
-    lines.append(f"pkn tried the home {home}")
+    lines = [failure.message, *candidates, failure.hint, f"pkn tried the home {home}"]
     if isinstance(failure, NotRunning):
         # Most clients pass neither PKN_HOME nor XDG_DATA_HOME on.
         lines.append('if the user has another home, the server\'s arguments must be "--home", DIR, "mcp"')

@@ -120,6 +120,8 @@ class RelatedFilter:
 
     limit: int = between(1, MAX_RELATED, DEFAULT_RELATED)
     private_items: PrivateItems = PrivateItems.ALL
+    fetch: bool = True
+    """Whether peers may be asked for what is missing or out of date here."""
 
 
 @dataclass(frozen=True, slots=True)

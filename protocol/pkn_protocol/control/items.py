@@ -649,6 +649,8 @@ class HistoryOptions:
     """
 
     page: int = between(0, MAX_PAGES, 0)
+    fetch: bool = True
+    """Whether peers may be asked for what is missing or out of date here."""
 
 
 @dataclass(frozen=True, slots=True)

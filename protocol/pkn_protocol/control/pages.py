@@ -110,6 +110,8 @@ class Comparison(Wait):
 
     before: str | None = None
     after: str | None = None
+    fetch: bool = True
+    """Whether peers may be asked for what is missing or out of date here."""
 
 
 MERGE = Route(

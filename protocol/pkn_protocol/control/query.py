@@ -82,12 +82,8 @@ class QueryRequest:
     newest_first: bool = False
     """Sort the good hits by the date that they show, as `sort:newest` among the words does."""
     hides_private: bool = False
-    """Leave out all private items, whatever `private_items` says."""
+    """The client will drop private hits, so these lower no other hit. New clients set `private_items`."""
     private_items: PrivateItems = PrivateItems.ALL
-
-    @property
-    def visible_private_items(self) -> PrivateItems:
-        return PrivateItems.NONE if self.hides_private else self.private_items
 
 
 @dataclass(frozen=True, slots=True)

@@ -72,9 +72,8 @@ def all_replies(client, page, question, private_item):
     for note in (*references, private_item, private_item[7:15], f"{private_item}@1"):
         calls += [(tool, {"note": note}) for tool in ("read", "related", "changes")]
         calls.append(("read", {"note": note, "outline": True}))
-    calls += [
-        ("list_collection", arguments) for arguments in ({}, {"folder": "/divorce"}, {"team": "private"})
-    ]
+    calls += [("list_collection", {}), ("list_collection", {"folder": "/divorce"})]
+    calls.append(("list_collection", {"team": "private"}))
     calls += [("news", {}), ("news", {"seen": True}), ("news", {"team": "private"})]
     tools = {tool.name for tool in client.tools()}
     if "leave_draft" in tools:
@@ -154,3 +153,25 @@ def test_private_notes_change_no_score_of_a_search_by_meaning(tmp_path):
             anna.publish(f"# {subject}", "--to", "private")
         await_vectors(8)
         assert scores() == without_private_notes
+
+
+def test_news_of_a_move_do_not_lead_on_to_a_page_that_is_private_by_now(tmp_path):
+    anna, ben = (InsideNode(name, tmp_path) for name in ("Anna", "Ben"))
+    with running(anna, ben), assistant(anna) as reader:
+        link(anna, ben)
+        for team in ("works", "board"):
+            anna.pkn("team", "new", team, "Ben")
+            anna.pkn("team", "role", team, "Ben", "admin", "--yes")
+        page = anna.publish("# Plan\n\nGrow.", "--to", "works", "--kind", "page")
+        settle()
+        ben.pkn("move", page, "--to", "board", "--others", "--yes")
+        settle()
+        for audience in ("works", "private"):
+            anna.pkn("move", page, "--to", audience, "--others", "--yes")
+            settle()
+        anna.pkn("edit", page, "--title", "Resignation")
+        settle()
+        assert "Resignation" in anna.run("news", "--peek").stdout
+        assert "Resignation" not in str(reader.call("news"))
+        anna.pkn("news")
+        assert "Resignation" not in str(reader.call("news", seen=True))

@@ -362,3 +362,14 @@ def test_mistakes_are_named(anna: InsideNode, writer: Assistant) -> None:
         anna.publish(f"# Minutes\n\nFor {audience}.", "--to", audience)
     candidates = re.findall(r"id (\w+): Minutes", writer.refusal("read", note="Minutes"))
     assert [writer.call("read", note=ref)["audience"] for ref in candidates] == ["public", "trusted"]
+
+
+def test_changes_fetches_a_missing_version_only_if_it_may_ask_people(tmp_path: Path) -> None:
+    anna, ben = (InsideNode(name, tmp_path) for name in ("Anna", "Ben"))
+    with running(anna, ben), assistant(anna) as reader, assistant(anna, "--ask-people") as asker:
+        note = ben.publish("# Kiln\n\nFire it.", "--to", "trusted")
+        ben.pkn("edit", note, "--append", "Slowly.")
+        link(anna, ben)
+        settle()
+        assert "not on this computer" in reader.refusal("changes", note=note)
+        assert "+Slowly." in asker.call("changes", note=note)["diff"]

@@ -3,6 +3,7 @@
 import pytest
 
 from pkn_protocol.control.discovering import WhoRequest
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.news import NEWS
 from pkn_protocol.control.query import QUERY, QueryRequest
 from tests.support.chain import link, publish, run, without_leads
@@ -139,8 +140,8 @@ def test_a_note_that_an_assistant_may_not_see_lowers_no_summary(three):
     bea.stop()
     carla.stop()
     settle()
-    for hides_private, first in ((False, "Journeys"), (True, "Offers")):
-        result = anna.control.call(QUERY, QueryRequest(REFUND, hides_private=hides_private))
+    for private_items, first in ((PrivateItems.ALL, "Journeys"), (PrivateItems.NONE, "Offers")):
+        result = anna.control.call(QUERY, QueryRequest(REFUND, private_items=private_items))
         assert result.hits[0].title == first, [(hit.title, hit.score) for hit in result.hits]
 
 

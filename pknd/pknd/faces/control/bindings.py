@@ -54,7 +54,9 @@ from pkn_protocol.control.items import EditRequest, ItemDetail
 from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.search.typed_query import read_query
 from pknd.base.log import LogHistory
+from pknd.base.services import QueryUpdate
 from pknd.faces.control.contents import read_byte_range, send_content
+from pknd.faces.control.hidden_hits import query_with_hidden_hits
 from pknd.faces.control.requests import parse_number_ref, read_arguments
 from pknd.faces.control.router import Router
 from pknd.faces.services import Services
@@ -206,7 +208,7 @@ def _bind_item_routes(router: Router, services: Services) -> None:
 
     def changes(ref: str, request: pages.Comparison) -> Awaitable[pages.Changes]:
         return services.library.editing.compare_versions(
-            ref, request.before, request.after, timeout_s=_timeout_seconds(request)
+            ref, request.before, request.after, timeout_s=_timeout_seconds(request), fetch=request.fetch
         )
 
     async def with_undelivered(writing: Awaitable[_Written]) -> _Written:
@@ -330,6 +332,10 @@ def _bind_sign_off_routes(router: Router, services: Services) -> None:
 def _bind_search_news_routes(router: Router, services: Services) -> None:
     """Bind the routes that list, search and watch items, and the routes of folder trees, drafts and news."""
 
+    def run_query(request: query.QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
+        queries = services.finding.queries
+        return query_with_hidden_hits(queries, request) if request.hides_private else queries.query(request)
+
     async def begin_watching(request: news.WatchedRequest) -> news.Watched:
         if request.item:
             await services.finding.copies.open_item(request.item)
@@ -344,7 +350,7 @@ def _bind_search_news_routes(router: Router, services: Services) -> None:
     bind(drafts.DISCARD_DRAFT, services.library.drafts.discard)
     bind(items.TAGS, lambda request: services.library.items.tags(author=request.author, limit=request.limit))
     bind(titles.TITLES, services.library.items.titles)
-    bind(query.QUERY, services.finding.queries.query)
+    bind(query.QUERY, run_query)
     bind(query.SPAN, services.finding.spans.read)
     bind(query.PLACE, services.finding.spans.place)
 

@@ -9,6 +9,7 @@ import sqlite3
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.news import (
     ERASED,
     ERASURE_LATE,
@@ -42,6 +43,7 @@ from pknd.storage.store.records.items.late_versions import is_concealed, is_late
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.version_list import version_number
 from pknd.storage.store.records.lookup import get_by_rowid
+from pknd.storage.store.records.private_items import is_item_visible
 
 
 class NewsEvent(NamedTuple):
@@ -115,13 +117,16 @@ def detect_late_version(db: sqlite3.Connection, arrival: QueuedArrival, me: Auth
     return NewsEvent(OWN_LATE, erasers[-1].author)
 
 
-def correct_event(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[str, Cid]:
+def correct_event(
+    db: sqlite3.Connection, event: str, state: ItemState, private_items: PrivateItems = PrivateItems.ALL
+) -> tuple[str, Cid]:
     """Update a stored news event to fit the item's current state. Return the event's name and an item id.
 
     For example, a move to another audience erases an item, and creates a copy with a new id. Once that copy
     has arrived, "erased" becomes "moved", and the copy's id is returned.
     """
-    if event in (ERASED, TRASHED) and (new_item := replacement_or_trashed(db, state.item)) is not None:
+    new_item = replacement_or_trashed(db, state.item) if event in (ERASED, TRASHED) else None
+    if new_item is not None and is_item_visible(db, new_item, private_items):
         return MOVED, new_item
     if event == ERASED and state.ended == ENDED_MOVED:
         return MOVED_AWAY, state.item

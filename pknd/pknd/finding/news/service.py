@@ -390,13 +390,22 @@ class NewsFeed:
             self._collector.remove_watcher(watcher)
 
     def _describe_entry(
-        self, db: sqlite3.Connection, entry: NewsEntry, count: int, view: PeopleView, holders: SourceDevices
+        self,
+        db: sqlite3.Connection,
+        entry: NewsEntry,
+        count: int,
+        view: PeopleView,
+        holders: SourceDevices,
+        private_items: PrivateItems = PrivateItems.ALL,
     ) -> NewsLine:
         """Build the display line of an unread entry. For a question, add who may know the answer."""
-        line = _build_line(db, self._env.store.files, entry, count, view, holders)
+        line = _build_line(db, self._env.store.files, entry, count, view, holders, private_items)
         is_waiting = bool(line.state) and QuestionStatus(line.state).is_unresolved
         question = get_by_rowid(db, entry.rowid) if is_waiting and count == 1 else None
-        return line if question is None else replace(line, passing=self._describe_forwarding(db, question))
+        passing = question and self._describe_forwarding(db, question)
+        if passing and private_items is not PrivateItems.ALL:
+            passing = replace(passing, notes=())
+        return replace(line, passing=passing) if passing else line
 
     def _find_audience(self, circle: str | None) -> str | None:
         return None if circle is None else find_audience(self._people.view, circle)
@@ -418,7 +427,7 @@ class NewsFeed:
                 for line in _group_into_lines(list(entries_read_together), bundled)
             ]
             lines = tuple(
-                _build_line(db, self._env.store.files, entry, count, view, holders)
+                _build_line(db, self._env.store.files, entry, count, view, holders, private_items)
                 for entry, count in all_lines[:limit]
             )
             return News(lines, len(entries), len(all_lines) - len(lines), 0, last_seen_time(db))
@@ -458,13 +467,11 @@ class NewsFeed:
                 counted=ENTRIES_COUNTED.get(db) or 0,
             )
             lines = [
-                self._describe_entry(db, unread.by_seq[line.newest.seq], line.count, view, holders)
+                self._describe_entry(
+                    db, unread.by_seq[line.newest.seq], line.count, view, holders, private_items
+                )
                 for line in page.lines
             ]
-            if not sees_all:
-                lines = [
-                    replace(line, passing=line.passing and replace(line.passing, notes=())) for line in lines
-                ]
             last_read_at = last_seen_time(db)
             if circle is not None:
                 return News(tuple(lines), total, page.left, page.upto, last_read_at)
@@ -526,6 +533,7 @@ def _build_line(
     count: int,
     view: PeopleView,
     holders: SourceDevices,
+    private_items: PrivateItems = PrivateItems.ALL,
 ) -> NewsLine:
     """Build the display line for `count` bundled news entries, of which `entry` is the newest."""
     stored = get_by_rowid(db, entry.rowid)
@@ -549,7 +557,7 @@ def _build_line(
             mention_line = find_mention_line(view, latest_remark, remark.comment.text)
         stored = current_version(db, state.item) or _notice_of(db, state) or heads[0]
     elif event:
-        event, item = correct_event(db, event, state)
+        event, item = correct_event(db, event, state, private_items)
         stored = stored if event == LATE else current_version(db, item) or stored
     elif is_mention:
         # Versions arrive in any order, and the later ones only repeat the mention.

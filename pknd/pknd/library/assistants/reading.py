@@ -27,9 +27,8 @@ from pknd.library.references import exact_ref, find_visible_item, parse_item_id
 from pknd.library.versions.writers import find_other_writers
 from pknd.social.trust.view import CurrentView
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import StoredRecord
-from pknd.storage.store.records.private_items import visible_rows
+from pknd.storage.store.records.private_items import is_item_visible
 from pknd.storage.store.store import Store
 
 _FETCH_SECONDS = 15.0
@@ -61,8 +60,7 @@ class AssistantReader:
 
         def read(db: sqlite3.Connection) -> ItemDetail:
             def is_visible(item: str) -> bool:
-                version = current_version(db, parse_cid(item))
-                return version is not None and bool(visible_rows(db, [version.rowid], private_items))
+                return is_item_visible(db, parse_cid(item), private_items)
 
             incoming = links.incoming(db, parse_cid(detail.item), page or 1, private_items)
             origin = detail.cut_from

@@ -60,6 +60,7 @@ from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.links import linked_ids
+from pknd.storage.store.records.items.other_writers import OtherWriters
 from pknd.storage.store.records.lookup import StoredRecord, backlinks, get_record
 
 CONVERTIBLE_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, *note_suffixes("html"))
@@ -165,7 +166,8 @@ class DocumentConverter:
                 path=checked_optional_folder(request.folder) or publication_plan.draft.fields.path
             )
         )
-        draft = replace(draft, read_from=Path(request.path))
+        # A document may be anybody's, also as a page.
+        draft = replace(draft, read_from=Path(request.path), other_writers=OtherWriters(has_unknown=True))
         if draft.item is None:
             check_team_offer(people, request, draft.audience)
         warnings = covered_picture_warnings(page.losses.covered_pictures)
@@ -230,6 +232,7 @@ class DocumentConverter:
             parsed,
             record.audience or PUBLIC,
             origin=ContentOrigin.REPEATED,
+            copied_from=(record.id,),
             preconditions=(same_heads(state),),
         ).with_fields(path=state.path)
         known_items = {href: parse_cid(item_id) for href, item_id in link_targets.items()}

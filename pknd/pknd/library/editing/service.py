@@ -206,7 +206,7 @@ class EditingService:
         )
 
     async def compare_versions(
-        self, ref: str, before: str | None, after: str | None, *, timeout_s: float
+        self, ref: str, before: str | None, after: str | None, *, timeout_s: float, fetch: bool = True
     ) -> Changes:
         """Compare two versions of an item. By default, compare the current one with the one before."""
 
@@ -218,7 +218,7 @@ class EditingService:
             return old, new, numbers, state_of(db, head_version.record.item_id)
 
         old, new, numbers_by_version, state = await self._env.store.read(find)
-        texts = VersionTextLoader(self._env, self._items.contents, timeout_s)
+        texts = VersionTextLoader(self._env, self._items.contents, timeout_s, fetch=fetch)
         old_text = await texts.load(old)
         new_text = await texts.load(new)
         descriptions = [

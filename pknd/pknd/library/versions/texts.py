@@ -26,7 +26,10 @@ T = TypeVar("T")
 class VersionTextLoader:
     """Loader of the texts of item versions. All its downloads share one timeout."""
 
-    def __init__(self, env: Environment, contents: ContentReader, timeout_s: float) -> None:
+    def __init__(
+        self, env: Environment, contents: ContentReader, timeout_s: float, *, fetch: bool = True
+    ) -> None:
+        self._may_fetch = fetch
         self._env = env
         self._contents = contents
         self._deadline = env.monotonic() + timeout_s
@@ -52,11 +55,12 @@ class VersionTextLoader:
                 f"{item.title!r} has more than {MAX_SHOWN_TEXT_BYTES} bytes",
                 "get the versions as files, and compare those",
             )
-        if item.payload is not None:
+        if item.payload is not None and self._may_fetch:
             await self._contents.require(version, self._seconds_left())
         text = await self._read(version)
         if text is None:
-            raise DomainError(ErrorCode.UNREACHABLE, f"the text of {item.title!r} cannot be read")
+            problem = "cannot be read" if self._may_fetch else "is not on this computer in that version"
+            raise DomainError(ErrorCode.UNREACHABLE, f"the text of {item.title!r} {problem}")
         self.loaded[version.record.id] = text
         return text
 

@@ -10,6 +10,7 @@ import sqlite3
 from collections.abc import Sequence
 from dataclasses import replace
 
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.file_formats import PAGE_LABEL_BY_SUFFIX
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.limits import TEXT_BYTES
@@ -38,6 +39,7 @@ from pknd.storage.store.index.index import NewDocument, add_documents, update_po
 from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.records.discussion.recognised import searchable_words
 from pknd.storage.store.records.lookup import get_by_rowid
+from pknd.storage.store.records.visibility import private_items_sql
 
 MAX_DOCUMENTS_PER_BATCH = 500
 """Maximum number of documents in one batch."""
@@ -377,9 +379,10 @@ def _docs_as_json(changes: Sequence[IndexChange]) -> str:
     return json.dumps([change.document.doc for change in changes])
 
 
-def has_unindexed(db: sqlite3.Connection) -> bool:
+def has_unindexed(db: sqlite3.Connection, private_items: PrivateItems = PrivateItems.ALL) -> bool:
     """Tell whether any texts or comments still wait to be indexed."""
-    [is_pending] = db.execute(
-        "SELECT EXISTS (SELECT 1 FROM unread_document) OR EXISTS (SELECT 1 FROM unread_comment)"
-    ).fetchone()
-    return bool(is_pending)
+    query = "SELECT doc FROM unread_document UNION ALL SELECT record FROM unread_comment"
+    if private_items is not PrivateItems.ALL:
+        is_visible = private_items_sql(private_items)
+        query = f"SELECT 1 FROM ({query}) CROSS JOIN record ON record.rowid = doc WHERE {is_visible}"  # noqa: S608
+    return db.execute(f"{query} LIMIT 1").fetchone() is not None

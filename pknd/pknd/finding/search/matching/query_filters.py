@@ -43,7 +43,7 @@ def build_filter(
 ) -> ItemFilter:
     """Resolve all filters of a query. `names` has the authors of recent results. Raises DomainError."""
     item_filter = resolve_filters(db, view, Filters.of(request), now, names, typed.conditions)
-    return replace(item_filter, private_items=request.visible_private_items)
+    return replace(item_filter, private_items=request.private_items)
 
 
 def parse_words(
