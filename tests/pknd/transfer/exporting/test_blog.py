@@ -6,6 +6,7 @@ import json
 import os
 import wave
 from pathlib import Path
+from urllib.request import urlopen
 
 import feedparser
 import pytest
@@ -194,3 +195,33 @@ async def test_a_bookmark_in_the_feed_of_a_site_has_its_address(anna: Inside, tm
     [entry] = feedparser.parse((tmp_path / "site/feed.xml").read_bytes()).entries
     assert [link.href for link in entry.links if link.rel == "related"] == [url]
     assert "sea.example" in entry.content[0].value and "salty" in entry.content[0].value
+
+
+@pytest.mark.slow
+def test_dates_and_addresses_outlast_the_first_version(tmp_path: Path) -> None:
+    feed, served_feed, sound = tmp_path / "show.xml", tmp_path / "served.xml", record(tmp_path / "gulls.wav")
+    with running(ann := InsideNode("Ann", tmp_path)):
+        address = ann.pkn("feed", "serve", "--podcast")["address"]
+
+        def read_served() -> list[tuple[str, str, list[str]]]:
+            with urlopen(address) as answer:
+                served_feed.write_bytes(answer.read())
+            return listed(served_feed)
+
+        def read_exported() -> list[tuple[str, str, list[str]]]:
+            assert not ann.pkn("export", "feed", str(feed), "--podcast", "--base", BASE).get("last_copies")
+            return listed(feed)
+
+        item = ann.pkn("publish", str(sound), "--to", "public")["item"]
+        ann.pkn("publish", str(record(tmp_path / "terns.wav")), "--to", "public")
+        served, exported = read_served(), read_exported()
+        ann.pkn("publish", str(sound), "--title", "Herring gulls")
+        assert read_served() == served
+        with urlopen(served[1][2][0]) as answer:
+            assert answer.read() == sound.read_bytes()
+        ann.pkn("history", item, "--drop-old", "--yes")
+        assert read_exported() == exported
+        ann.pkn("publish", str(record(sound, 1000)))
+        ann.pkn("history", item, "--drop-old", "--yes")
+        read_exported()
+        assert len(media(tmp_path / "show-files")) == 2

@@ -69,6 +69,7 @@ async def test_only_the_first_reading_is_cut(anna: Inside, site: Site, is_upgrad
     if is_upgraded:
         await anna.env.store.write(lambda db: forget_history(db, 1))
     assert await new_after(daemon, site, map(entry, range(215))) == 105
+    assert len(await titles(daemon, unread=True)) == 205
     # The cut entries are now among the newest, and later at another address too.
     assert await new_after(daemon, site, map(entry, range(20))) == 0
     moved = (

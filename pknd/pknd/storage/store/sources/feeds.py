@@ -54,7 +54,8 @@ remarked on or edited.
 """
 _IS_BACK_CATALOGUE_SQL = (
     "SELECT 1 FROM feed_entry AS own CROSS JOIN feed ON number = own.feed"  # noqa: S608
-    " CROSS JOIN record AS old ON old.id = own.record WHERE own.item = ? AND old.dated <= feed.added AND"
+    " CROSS JOIN record AS old ON old.id = own.record WHERE own.item = ? AND old.dated <= feed.added"
+    " AND EXISTS (SELECT 1 FROM enclosure WHERE enclosure.item = own.item) AND"
     " (SELECT 1 FROM feed_entry AS other LEFT JOIN record AS new ON new.id = other.record"
     "  WHERE other.feed = own.feed AND coalesce(new.dated, other.written) > old.dated"
     f"  LIMIT 1 OFFSET {MAX_ENTRIES - 1})"

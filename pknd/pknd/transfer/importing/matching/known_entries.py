@@ -83,6 +83,7 @@ class KnownBookmarks:
             if bookmark is not None
             and isinstance(bookmark.record.body, Item)
             and bookmark.record.body.url is not None
+            and bookmark.record.body.episode is None
         }
 
 
