@@ -87,6 +87,14 @@ def test_a_password_at_the_top_gets_one_question_and_another_for_more_readers(
     assert [item["audience"] for item in anna.pkn("list")["items"]] == ["trusted"]
 
 
+def test_the_note_of_a_bookmark_is_treated_like_any_other(anna: InsideNode) -> None:
+    words = ("publish", "https://example.org/cabin", "--offline", "--to", "trusted", "--note")
+    assert LINE in anna.run(*words, LINE).stderr and not shared(anna)
+    item = anna.pkn(*words, LINE, "--as-prose", "--yes")["item"]
+    assert anna.pkn(*words, f"{LINE}\n\nBring boots.")["item"] == item
+    assert "Online: no" in on_terminal(anna, *words, "Online: no", typed="y")
+
+
 def test_an_import_asks_once_about_each_guess(anna: InsideNode, notes: Path) -> None:
     screen = " ".join(on_terminal(anna, "import", str(notes), "--to", "trusted", typed="y\n\ny").split())
     assert LINE in screen and "draft: true" in screen

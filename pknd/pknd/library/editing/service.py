@@ -29,7 +29,7 @@ from pknd.library.editing.item_service import ItemService
 from pknd.library.editing.merge import PlannedMerge, draft_merge, find_discarded_versions, plan_merge
 from pknd.library.editing.restating import draft_current_text
 from pknd.library.publishing.drafts import content_warnings
-from pknd.library.publishing.guessed_lines import settle_guess
+from pknd.library.publishing.guessed_lines import may_overrule, read_as_prose
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
@@ -187,7 +187,8 @@ class EditingService:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
         parsed = await asyncio.to_thread(capture_cutting, original, request)
         parsed = with_stated_audience(parsed, self._people.view, request.audience)
-        parsed = settle_guess(parsed, self._people.view, request.audience)
+        if may_overrule():
+            parsed = read_as_prose(parsed, self._people.view, request.audience)
         draft, notes = await asyncio.to_thread(
             draft_cutting,
             original,

@@ -12,6 +12,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.sameness import canonical_address, host_of
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.formats.capture.notes.stated_fields import extract_metadata
 from pknd.formats.capture.parsed_content import CaptureError, ItemKind, ParsedContent
 from pknd.library.publishing.web_pages import WebPage
 from pknd.storage.store.contents.files import BlockFiles
@@ -29,7 +30,7 @@ def make_bookmark(url: str, note: str | None, title: str | None) -> ParsedConten
     if not url.lower().startswith(("http://", "https://")):
         raise CaptureError("bad-url", f"{url!r} is not a web address", "begin the address with https://")
     data = note.encode("utf-8") if note else None
-    readers = read_front_matter(note or "").readers
+    readers = extract_metadata(read_front_matter(note or "")).readers
     return ParsedContent(
         kind=ItemKind.BOOKMARK,
         title=title or title_from_url(url),
@@ -40,7 +41,9 @@ def make_bookmark(url: str, note: str | None, title: str | None) -> ParsedConten
         size=len(data or b""),
         url=url,
         audience=readers.audience,
+        audience_reason=readers.reason,
         circle=readers.circle,
+        guess=readers.guess,
     )
 
 

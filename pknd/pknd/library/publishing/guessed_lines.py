@@ -37,23 +37,6 @@ def list_unagreed(
 
 
 def settle_guess(
-    parsed: ParsedContent,
-    view: PeopleView,
-    requested: str | None,
-    agreed: frozenset[GuessedLine] = frozenset(),
-) -> ParsedContent:
-    """Overrule a text's guess if the user has agreed, or can be asked. A script's text stays private."""
-    if parsed.guess is None:
-        return parsed
-    consent = current_consent()
-    if not (consent.can_ask or consent.reads_as_prose or agreed.issuperset(parsed.guess.lines)):
-        return parsed
-    prose = read_as_prose(parsed, view, requested)
-    # The sharing check knows whether the readers stay the same.
-    return replace(prose, overruled_lines=list_unagreed(prose.overruled_lines, agreed, gains_readers=True))
-
-
-def settle_file_guess(
     db: sqlite3.Connection,
     files: BlockFiles,
     parsed: ParsedContent,
@@ -61,10 +44,24 @@ def settle_file_guess(
     view: PeopleView,
     requested: str | None,
 ) -> ParsedContent:
-    """Settle the guess of a file that was published as `item` before. Blocking."""
+    """Overrule a text's guess if the user has agreed for `item`, or can be asked. Blocking.
+
+    A script's text stays private.
+    """
     if parsed.guess is None:
         return parsed
-    return settle_guess(parsed, view, requested, agreed_lines(db, files, item))
+    agreed = agreed_lines(db, files, item)
+    if not (may_overrule() or agreed.issuperset(parsed.guess.lines)):
+        return parsed
+    prose = read_as_prose(parsed, view, requested)
+    # The sharing check knows whether the readers stay the same.
+    return replace(prose, overruled_lines=list_unagreed(prose.overruled_lines, agreed, gains_readers=True))
+
+
+def may_overrule() -> bool:
+    """Tell whether the user of this request overrules all guesses, or can be asked about them."""
+    consent = current_consent()
+    return consent.can_ask or consent.reads_as_prose
 
 
 def warn_of_narrowing(parsed: ParsedContent, chosen: str, audience: str, view: PeopleView) -> tuple[str, ...]:

@@ -38,7 +38,7 @@ from pknd.library.publishing.bookmarks import (
     title_from_url,
 )
 from pknd.library.publishing.consent import current_consent
-from pknd.library.publishing.guessed_lines import settle_file_guess, settle_guess, warn_of_narrowing
+from pknd.library.publishing.guessed_lines import read_as_prose, settle_guess, warn_of_narrowing
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.page_checks import reason_to_refuse_page
 from pknd.library.publishing.publisher import Publisher
@@ -240,7 +240,8 @@ def plan_publication(
     file = publish_input.file
     file_content = publish_input.file_content
     if file is None or file_content is None:
-        parsed = settle_guess(parsed, people, request.audience)
+        item = _find_guessed_bookmark(db, publish_input, request, people, default_audience)
+        parsed = settle_guess(db, files, parsed, item, people, request.audience)
         publish_input = replace(publish_input, parsed=parsed)
         if request.url is not None:
             existing = _choose_bookmark(db, publish_input, request, people, default_audience)
@@ -267,7 +268,7 @@ def plan_publication(
         else matcher.advance_source(db, source, file, file_content)
     )
     item = None if source is None else source.item
-    file_content = settle_file_guess(db, files, file_content, item, people, request.audience)
+    file_content = settle_guess(db, files, file_content, item, people, request.audience)
     rules = AudienceRules(default_audience, request.audience, file_content.audience, may_widen=True)
     file_plan = plan_file(
         db, files, file, rules, source, source_at(db, file.path), people, keep_metadata=request.keep_metadata
@@ -361,6 +362,21 @@ def _choose_bookmark(
     return next((bookmark for bookmark in bookmarks if body_of(bookmark.record).url == url), None)
 
 
+def _find_guessed_bookmark(
+    db: sqlite3.Connection,
+    publish_input: PublishInput,
+    request: PublishRequest,
+    people: PeopleView,
+    default_audience: str,
+) -> Cid | None:
+    """Find the bookmark that a request would update if the guess about its note were overruled."""
+    if request.url is None or publish_input.parsed.guess is None:
+        return None
+    prose_input = replace(publish_input, parsed=read_as_prose(publish_input.parsed, people, request.audience))
+    bookmark = _choose_bookmark(db, prose_input, request, people, default_audience)
+    return None if bookmark is None else bookmark.record.item_id
+
+
 def _new_bookmark(
     publish_input: PublishInput,
     request: PublishRequest,
@@ -437,6 +453,7 @@ def _update_bookmark(
     ):
         return UnchangedItem(record, warnings=tuple(warnings))
     bookmark_content = bookmark_with_note(existing, item, new_note, is_note_changed=has_new_text)
+    bookmark_content = replace(bookmark_content, overruled_lines=publish_input.parsed.overruled_lines)
     parsed = apply_request_fields(
         bookmark_content
         if has_page(record)
