@@ -12,6 +12,7 @@ import aiohttp
 import pytest
 
 from pkn_protocol.control.items import FetchSummary, Published, PublishRequest
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.news import News, Seen, Watch, WatchMatch, WatchRequest
 from pkn_protocol.control.people import ConnectRequest, Peer, Person, Trust
 from pkn_protocol.control.query import QueryRequest, QueryResult
@@ -161,12 +162,20 @@ class ScriptedServices:
         await self._script.pause()
         yield QueryUpdate(QueryResult(request.query, True, 1, 1, 1, 2.5, ()), final=True)
 
-    async def news(self, *, limit: int, bundled: bool, circle: str | None = None, seen: bool = False) -> News:
+    async def news(
+        self,
+        *,
+        limit: int,
+        bundled: bool,
+        circle: str | None = None,
+        seen: bool = False,
+        private_items: PrivateItems,
+    ) -> News:
         self._script.asked.append(("news", limit, bundled))
         return News((), 0, 0, 0)
 
     async def follow(
-        self, *, limit: int, bundled: bool, circle: str | None = None
+        self, *, limit: int, bundled: bool, circle: str | None = None, private_items: PrivateItems
     ) -> AsyncGenerator[News, None]:
         self._script.asked.append(("follow", limit, bundled))
         try:
