@@ -177,7 +177,7 @@ def remark_json(remark: Comment | ShareBy) -> JsonObject:
 
 def possible_answers_json(passing: Passing | None) -> JsonObject:
     """List the user's notes that may answer a question."""
-    notes = passing.notes if passing else ()
+    notes = (*passing.team_pages, *passing.notes) if passing else ()
     return present_fields({"may_answer": [{"id": note.id, "title": note.title} for note in notes]})
 
 

@@ -242,7 +242,8 @@ def ask_questions(
 
     if plan.unchosen:
         plan_again(choice=ask_for_readers(plan.unchosen, plan.offered_teams))
-    elif _are_new_files_for_nobody(request, plan) and (team := ask_for_team(plan.offered_teams)):
+    is_for_nobody = plan.has_unchosen_files and plan.offered_teams and "trusted" in plan.by_audience
+    if is_for_nobody and (team := ask_for_team(plan.offered_teams)):
         plan_again(audience=team)
     if plan.unasked:
         plan_again(folder_names=ask_to_show_folder_names(", ".join(plan.unasked)))
@@ -259,16 +260,6 @@ def ask_questions(
         if consents := ask_about_unshown(held_files, request.paths):
             plan_again(unshown=(*(request.unshown or ()), *consents))
     return request, reply
-
-
-def _are_new_files_for_nobody(request: ImportRequest, plan: ImportSummary) -> bool:
-    """Tell whether single files would go to trusted people by default, and a team could be offered.
-
-    A folder has had its own question.
-    """
-    if request.audience is not None or not plan.offered_teams or "trusted" not in plan.by_audience:
-        return False
-    return not any(map(os.path.isdir, request.paths))
 
 
 def _warn_of_no_readers(app: App, summary: ImportSummary) -> None:

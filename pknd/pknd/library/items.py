@@ -284,8 +284,9 @@ class Items:
             await self._mark_file_not_attachment(request, prepared.record)
             return await self.build_publish_reply(prepared.record, prepared.warnings, unchanged=True)
         publication_plan, signed_draft = prepared
-        if signed_draft.draft.item is None:
-            check_team_offer(self._people.view, request, signed_draft.draft.audience)
+        draft = signed_draft.draft
+        if draft.item is None:
+            check_team_offer(self._people.view, request, draft.audience, draft.parsed.audience)
         await publisher.commit([signed_draft])
         await self._mark_file_not_attachment(request, signed_draft.record)
         extra_warnings = await asyncio.to_thread(self.warn_of_location, signed_draft.draft)

@@ -362,6 +362,8 @@ class ImportSummary:
     """The folder of the tree that pkn has chosen for each newly imported folder, unless that is the top."""
     offered_teams: tuple[str, ...] = ()
     """The teams to which the user could publish, if the audience `trusted` has no reader."""
+    has_unchosen_files: bool = False
+    """In a dry run, whether the request names only new files, for which nothing says who may read them."""
     editing_audiences: tuple[str, ...] = ()
     """The audiences in `by_audience` whose readers can edit pages. Named readers cannot."""
 

@@ -48,7 +48,8 @@ def row(person, item):
 def test_a_question_is_personal_only_for_those_who_may_know(office, tmp_path):
     anna, ben, cleo = office
     ben.publish(AUTOCLAVE, "--to", "private")
-    for text in (QUESTION, f"Good morning all\n\n{QUESTION}"):
+    cleo.publish("# Help\n\nThe desk is there to help, and has ideas.", "--to", "works")
+    for text in (QUESTION, f"Good morning all\n\n{QUESTION}", f"Help\n\n{QUESTION}", f"{QUESTION}\n\nIdeas?"):
         question = ask(anna, text)
         assert is_personal(ben, question) and not is_personal(cleo, question)
 
@@ -118,6 +119,9 @@ def test_no_link_is_offered_where_a_reader_could_not_open_it(office, tmp_path):
         referral = anna.pkn("share", ask(dora, QUESTION, "Anna"), "--to", "works", "--onward")["id"]
         settle()
         assert not is_offered(referral)
+        diary = dora.publish("# Diary\n\nFor my friends.", "--to", "trusted")
+        ben.trust(cleo)
+        assert "unable to open" in ben.run("answer", ask(cleo, "Any news?", "Ben"), "--link", diary).stderr
         anna.pkn("team", "add", "works", "Dora")
         assert not is_offered(ask(cleo, QUESTION)), "Dora has joined without the past"
 

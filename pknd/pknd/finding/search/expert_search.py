@@ -21,6 +21,7 @@ from pkn_protocol.search.documents import terms_of
 from pkn_protocol.search.experts import (
     HINT_THRESHOLD,
     MAX_ITEMS_PER_EXPERT,
+    MIN_SHARED_WORDS,
     NEWS_THRESHOLD,
     RankedExpert,
     may_know,
@@ -96,6 +97,10 @@ class Guesses(NamedTuple):
     """Friends and colleagues outside the question's team. A person may be listed several times."""
     user_may_know: bool = False
     """Whether the user is among those readers of the question who may know."""
+
+    def completed_by(self, other: Guesses) -> Guesses:
+        """Fill the empty fields from the result of another search."""
+        return Guesses._make(own or further for own, further in zip(self, other, strict=True))
 
 
 class ExpertSearch:
@@ -355,15 +360,13 @@ class ExpertSearch:
             view = self._people.view
             matcher = self._build_matcher(db, view, private_items)
             required_words: list[Collection[int]] = []
-            # The title of a question may be a mere greeting.
-            for text in dict.fromkeys((item.title, item.excerpt or item.title)):
+            guesses = Guesses(())
+            for text in _list_question_texts(matcher, question.record):
                 parsed_query, evidence = self._search_question(matcher, text, lang, embedding)
                 if parsed_query is not None:
                     required_words += list_required_words(parsed_query.query, {lang, *languages(db)})
                 credited = credit_evidence(db, evidence, view)
-                if credited:
-                    break
-            guesses = _make_guesses(db, question.record, credited, view)
+                guesses = guesses.completed_by(_make_guesses(db, question.record, credited, view))
             return guesses, required_words if embedding is None else None
 
         return self._guesses_caches[private_items].get(db, question.record.id, stamp, guess)
@@ -380,6 +383,19 @@ class ExpertSearch:
         text_of = cached_text_loader(self._texts.read_text)
         matcher = self._matchers.for_user(db, view, self._config.config, text_of, private_items=private_items)
         return without_counting_questions(matcher)
+
+
+def _list_question_texts(matcher: Matcher, question: Record) -> list[str]:
+    """List the texts by which a question is searched, since either may be a mere "Help" or "Any ideas?"."""
+    item = body_of(question)
+    if item.excerpt in ("", item.title) or referral_in(question):
+        return [item.title]
+
+    def has_enough_words(text: str) -> bool:
+        parsed_query = parse_question(matcher, text, analysed_as(item), ItemFilter())
+        return parsed_query is not None and len(parsed_query.query.terms) >= MIN_SHARED_WORDS
+
+    return list(filter(has_enough_words, (item.title, item.excerpt))) or [f"{item.title} {item.excerpt}"]
 
 
 def _make_guesses(

@@ -169,7 +169,7 @@ class DocumentConverter:
         # A document may be anybody's, also as a page.
         draft = replace(draft, read_from=Path(request.path), other_writers=OtherWriters(has_unknown=True))
         if draft.item is None:
-            check_team_offer(people, request, draft.audience)
+            check_team_offer(people, request, draft.audience, file_content.audience)
         warnings = covered_picture_warnings(page.losses.covered_pictures)
         if warnings and request.can_ask and not request.secret and draft.audience != PRIVATE:
             # The yes to this question covers everything, so the other findings are named first.

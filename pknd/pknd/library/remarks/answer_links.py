@@ -14,6 +14,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.html_markdown import escape_markdown
 from pknd.library.references import find_item
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.items.states import owner_of
 
 
 def can_link(db: sqlite3.Connection, view: PeopleView, question: Record, page: Record) -> bool:
@@ -23,10 +24,13 @@ def can_link(db: sqlite3.Connection, view: PeopleView, question: Record, page: R
         return False
     if page.audience is None:
         return True
+    team = view.circles.get(page.audience)
+    if team is None and owner_of(db, page.item_id) != view.me:
+        # Another person's `trusted` means her friends, who are not known here.
+        return False
     answer_readers = _find_answer_readers(view, question)
     if answer_readers is None or not answer_readers <= view.readers(page.audience) | {view.me}:
         return False
-    team = view.circles.get(page.audience)
     if team is None:
         return True
     # A member who joined without the past lacks the older keys.

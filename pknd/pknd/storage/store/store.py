@@ -59,6 +59,7 @@ MAX_AWAITED_ERASURE_BYTES = 64 * 1024 * 1024
 """Largest database size at which a retracting command waits until the data is erased from disk."""
 MAX_IDLE_LOG_BYTES = 4 * 1024 * 1024
 """Size above which an idle writer empties the write-ahead log. SQLite itself never shrinks that file."""
+_LOG_RETRY_SECONDS = 3.0
 _OWN_TEXT_RESCUE_WAIT_SECONDS = 3.0
 """Longest wait, before an erasure, for the user's own words to be saved from the erased items."""
 ERASURE_TIMEOUT_SECONDS = 20.0
@@ -305,20 +306,20 @@ class Store:
                     self._connection.execute("BEGIN IMMEDIATE")
                     index.tidy_one_step(self._connection)
                 return INDEX_TIDY_PAUSE_SECONDS
-            self._shrink_log()
+            is_log_small = self._shrink_log()
             self._back_up_if_due()
             self._release_memory()
-            return self._eraser.seconds_until_due
+            return self._eraser.seconds_until_due if is_log_small else _LOG_RETRY_SECONDS
         except (sqlite3.Error, OSError) as error:
             # The postings stay searchable, and the next write triggers a retry.
             translated_error = self._corruption.translate_error(error)
             log.event("store.tidying_failed", LogLevel.WARNING, error=str(translated_error))
         return None
 
-    def _shrink_log(self) -> None:
-        """Give back the log's disk space after an import or a long sync. A reader postpones that."""
-        if self.path.with_name(f"{DATABASE_NAME}-wal").stat().st_size > MAX_IDLE_LOG_BYTES:
-            checkpoint(self._connection, "TRUNCATE")
+    def _shrink_log(self) -> bool:
+        """Give back the log's disk space after an import or a sync. Return False if a reader needs it."""
+        log_bytes = self.path.with_name(f"{DATABASE_NAME}-wal").stat().st_size
+        return log_bytes <= MAX_IDLE_LOG_BYTES or checkpoint(self._connection, "TRUNCATE")
 
     def _release_memory(self) -> None:
         """Give back the memory that an import or a long sync has taken."""

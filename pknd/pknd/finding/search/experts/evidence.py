@@ -28,7 +28,7 @@ from pkn_protocol.search.weights import COMMENT_SHARE
 from pknd.finding.search.matching.hits import MEANING, LocalHit
 from pknd.finding.search.matching.judging.embedding import Embedding
 from pknd.finding.search.matching.judging.ranking_context import Scoring
-from pknd.finding.search.matching.matcher import Matcher
+from pknd.finding.search.matching.matcher import Matcher, MatchResult
 from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.finding.search.matching.views.strangers import ExcludedDocuments
 from pknd.storage.store.index.index import IndexTotals
@@ -113,9 +113,11 @@ def find_evidence(
     # An open question has all the words of its subject, and would displace its answers.
     note_filter = replace(filters, conditions=(*filters.conditions, _NO_QUESTIONS))
     limit = MAX_RANKED_MATCHES if threshold is None else _FIRST_MATCHES
-    matches = _match_notes(matcher, parsed_query, note_filter, limit, embedding)
-    if threshold and len(matches) >= limit and threshold.is_met_by(matches[-1].strength):
-        matches = _match_notes(matcher, parsed_query, note_filter, MAX_RANKED_MATCHES, embedding)
+    result = matcher.match(parsed_query, note_filter, limit, embedding=embedding)
+    matches = _judge_notes(matcher.db, result)
+    if threshold and len(result.hits) >= limit and matches and threshold.is_met_by(matches[-1].strength):
+        result = matcher.match(parsed_query, note_filter, MAX_RANKED_MATCHES, embedding=embedding)
+        matches = _judge_notes(matcher.db, result)
     if solution_docs and filters.kind in (None, "question"):
         matches += _match_solutions(matcher, parsed_query, replace(filters, kind="question"), solution_docs)
     return _weigh(matches, by_meaning=embedding is not None)
@@ -127,11 +129,8 @@ def take_passing(evidence: Iterable[Evidence], threshold: Threshold) -> list[Evi
     return [entry for entry in strong if entry.score >= threshold.share_of_best * strong[0].score]
 
 
-def _match_notes(
-    matcher: Matcher, parsed_query: ParsedQuery, filters: ItemFilter, limit: int, embedding: Embedding | None
-) -> list[_Match]:
-    db = matcher.db
-    result = matcher.match(parsed_query, filters, limit, embedding=embedding)
+def _judge_notes(db: sqlite3.Connection, result: MatchResult) -> list[_Match]:
+    embedding = result.scoring.embedding
     check = result.scoring.coverage
     check.examine_all(db, (hit.stored for hit in result.hits))
     cosines = embedding.cosines(db, [hit.stored.rowid for hit in result.hits]) if embedding else {}

@@ -29,9 +29,15 @@ def list_offered_teams(view: PeopleView) -> tuple[str, ...]:
     return tuple(sorted(names, key=str.casefold))
 
 
-def check_team_offer(view: PeopleView, request: PublishRequest, audience: str) -> None:
-    """Refuse a new item that would reach nobody by default, if the client can offer the user's teams."""
-    if not request.offer_teams or request.audience is not None or audience != TRUSTED:
+def check_team_offer(
+    view: PeopleView, request: PublishRequest, audience: str, stated_audience: str | None
+) -> None:
+    """Refuse a new item that would reach nobody by default, if the client can offer the user's teams.
+
+    `stated_audience` is the one that the item's own text names.
+    """
+    is_by_default = request.audience is None and stated_audience is None
+    if not (request.offer_teams and is_by_default and audience == TRUSTED):
         return
     if teams := list_offered_teams(view):
         raise DomainError(

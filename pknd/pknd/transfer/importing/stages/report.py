@@ -139,6 +139,7 @@ def report(
             audience_label(people, name) for name in sorted(audiences) if lets_readers_edit(name, people)
         ),
         unchosen=_find_unchosen_folders(job, scan, plan) if job.request.dry_run else (),
+        has_unchosen_files=job.request.dry_run and _are_all_files_unchosen(job, scan, plan),
         offered_teams=list_offered_teams(people),
     )
 
@@ -263,6 +264,18 @@ def _find_unchosen_folders(job: ImportJob, scan: ImportScan, plan: ImportPlan) -
         if is_unchosen and any(path.is_relative_to(export.output.folder) for path in new_paths):
             folders.append(format_path(export.file))
     return tuple(folders)
+
+
+def _are_all_files_unchosen(job: ImportJob, scan: ImportScan, plan: ImportPlan) -> bool:
+    """Tell whether an import names only new files, and nothing says who may read them."""
+    if job.request.audience or job.has_own_default or job.selection or any(map(Path.is_dir, job.roots)):
+        return False
+    return not any(
+        scan.files[number].source
+        or scan.files[number].rules.stated_in_file
+        or scan.chosen_audience(scan.path(number))
+        for number in plan.decisions
+    )
 
 
 def _count_shared_geotagged_files(scan: ImportScan, plans: Mapping[int, FilePlan]) -> int:
