@@ -127,7 +127,7 @@ class FindingTools:
         `circles` in the answer are the user's teams. If it has `more`, ask again and skip the notes you have.
         """
         if team and circle and team != circle:
-            raise Error("bad-request", "team and circle name different teams", "leave out circle")
+            raise Error("bad-request", "two different teams are named", "give only the argument `team`")
         request = TreeRequest(
             circle=team or circle or None,
             author=person or None,

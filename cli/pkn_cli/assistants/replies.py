@@ -20,7 +20,8 @@ from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.naming import Authored, PersonName, name_author, name_commenter, name_signer, name_writer
 from pkn_protocol.search.passage_lines import shown_lines
 
-_WEB_IS_OFF = "the web interface is off, so addresses open only after the user has run: pkn web"
+WEB_IS_OFF_KEY = "web_is_off"
+"""Key of a reply that the server replaces by a hint for the user."""
 _MAX_SHORT_ITEM_BYTES = 4000
 """Size up to which a view shows all of an item, so that an address needs no position."""
 
@@ -47,7 +48,7 @@ class ReplyBuilder:
     def finish(self, reply: JsonObject) -> JsonObject:
         """Complete a reply: say if its addresses do not open, and shorten it if it is to be brief."""
         if self._has_addresses and not self._web.running:
-            reply["address_hint"] = _WEB_IS_OFF
+            reply[WEB_IS_OFF_KEY] = True
         return dict(_without_empty_fields(reply)) if self._brief else reply
 
     def address(self, path: str) -> str:

@@ -18,8 +18,10 @@ from pkn_cli.assistants.finding import FindingTools
 from pkn_cli.assistants.news import NewsTool
 from pkn_cli.assistants.permissions import Permissions
 from pkn_cli.assistants.reading import JPEG_KEY, ReadingTools
+from pkn_cli.assistants.replies import WEB_IS_OFF_KEY
 from pkn_cli.assistants.writing import WritingTools
 from pkn_cli.client import JsonObject
+from pkn_cli.output.command_hints import typed
 from pkn_client import Error, NotRunning
 from pkn_client.calls import Caller
 
@@ -86,6 +88,8 @@ class _StrictServer(MCPServer):
 
 def _as_mcp_tool(tool: Callable[..., JsonObject], home: Path) -> Callable[..., CallToolResult]:
     """Wrap a tool, so that its reply is compact, and its failures reach the assistant as a message."""
+    # Tools run in other threads, where `typed` cannot see the user's --home.
+    address_hint = f"the web interface is off, so addresses open only after the user has run: {typed('web')}"
 
     @wraps(tool)
     def run(*arguments: Any, **keywords: Any) -> CallToolResult:
@@ -93,6 +97,8 @@ def _as_mcp_tool(tool: Callable[..., JsonObject], home: Path) -> Callable[..., C
             reply = tool(*arguments, **keywords)
         except Error as failure:
             raise ToolError(_error_text(failure, home)) from failure
+        if reply.pop(WEB_IS_OFF_KEY, False):
+            reply["address_hint"] = address_hint
         jpeg = reply.pop(JPEG_KEY, None)
         text = json.dumps(reply, ensure_ascii=False, separators=(",", ":"))
         result = CallToolResult(content=[TextContent(type="text", text=text)], structured_content=reply)
