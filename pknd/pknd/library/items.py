@@ -83,7 +83,7 @@ from pknd.library.reading.filters import resolve_filters
 from pknd.library.reading.read_marks import ReadMarks
 from pknd.library.reading.recordings import Playable, find_playables, with_recordings
 from pknd.library.reading.renderings import RenderingCache
-from pknd.library.reading.summaries import SourceDevices, summary_of
+from pknd.library.reading.summaries import SourceDevices, summaries_of
 from pknd.library.reading.trash import find_trash, list_trash
 from pknd.library.references import (
     exact_ref,
@@ -538,7 +538,7 @@ class Items:
             batch = versions[: list_filter.limit]
             has_more = len(versions) > list_filter.limit
             return ItemList(
-                tuple(summary_of(db, version, view, source_devices) for version in batch),
+                tuple(summaries_of(db, batch, view, source_devices)),
                 f"{cursor_prefix}{batch[-1].record.time}.{batch[-1].rowid}" if has_more else None,
             )
 
