@@ -49,10 +49,12 @@ KEPT_SYNONYMS = {
 
 
 def _sentences(node: ast.AST) -> Iterator[str]:
-    """Yield the strings with a space, except docstrings, SQL and the words for pipes."""
+    """Yield the strings with a space, except docstrings, SQL, patterns and the words for pipes."""
     if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "RELEASED_WORDINGS":
         return
     if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+        return
+    if isinstance(node, ast.Call) and ast.unparse(node.func) == "lazy_pattern":
         return
     children = list(ast.iter_child_nodes(node))
     if isinstance(node, ast.Constant | ast.JoinedStr):
