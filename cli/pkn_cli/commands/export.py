@@ -203,7 +203,7 @@ def export_feed(app: App, file: str, base: str, **selection: Any) -> None:
     app.say(f"{count(summary.entries, 'entry', 'entries')} in {sanitized(file)}{media}")
     if summary.removed:
         app.note(
-            f"removed {count(summary.removed, 'file')} that the feed no longer has; do so on the server too"
+            f"removed {count(summary.removed, 'file')} of deleted or changed items; do so on the server too"
         )
     _report_kept_old_export(app, summary.earlier)
     _print_file_notes(app, [*summary.last_copies, *summary.kept])

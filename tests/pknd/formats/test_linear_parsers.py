@@ -34,6 +34,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.sites.generators import Generator, SiteLayout, detect_layout
 from pknd.formats.capture.sites.site import Site
 from pknd.formats.capture.sites.translation import translate_page
+from pknd.formats.html.detours import refresh_target
 from pknd.formats.html.org import OrgNote, show_raw_parts
 from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
 from pknd.formats.media.pages.labels import collect_labels
@@ -226,6 +227,10 @@ _PARSERS: Mapping[str, tuple[Parser, str]] = {
     "OrgNote.for_terminal": (
         partial(_call, OrgNote("[[a]]").for_terminal),
         '``` sh\na\n```\n<span class="a">`b`</span> [c](https://link.invalid/0/x) <https://link.invalid/0/x>',
+    ),
+    "refresh_target": (
+        partial(_call, partial(refresh_target, text="")),
+        """<!-- a --><meta name=b><meta content="0.5; url='/a?b&amp;c'" http-equiv=refresh>""",
     ),
     "OrgNote": (partial(_call, OrgNote), samples.ORG),
     **{

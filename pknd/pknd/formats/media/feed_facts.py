@@ -69,7 +69,7 @@ class FeedFacts:
     moved_to: str = ""
     """The new URL that the feed announces for itself, or ""."""
     rest: tuple[FeedEntry, ...] = ()
-    """The older entries, with only id, URL, title and time. An entry without a title has its text too."""
+    """The older entries, with only id, URL, title and time. One without title or time has its text too."""
 
     @property
     def has_gap(self) -> bool:

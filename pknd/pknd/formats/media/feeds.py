@@ -148,7 +148,7 @@ def _convert_entries(
     rest = []
     for position, (time, raw_entry) in enumerate(_both_ends(dated_entries, reading.reach)):
         is_read_in_full = position < newest_count or position in wanted
-        needs_text = is_read_in_full or not _clean_title(raw_entry)
+        needs_text = is_read_in_full or time is None or not _clean_title(raw_entry)
         entry = convert(raw_entry, time, min(max(chars_left, _MIN_TEXT_CHARS), MAX_TEXT_CHARS) * needs_text)
         chars_left -= len(entry.text)
         if is_read_in_full:

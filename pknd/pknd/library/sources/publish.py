@@ -346,10 +346,11 @@ def _choose_bookmark(
     url = request.url or ""
     parsed = publish_input.parsed
     bookmarks = find_own_bookmarks(db, people.me, url, kind=parsed.kind, web_page=publish_input.web_page)
-    # All spellings have one host, so a private network reveals nothing new.
     has_secret = private_url_reason(url) not in (None, IN_PRIVATE_NETWORK)
     has_own_words = bool(request.text or request.tags or request.title)
     usual_audience = choose_audience(request.audience, parsed.audience, default_audience)
+    if _reason_to_stay_private(publish_input, request):
+        usual_audience = PRIVATE
     for bookmark in bookmarks:
         audience = bookmark.record.audience or PUBLIC
         if choose_audience(request.audience, parsed.audience, audience) != audience:

@@ -1,31 +1,36 @@
-"""The folder of pictures and recordings beside an exported feed. It holds what the feed names now."""
+"""The folder of pictures and recordings beside an exported feed. It holds what is published now."""
 
 from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Sequence
+from collections import defaultdict
+from collections.abc import Callable, Container, Sequence
 from dataclasses import replace
 from pathlib import Path, PurePath
+from urllib.parse import quote
 
 from pkn_protocol.control.work import FileNote
 from pkn_protocol.media_types import suffix_for
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import Cid, cid_text, did_key
+from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Record
-from pknd.formats.capture.notes.export_manifest import ManifestEntry
+from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME, ManifestEntry
 from pknd.storage.store.records.items.owners import DROPS
-from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.records.items.states import current_version
+from pknd.storage.store.records.lookup import get_records
 from pknd.storage.store.store import Store
 from pknd.transfer.exporting.file_names import portable_name
 from pknd.transfer.exporting.folder import ExportFolder
-from pknd.transfer.exporting.last_copies import LastCopyChecker, read_own_feed
+from pknd.transfer.exporting.last_copies import LastCopyChecker, is_last_copy_feed, read_own_feed
 from pknd.transfer.exporting.posts import versions_with_same_content
 
 _NAME_ID_CHARS = 10
 _MEDIA_FILE_NAME = re.compile(rf"[a-z2-7]{{{_NAME_ID_CHARS}}}(?:\.[^./]*)?")
+_DERIVED_SUFFIXES = (".vtt", ".srt", ".txt", ".tsv", ".json", ".md", ".html")
+_COVER = re.compile(rb"<itunes:image [^>]*>")
 _UNKNOWN_DIGEST = "unknown"
-"""The digest in the manifest of a file that the user had changed before there was a manifest."""
+"""The digest in the manifest of a file from before the manifest that may be the user's work."""
 _CHANGED_MESSAGE = "it is not what pkn wrote, so it stays; move it away, and export again"
 _NAMED_BY_OTHER_FEED = "{} still names it, so it stays; export that feed again"
 
@@ -34,7 +39,7 @@ def media_file_name(version: Record) -> str:
     """Name a media file after a version that has its content."""
     item = body_of(version)
     extension = PurePath(item.name or "").suffix or suffix_for(item.payload.type if item.payload else "")
-    return portable_name(cid_text(version.id)[-_NAME_ID_CHARS:], extension)
+    return portable_name(_stem_of(version.id), extension)
 
 
 class FeedMediaFolder:
@@ -91,15 +96,34 @@ class FeedMediaFolder:
             folder.adopt(name, _manifest_entry(version))
         folder.keep_previous(name)
 
-    def finish(self) -> ExportFolder | None:
-        """Remove the files that the feed no longer names. Return the folder with its counts, if it exists."""
+    def abort(self) -> None:
+        """Note the files that were written so far, so that the next export knows them."""
+        if self._folder is not None:
+            self._folder.abort()
+
+    def finish(self, is_published: Callable[[sqlite3.Connection, Record], bool]) -> ExportFolder | None:
+        """Remove the files of versions that are no longer published. Return the folder, if it exists.
+
+        A file that has only dropped out of the feed stays, since subscribers still list its address.
+        """
         folder = self._folder
         if folder is None:
             return None
         other_feeds = self._read_other_feeds()
-        for name in folder.previous_files.keys() - self._current_names:
-            if not _MEDIA_FILE_NAME.fullmatch(name):
-                folder.keep_previous(name)  # Another kind of export wrote it.
+        unnamed = {
+            name: entry for name, entry in folder.previous_files.items() if name not in self._current_names
+        }
+        published_names = self._store.read_blocking(
+            lambda db: {
+                name
+                for name, entry in unnamed.items()
+                if (version := _version_with_content(db, entry)) and is_published(db, version)
+            }
+        )
+        for name in unnamed:
+            # Another kind of export has written a file with another kind of name.
+            if name in published_names or not _MEDIA_FILE_NAME.fullmatch(name):
+                folder.keep_previous(name)
             elif other := next((path for path, text in other_feeds if name.encode() in text), None):
                 folder.keep_previous(name)
                 folder.untouched_files.append(FileNote(name, _NAMED_BY_OTHER_FEED.format(other.name)))
@@ -113,28 +137,58 @@ class FeedMediaFolder:
         return [(path, read_own_feed(path)) for path in paths]
 
     def _adopt_unlisted_files(self, folder: ExportFolder) -> None:
-        """Recognise the files of releases that wrote no manifest, and of an interrupted export."""
-        names = [
-            name
-            for name in self._names_on_disk - folder.previous_files.keys()
-            if _MEDIA_FILE_NAME.fullmatch(name) and (self.root / name).is_file()
-        ]
-        if not names:
+        """Recognise the files of releases that wrote no manifest, by the versions in their names."""
+        names_by_stem = defaultdict[str, list[str]](list)
+        for name in self._names_on_disk - folder.previous_files.keys():
+            if _MEDIA_FILE_NAME.fullmatch(name) and (self.root / name).is_file():
+                names_by_stem[name[:_NAME_ID_CHARS]].append(name)
+        if not names_by_stem:
             return
-        old_feed = read_own_feed(self._feed_path)
-        origins = self._store.read_blocking(lambda db: _find_origins(db, names))
-        for name in names:
-            entry, size = origins.get(name, (None, None))
-            if size is None:
-                size = _stated_size(old_feed, name)
-            is_named = f"/{name}".encode() in old_feed
-            if entry is None and not is_named:
-                continue
-            # A file whose item is unknown counts as a last copy.
-            entry = entry or ManifestEntry(PurePath(name).stem, "")
-            if size not in (None, (self.root / name).stat().st_size):
-                entry = replace(entry, digest=_UNKNOWN_DIGEST)
-            folder.adopt(name, entry)
+        old_feed = _COVER.sub(b"", read_own_feed(self._feed_path))
+        read = self._store.read_blocking
+        stored = read(lambda db: _stored_versions_by_stem(db, names_by_stem))
+        deleted = read(lambda db: _deleted_versions_by_stem(db, names_by_stem))
+        has_lost_items = bool(old_feed) and read(lambda db: is_last_copy_feed(db, self._feed_path, old_feed))
+        for stem, names in names_by_stem.items():
+            listed = [name for name in names if quote(f"{self.root.name}/{name}").encode() + b'"' in old_feed]
+            if version := stored.get(stem):
+                payload = body_of(version).payload
+                if payload is not None and media_file_name(version) in names:
+                    self._adopt(media_file_name(version), _manifest_entry(version), payload.size)
+            elif listed and (stem in deleted or has_lost_items):
+                # A file whose item is unknown counts as a last copy.
+                entry = deleted.get(stem) or ManifestEntry(stem, "")
+                self._adopt(listed[0], entry, _stated_size(old_feed, listed[0]))
+            elif stem in deleted and MANIFEST_NAME not in self._names_on_disk:
+                self._adopt_leftover(names, deleted[stem])
+
+    def _adopt_leftover(self, names: Sequence[str], entry: ManifestEntry) -> None:
+        """Adopt the file of a deleted version, whose suffix is not known any more.
+
+        The user's tools may have put a transcript or another format beside it. If it is unclear which file
+        is pkn's, all stay and are named.
+        """
+        candidates = [name for name in names if not name.endswith(_DERIVED_SUFFIXES)]
+        for name in candidates:
+            self._open().adopt(
+                name, entry if len(candidates) == 1 else replace(entry, digest=_UNKNOWN_DIGEST)
+            )
+
+    def _adopt(self, name: str, entry: ManifestEntry, size: int | None) -> None:
+        is_changed = size not in (None, (self.root / name).stat().st_size)
+        self._open().adopt(name, replace(entry, digest=_UNKNOWN_DIGEST) if is_changed else entry)
+
+
+def _version_with_content(db: sqlite3.Connection, entry: ManifestEntry) -> Record | None:
+    """Return the current version of a file's item, if it still has the file's content."""
+    try:
+        current = current_version(db, parse_cid(entry.item))
+    except BadId:
+        return None
+    if current is None or not current.shown:
+        return None
+    payload = body_of(current.record).payload
+    return current.record if payload and cid_text(payload.cid) == entry.content else None
 
 
 def _manifest_entry(version: Record) -> ManifestEntry:
@@ -149,27 +203,29 @@ def _manifest_entry(version: Record) -> ManifestEntry:
     )
 
 
-def _find_origins(
-    db: sqlite3.Connection, names: Sequence[str]
-) -> dict[str, tuple[ManifestEntry, int | None]]:
-    """Find the stored or deleted version after which each file is named, and its size if that is known."""
-    name_by_stem = {name[:_NAME_ID_CHARS]: name for name in names}
-    origins: dict[str, tuple[ManifestEntry, int | None]] = {}
-    deleted_versions = db.execute(
+def _stem_of(version: Cid) -> str:
+    return cid_text(version)[-_NAME_ID_CHARS:]
+
+
+def _stored_versions_by_stem(db: sqlite3.Connection, stems: Container[str]) -> dict[str, Record]:
+    rows = db.execute("SELECT id FROM payload JOIN record ON record.rowid = payload.record").fetchall()
+    versions = get_records(db, (version for (version,) in rows if _stem_of(version) in stems))
+    return {_stem_of(version): stored.record for version, stored in versions.items()}
+
+
+def _deleted_versions_by_stem(db: sqlite3.Connection, stems: Container[str]) -> dict[str, ManifestEntry]:
+    rows = db.execute(
         "SELECT id, item, author FROM retracted_record JOIN retracted USING (retraction)"  # noqa: S608
         " UNION SELECT item, item, author FROM retracted"
         f" UNION SELECT old, item, author FROM {DROPS} AND shown"
     )
-    for version, item, author in deleted_versions:
-        if name := name_by_stem.get(cid_text(version)[-_NAME_ID_CHARS:]):
-            origins[name] = ManifestEntry(cid_text(item), "", None, cid_text(version), did_key(author)), None
-    stored_versions = db.execute("SELECT id FROM payload JOIN record ON record.rowid = payload.record")
-    for (version,) in stored_versions.fetchall():
-        name = name_by_stem.get(cid_text(version)[-_NAME_ID_CHARS:])
-        stored = get_record(db, Cid(version)) if name else None
-        if stored and name == media_file_name(stored.record) and (payload := body_of(stored.record).payload):
-            origins[name] = _manifest_entry(stored.record), payload.size
-    return origins
+    return {
+        _stem_of(version): ManifestEntry(
+            cid_text(item), "", version=cid_text(version), author=did_key(author)
+        )
+        for version, item, author in rows
+        if _stem_of(version) in stems
+    }
 
 
 def _stated_size(feed: bytes, name: str) -> int | None:

@@ -40,6 +40,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.watches import find_watch
 from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import ItemFilter, backlinks, passes_filter
 from pknd.storage.store.settings import FEED_ID_SECRET
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, render_atom
 from pknd.transfer.exporting.feed_labels import FeedLabel, label_feed
@@ -149,6 +150,16 @@ class FeedWriter:
             return FeedItems(choice, label, items, versions, episodes)
 
         return await self._env.store.read(select_newest)
+
+    def is_published(self, db: sqlite3.Connection, version: Record, *, choice: FeedChoice) -> bool:
+        """Tell whether a feed's readers may have a file now. An attachment needs a note that shows it."""
+        audience = audience_label(self._people.view, version.audience or PUBLIC)
+        state = state_of(db, version.item_id)
+        if not is_allowed_in_feed(choice, audience) or state.is_trashed or version.id not in state.heads:
+            return False
+        if state.is_attached and not backlinks(db, version.item_id, limit=1):
+            return False
+        return passes_filter(db, ItemFilter(now=self._env.now()), version)
 
     async def record_saved_feed(self, text: bytes, choice: FeedChoice) -> None:
         """Remember who may read a feed that is written to a file, so that pkn recognises the file later."""

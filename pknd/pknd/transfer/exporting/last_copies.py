@@ -13,11 +13,12 @@ import sqlite3
 from dataclasses import replace
 from pathlib import Path
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.car import ArchiveReader, BadArchive
 from pkn_protocol.records.circles import CannotOpen, open_sealed
 from pkn_protocol.records.codec import RecordError, decode_record
 from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, is_record_cid, parse_cid
-from pkn_protocol.records.model import Sealed
+from pkn_protocol.records.model import Record, Sealed
 from pknd.base.disk import FileReplacement
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.notes.export_manifest import ManifestEntry
@@ -33,6 +34,7 @@ from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import cids_of_lost_originals, lost_original_error
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.items.states import current_version
+from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.sources.source_files import source_at
 
@@ -132,9 +134,23 @@ class LastCopyChecker:
             return not is_gone_on_purpose(db, item, manifest_entry, self._view, now=self._env.now())
         if lacks_exported_version(db, path, manifest_entry, current.record):
             return True
+        if self.is_for_upload and _has_lost_earlier_content(db, path, manifest_entry, current.record):
+            return True
         if rewritten or getattr(current.record.body, "payload", None) is None:
             return False
         return not is_complete(db, current.rowid) or lost_original_error(db, current.rowid) is not None
+
+
+def _has_lost_earlier_content(
+    db: sqlite3.Connection, path: Path, entry: ManifestEntry, current: Record
+) -> bool:
+    """Tell whether a file is the content of a replaced version, which the store can no longer read."""
+    exported = None if entry.version is None else get_record(db, parse_cid(entry.version))
+    payload = None if exported is None else body_of(exported.record).payload
+    if exported is None or payload is None or payload == body_of(current).payload:
+        return False
+    is_lost = not is_complete(db, exported.rowid) or lost_original_error(db, exported.rowid) is not None
+    return is_lost and path.stat().st_size == payload.size
 
 
 def is_last_copy_bundle(db: sqlite3.Connection, path: Path, *, now: int) -> bool:

@@ -9,6 +9,7 @@ from base64 import urlsafe_b64encode
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from urllib.parse import quote
 
@@ -64,7 +65,7 @@ class FeedExport:
         self._last_copy_checker = last_copy_checker
 
     async def run(self, request: ExportFeedRequest) -> AsyncGenerator[Progress | ExportedFeed, None]:
-        """Write a feed's media files, then the feed, and then remove the files that it no longer names.
+        """Write a feed's media files, then the feed, and then remove the files that are no longer published.
 
         Raises:
             DomainError: nothing can be written there, or a filter names something that does not exist.
@@ -94,17 +95,21 @@ class FeedExport:
         url = request.base + quote(path.name, errors="surrogateescape") if request.base else None
         text, entry_count = await self._writer.write(selection, content_url, url=url)
         missing = []
-        for number, (name, version) in enumerate(media.items()):
-            yield Progress(number, len(media), body_of(version).title)
-            is_new = await asyncio.to_thread(folder.needs_file, name)
-            if is_new and not await self._save_content(version, folder.root / name):
-                missing.append(body_of(version).title)
-            else:
-                await asyncio.to_thread(folder.keep, name, version, is_new=is_new)
-        earlier_path = await asyncio.to_thread(self._save_earlier_file, path)
-        await self._writer.record_saved_feed(text, request.choice)
-        # The feed never names what is not there.
-        await asyncio.to_thread(replace_file, path, text, sync=False)
+        try:
+            for number, (name, version) in enumerate(media.items()):
+                yield Progress(number, len(media), body_of(version).title)
+                is_new = await asyncio.to_thread(folder.needs_file, name)
+                if is_new and not await self._save_content(version, folder.root / name):
+                    missing.append(body_of(version).title)
+                else:
+                    await asyncio.to_thread(folder.keep, name, version, is_new=is_new)
+            earlier_path = await asyncio.to_thread(self._save_earlier_file, path)
+            await self._writer.record_saved_feed(text, request.choice)
+            # The feed never names what is not there.
+            await asyncio.to_thread(replace_file, path, text, sync=False)
+        except BaseException:
+            await asyncio.to_thread(folder.abort)
+            raise
         summary = ExportedFeed(
             str(path),
             entry_count,
@@ -113,7 +118,8 @@ class FeedExport:
             tuple(missing),
             None if earlier_path is None else format_path(earlier_path),
         )
-        if (files := await asyncio.to_thread(folder.finish)) is not None:
+        is_published = partial(self._writer.is_published, choice=selection.choice)
+        if (files := await asyncio.to_thread(folder.finish, is_published)) is not None:
             kept = {
                 note.path: replace(note, path=f"{folder.root.name}/{note.path}")
                 for note in files.untouched_files

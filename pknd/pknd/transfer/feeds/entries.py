@@ -34,6 +34,7 @@ from pknd.storage.store.sources.feeds import (
     StoredEnclosure,
     StoredEntry,
     StoredFeed,
+    enclosures_of,
     entries_elsewhere,
     entries_of,
     items_in_other_feeds,
@@ -71,8 +72,6 @@ class PlannedEntry:
     draft: UnsignedVersion
     entry: StoredEntry
     enclosures: tuple[Enclosure, ...]
-    is_own_text: bool = True
-    """False if the version only renews the text that another feed gave."""
 
 
 @value_class
@@ -171,6 +170,8 @@ class EntryPlanner:
         row = self._row_for(guid, entry)
         if previous.digest != row.digest and is_unchanged(db, entry, previous):
             row = replace(row, digest=previous.digest)
+        if previous.item in self._shared_items:
+            entry = self._share_enclosures(entry, previous.item)
         if previous.digest != row.digest and entry.entry.enclosures:
             # The new version may have to wait for hours, and the old address may be dead already.
             self._enclosures.append((previous.item, entry.entry.enclosures))
@@ -200,7 +201,18 @@ class EntryPlanner:
         elif _expires_soon(previous, self._now, self._retention_ms):
             parsed = _with_stored_content(entry.parsed, base.record, other_text)
             draft = replace(draft, parsed=parsed, feed_entry=read_feed_entry(base.record))
-            self._to_write.append(PlannedEntry(draft, row, (), is_own_text=False))
+            self._to_write.append(PlannedEntry(draft, row, entry.entry.enclosures))
+
+    def _share_enclosures(self, entry: ListedEntry, item: Cid) -> ListedEntry:
+        """Let an item keep the recordings of a show's feed, whichever feed gives its text."""
+        stored = tuple(
+            Enclosure(part.url, part.media_type, part.size) for part in enclosures_of(self._db, item)
+        )
+        if not entry.entry.enclosures:
+            return replace(entry, entry=replace(entry.entry, enclosures=stored))
+        if not stored:
+            self._enclosures.append((item, entry.entry.enclosures))
+        return entry
 
     def _text_from_other_feed(self, version: StoredRecord, row: StoredEntry) -> str | None:
         """Return the text of an entry's version if another feed gave it, and None if this feed did."""
@@ -266,8 +278,6 @@ def prepare_entry_updates(
         written_enclosures = (
             (signed_draft.record.item_id, planned_entry.enclosures)
             for planned_entry, signed_draft in zip(plan.to_write, signed_drafts, strict=True)
-            # A link board's entry leaves the recordings of the show's own entry.
-            if planned_entry.is_own_text
         )
         for item, enclosures in (*plan.enclosures, *written_enclosures):
             put_enclosures(

@@ -17,6 +17,9 @@ from pknd.storage.store.records.lookup import get_records
 from pknd.storage.store.sources.feed_history import MARK_BYTES, FeedHistory, history_of
 from pknd.storage.store.sources.feeds import StoredEntry, StoredFeed, digest_of, entries_of
 
+_MIN_ROWS_OF_CUT_FEED = MAX_ENTRIES * 9 // 10
+"""A feed that was cut has fewer rows than were taken if it lists some entries twice."""
+
 
 @value_class
 class Novelty:
@@ -46,11 +49,10 @@ def find_new_entries(
     all_rows = entries_of(db, feed.number).values()
     is_first_reading = False
     if history is not None:
-        stored_addresses = {row.address for row in all_rows}
-        new_positions = _unmarked_positions(entries, marks, history, stored_addresses, has_gap=facts.has_gap)
+        known = _known_positions(facts, marks, history, {row.address for row in all_rows})
+        new_positions = _positions_beside(known, entries, history.floor, has_gap=facts.has_gap)
     elif rows := [row for row in all_rows if row.is_listed]:
-        history = FeedHistory(floor=_floor_below(db, rows, feed, expired_before))
-        new_positions = _positions_after_upgrade(entries, rows, history.floor)
+        history, new_positions = _start_history(db, feed, facts, rows, expired_before)
     else:
         history = FeedHistory()
         is_first_reading = True
@@ -78,7 +80,7 @@ def _marks_of(entries: Sequence[FeedEntry], site: str) -> list[list[bytes]]:
         own_url = entry.url if url_counts[entry.url] == 1 and entry.url != site else ""
         title = entry.title or entry.text
         # Some feeds number their entries by position, so an id counts only beside another fact.
-        name: tuple[object, ...] = (entry.id, title, entry.time)
+        name: tuple[object, ...] = (entry.id, title, entry.time or entry.text)
         if own_url:
             name = (entry.id, canonical_address(own_url))
         elif entry.id != entry.url and id_counts[entry.id] == 1 and entry.time is not None:
@@ -88,56 +90,65 @@ def _marks_of(entries: Sequence[FeedEntry], site: str) -> list[list[bytes]]:
     return marks
 
 
-def _unmarked_positions(
-    entries: Sequence[FeedEntry],
-    marks: Sequence[list[bytes]],
-    history: FeedHistory,
-    stored_addresses: set[bytes | None],
-    *,
-    has_gap: bool,
-) -> list[int]:
+def _known_positions(
+    facts: FeedFacts, marks: Sequence[list[bytes]], history: FeedHistory, stored_addresses: set[bytes | None]
+) -> set[int]:
+    """Find the entries that the history knows. In doubt `identity` decides, which can compare texts."""
     known_marks = set(history.marks)
+    mark_counts = Counter(mark for entry_marks in marks for mark in entry_marks)
     known = set()
-    for position, (entry, entry_marks) in enumerate(zip(entries, marks, strict=True)):
-        # A new report may have the title and address of the last, and only `identity` can compare texts.
-        decisive_marks = entry_marks[:1] if digest_of(entry.url) in stored_addresses else entry_marks
+    for position, entry in enumerate((*facts.entries, *facts.rest)):
+        name_mark, *lasting_marks = marks[position]
+        is_name_clear = mark_counts[name_mark] == 1 or position >= len(facts.entries)
+        decisive_marks = [name_mark] if is_name_clear else []
+        # A new report may have the title and address of the last.
+        if digest_of(entry.url) not in stored_addresses:
+            decisive_marks += [mark for mark in lasting_marks if mark_counts[mark] == 1]
         if not known_marks.isdisjoint(decisive_marks):
             known.add(position)
+    return known
+
+
+def _positions_beside(
+    known: set[int], entries: Sequence[FeedEntry], floor: int, *, has_gap: bool
+) -> list[int]:
     # An undated entry between known ones may have moved out of the part that was not parsed.
     enclosed = range(min(known), max(known)) if has_gap and known else range(0)
     return [
         position
         for position, entry in enumerate(entries)
-        if position not in known
-        and (position not in enclosed if entry.time is None else entry.time >= history.floor)
+        if position not in known and (position not in enclosed if entry.time is None else entry.time >= floor)
     ]
 
 
-def _floor_below(
-    db: sqlite3.Connection, rows: Sequence[StoredEntry], feed: StoredFeed, expired_before: int
-) -> int:
-    """Return the time before which a reader that kept no history may have cut entries, or let them expire."""
+def _start_history(
+    db: sqlite3.Connection,
+    feed: StoredFeed,
+    facts: FeedFacts,
+    rows: Sequence[StoredEntry],
+    expired_before: int,
+) -> tuple[FeedHistory, list[int]]:
+    """Begin the history of a feed that only an earlier release, or another device, has read.
+
+    Also return the positions of the entries that may be new. `rows` are the entries that were listed last.
+    """
     records = get_records(db, (row.record for row in rows)).values()
     dates = [stored.record.dated for stored in records if stored.record.dated is not None]
     oldest = min(dates or [row.written_at for row in rows])
-    if len(rows) >= MAX_ENTRIES:
-        return oldest
-    return min(oldest, expired_before) if feed.added <= expired_before else 0
-
-
-def _positions_after_upgrade(
-    entries: Sequence[FeedEntry], rows: Sequence[StoredEntry], floor: int
-) -> list[int]:
-    """Find what may be new in a feed that only an earlier release, or another device, has read."""
-    digests = {digest for row in rows for digest in (row.guid, row.address)}
-    stored_positions = [
-        position
-        for position, entry in enumerate(entries)
-        if digest_of(entry.id) in digests or digest_of(entry.url) in digests
+    # An entry that has expired may be listed again at any time, and would have no marks.
+    lasting_floor = min(oldest, expired_before) if feed.added <= expired_before else 0
+    entries = (*facts.entries, *facts.rest)
+    floor = lasting_floor
+    if len(rows) >= (_MIN_ROWS_OF_CUT_FEED if facts.rest else MAX_ENTRIES):
+        floor = oldest
+        digests = {digest for row in rows for digest in (row.guid, row.address)}
+        stored_positions = [
+            position
+            for position, entry in enumerate(entries)
+            if digest_of(entry.id) in digests or digest_of(entry.url) in digests
+        ]
+        entries = entries[: max(stored_positions, default=len(entries)) + 1]
+    positions = [
+        position for position, entry in enumerate(entries) if entry.time is None or entry.time >= floor
     ]
-    end = len(entries)
-    if len(rows) >= MAX_ENTRIES and stored_positions:
-        end = stored_positions[-1] + 1
-    return [
-        position for position, entry in enumerate(entries[:end]) if entry.time is None or entry.time >= floor
-    ]
+    return FeedHistory(floor=floor if facts.has_gap else lasting_floor), positions

@@ -138,3 +138,11 @@ async def test_old_duplicates_show_together(tmp_path: Path) -> None:
         [keeper] = listed.kept_by
         assert set(keeper.note.split(" · ")) == {"ripe late", "after frost"}
         assert set(keeper.tags) == {"fruit", "gin"} and len(await hits(daemon, "sloes")) == 1
+
+
+async def test_a_note_on_an_address_in_a_private_network_stays_private(tmp_path: Path) -> None:
+    url = "https://wiki.internal/sloes"
+    async with Inside("Ann", tmp_path).running() as daemon:
+        await daemon.library.items.publish(PublishRequest(url=url, audience="trusted"))
+        noted = await daemon.library.items.publish(PublishRequest(url=f"{url}?utm_source=a", text="Mine"))
+        assert noted.audience == "private"

@@ -109,7 +109,10 @@ async def test_the_folder_holds_what_is_published_and_the_files_of_the_user(
     files = {name: record(tmp_path / f"{name}.wav") for name in ("stays", "gone", "cut", "tagged")}
     items = {name: (await publish(daemon, file)).item for name, file in files.items()}
     await export(daemon, feed)
+    for path in list(folder.glob("*.wav")):
+        path.with_suffix(".ogg").write_bytes(b"converted")
     (folder / "background.jpg").write_bytes(b"cover")
+    await export(daemon, feed, FeedChoice(limit=1, podcast=Podcast(cover=f"{BASE}show-files/background.jpg")))
     [tagged] = [path for path in folder.iterdir() if path.read_bytes() == files["tagged"].read_bytes()]
     tagged.write_bytes(b"my own work")
     for name in ("gone", "tagged"):
@@ -118,7 +121,14 @@ async def test_the_folder_holds_what_is_published_and_the_files_of_the_user(
     summary = await export(daemon, feed)
     assert (summary.removed, [note.path for note in summary.kept]) == (2, [f"show-files/{tagged.name}"])
     assert not (await export(daemon, feed)).removed
-    assert media(folder) == {files["stays"].read_bytes(), files["cut"].read_bytes(), b"cover", b"my own work"}
+    assert media(folder) == {
+        files["stays"].read_bytes(),
+        files["cut"].read_bytes(),
+        b"cover",
+        b"my own work",
+        b"converted",
+    }
+    assert len(list(folder.glob("*.ogg"))) == len(files)
 
 
 @pytest.mark.slow
@@ -130,8 +140,11 @@ async def test_a_last_copy_moves_into_the_home(anna: Inside, tmp_path: Path) -> 
     await export(daemon, feed)
     original.unlink()
     assert not (await export(daemon, feed)).last_copies and media(tmp_path / "show-files") == {sound}
-    [note] = (await export(daemon, feed, FeedChoice(tags=("none",)))).last_copies
-    assert not media(tmp_path / "show-files") and media(anna.folder / "last-copies") == {sound}
+    assert not (await export(daemon, feed, FeedChoice(tags=("none",)))).last_copies
+    await publish(daemon, record(original))
+    [note] = (await export(daemon, feed)).last_copies
+    assert media(tmp_path / "show-files") == {original.read_bytes()}
+    assert media(anna.folder / "last-copies") == {sound}
     assert "last-copies" in note.path
 
 
@@ -151,15 +164,18 @@ def test_the_files_of_an_earlier_release_are_recognised(tmp_path: Path) -> None:
         old.pkn(*command)
         old.stop()
     before = {guid: urls for guid, _, urls in listed(feed)}
-    (folder / "background.wav").write_bytes(b"mine")
+    for path in (folder / "background.wav", *(path.with_suffix(".vtt") for path in list(folder.iterdir()))):
+        path.write_bytes(b"mine")
     with running(ann := InsideNode("Ann", tmp_path)):
         ann.pkn("move", items[1], "--to", "private", "--yes")
-        assert ann.pkn(*command)["removed"] == 5
+        # The episode that is still published keeps both of its addresses.
+        assert ann.pkn(*command)["removed"] == 4
         ann.pkn("publish", str(files[2]), "--title", "Renamed")
         ann.pkn(*command)
     [(guid, _, urls)] = listed(feed)
     assert urls == before[guid] and media(folder) == {files[2].read_bytes(), b"mine"}
-    assert len(json.loads((folder / ".pkn-export.json").read_text())["files"]) == 1
+    assert len(list(folder.glob("*.vtt"))) == 6
+    assert len(json.loads((folder / ".pkn-export.json").read_text())["files"]) == 2
 
 
 @pytest.mark.slow

@@ -245,3 +245,37 @@ async def test_entries_are_not_among_the_users_own(anna: Inside, site: Site) -> 
     assert [tag.tag for tag in (await items.tags(author=None, limit=9)).tags] == ["news", "sea"]
     assert len((await items.list_items(ListFilter())).items) == 2
     assert [item.title for item in (await items.list_items(ListFilter(entries=False))).items] == ["Mine"]
+
+
+async def test_entries_that_resemble_earlier_ones_are_new(anna: Inside, site: Site) -> None:
+    def closure(road: int) -> str:
+        return entry(1, f"Road {road}", guid=f"r{road}").replace("/e/1", f"/road/{road}")
+
+    def quote(text: str) -> str:
+        return f"<item><title>Quote of the day</title><description>{text}</description></item>"
+
+    await follow(anna.daemon, site, [closure(1), quote("Salt")])
+    assert await new_after(anna.daemon, site, [closure(2), closure(1), quote("Sand")]) == 2
+
+
+@pytest.mark.slow
+async def test_after_an_upgrade_a_cut_stays_and_a_backdated_entry_comes(anna: Inside, site: Site) -> None:
+    entries = [*map(entry, range(10, 120)), entry(119)]
+    await follow(anna.daemon, site, entries)
+    await anna.env.store.write(lambda db: forget_history(db, 1))
+    assert await new_after(anna.daemon, site, entries) == 0
+    assert await new_after(anna.daemon, site, [entry(1), *entries]) == 1
+
+
+@pytest.mark.parametrize("order", [("/show", "/blog"), ("/blog", "/show")])
+async def test_an_episode_keeps_its_recording_beside_a_fuller_text(
+    anna: Inside, site: Site, order: tuple[str, str]
+) -> None:
+    entries = {
+        "/show": entry(1, "Short", more='<enclosure url="/1.mp3" type="audio/mpeg"/>'),
+        "/blog": entry(1, "A much longer account of the episode, with all its sources."),
+    }
+    for path in order:
+        await follow(anna.daemon, site, [entries[path]], path)
+    [listed] = (await anna.daemon.transfer.feeds.list_entries(EntryFilter())).entries
+    assert listed.enclosures == 1 and "longer" in listed.item.excerpt
