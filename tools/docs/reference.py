@@ -100,9 +100,9 @@ def shapes() -> str:
 
 def settings() -> str:
     """The settings as a table."""
-    rows = ["| Setting | It may be | Without it | Meaning |", "|---|---|---|---|"]
+    rows = ["| Setting | Values | Default | Meaning |", "|---|---|---|---|"]
     for key, rule in SETTINGS.items():
-        restart = " Counts from the next start on." if rule.needs_restart else ""
+        restart = " Takes effect after a restart." if rule.needs_restart else ""
         rows.append(f"| `{key}` | {rule.allowed_values} | {rule.default} | {rule.description}{restart} |")
     example = "\n".join(f"    {rule.example}" for rule in SETTINGS.values())
     return "\n".join(rows) + f"\n\nWith every setting written out:\n\n{example}\n"
