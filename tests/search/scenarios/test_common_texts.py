@@ -159,7 +159,7 @@ def test_an_asker_without_room_is_answered_in_full_whatever_she_has_opened(frien
     async def tell_room(*_):
         return has_room
 
-    monkeypatch.setattr(anna.inside.daemon.network.retention, "has_room", tell_room)
+    monkeypatch.setattr(type(anna.inside.daemon.network.retention), "has_room", tell_room)
     settle(COMPARED_SECONDS)
     assert search(anna, "celadon").is_indexed == [True], "opened files may have taken the room"
     item = ben.publish(f"# Handbook\n\n{FILLER}\n\nTenmoku needs iron.\n", "--to", "trusted")
@@ -169,6 +169,11 @@ def test_an_asker_without_room_is_answered_in_full_whatever_she_has_opened(frien
     anna.pkn("show", item)
     settle(10)
     assert search(anna, "tenmoku").is_indexed == [False]
+    anna.stop()
+    anna.start()
+    anna.connect(ben)
+    settle(COMPARED_SECONDS)
+    assert search(anna, "tenmoku").is_indexed == [False], "nor does a restart reveal the opening"
     has_room = True
     settle(COMPARED_SECONDS)
     assert search(anna, "tenmoku").is_indexed == [True]

@@ -66,6 +66,7 @@ from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, is_in_row
 from pknd.storage.store.records.quotas.supplied import copy_of, is_shared
 from pknd.storage.store.rows import slice_into_batches
+from pknd.storage.store.settings import OPENED_WITHOUT_ROOM
 
 BACKGROUND_BYTES = 64 * 1024
 """Largest text that is fetched in the background, if its author is within `MAX_BACKGROUND_TRUST_DISTANCE`.
@@ -268,6 +269,8 @@ class Fetcher:
 
         A new round takes priority over the rounds that are in progress.
         """
+        for author, size in (await self._env.store.read(OPENED_WITHOUT_ROOM.members)).items():
+            self._opened_without_room.setdefault(AuthorId(bytes.fromhex(author)), size)
         clock = self._env.monotonic
         seen_peers = WeakSet[Connection]()
         size_limits = await self._compute_size_limits()
@@ -454,12 +457,15 @@ class Fetcher:
         author = record.author
         is_close = author in view.trusted or author in view.all_time_colleagues
         if is_close and has_text(record) and size <= DOCUMENT_BYTES and not await self._fits_unasked(size):
-            self._opened_without_room[author] = max(size, self._opened_without_room.get(author, 0))
+            largest_size = max(size, self._opened_without_room.get(author, 0))
+            self._opened_without_room[author] = largest_size
+            await self._env.store.write(partial(OPENED_WITHOUT_ROOM.of(author).put, value=largest_size))
 
     async def _forget_texts_that_fit(self) -> None:
         for author, size in list(self._opened_without_room.items()):
             if await self._fits_unasked(size):
                 del self._opened_without_room[author]
+                await self._env.store.write(OPENED_WITHOUT_ROOM.of(author).remove)
 
     async def _fits_unasked(self, size: int) -> bool:
         if size <= BACKGROUND_BYTES:

@@ -113,6 +113,7 @@ CHOSEN_NAME = Setting("chosen:", TEXT)  # by author: the petname that the user t
 GRANTED_DEVICES = Setting("granted:", BYTES)  # by an epoch's tag: the devices that its key was last given to
 OWN_READER_SET = Setting("reader-set:", BYTES)  # by an own set's audience: the keys of its readers
 SPARE_BYTES_AT_FLOOR = Setting("spare-at-cut:", DIGITS)  # by author: the spare bytes when their floor rose
+OPENED_WITHOUT_ROOM = Setting("opened-without-room:", DIGITS)  # by author: the size of the largest such text
 LEADS_BY_DEFAULT = Setting("leads-by-default", BYTES)  # empty: the identity began when pkn had leads
 
 # Circles
