@@ -96,7 +96,7 @@ def invent(friend, records, texts=None):
     settle(10)
 
 
-def on_terminal(person, *words, typed, is_piped=False):
+def on_terminal(person, *words, typed, is_piped=False, check=True):
     """Run a command on a terminal on which a line has been typed, and return what it has shown there."""
     master, slave = os.openpty()
     try:
@@ -106,7 +106,7 @@ def on_terminal(person, *words, typed, is_piped=False):
             [PKN, *words],
             env=person.environment,
             timeout=2 * WAIT_SECONDS,
-            check=True,
+            check=check,
             stdin=slave,
             stdout=stdout,
             stderr=slave,

@@ -38,6 +38,7 @@ _URL_PATTERN = re.compile(r"https?://\S+", re.IGNORECASE)
 _DASH_LOOKALIKE_CHARS = "\u2212\u2043\u02d7\u2796\u2500\xad"
 """Characters that look like dashes but are not in Unicode's category of dashes, such as the minus sign."""
 _MAX_COUNTED_FILES = 100_000
+_UPDATED_ONLY = "the new version was published for its earlier readers"
 # Errors that would make all the remaining files fail too.
 _FATAL_ERROR_CODES = frozenset(
     {"not-running", "unsafe-socket", "cut-off", "timed-out", "busy", "no-room", "store-damaged"}
@@ -238,8 +239,17 @@ def _send_or_move(app: App, request: PublishRequest, source: dict[str, str], wid
     change = confirm_change(app, item, ReadersRequest(request.audience))
     # The file's changes come first, so that the new readers get no words that were taken out of it.
     update = read(Published, _send_with_confirmation(app, replace(request, audience=None), source))
-    with StatusLine("publishing", enabled=not app.json):
-        moved = read(Published, app.client.json(CHANGE_READERS.of(item), change)["published"])
+    try:
+        with StatusLine("publishing", enabled=not app.json):
+            moved = read(Published, app.client.json(CHANGE_READERS.of(item), change)["published"])
+    except (Failure, click.Abort) as error:
+        # The check for secrets reads the stored text, so its question comes after the update.
+        outcome = "nothing was changed" if update.unchanged else _UPDATED_ONLY
+        if isinstance(error, Failure) and error.code == "declined":
+            raise Failure(error.code, f"{outcome}, and nobody was added") from None
+        if not update.unchanged:
+            app.note(outcome)
+        raise
     warnings = tuple(dict.fromkeys((*moved.warnings, *(() if update.unchanged else update.warnings))))
     return to_json(replace(moved, warnings=warnings, pictures=update.pictures))
 

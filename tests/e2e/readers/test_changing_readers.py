@@ -56,6 +56,19 @@ def test_one_more_name_moves_the_item_after_the_files_changes(trio, tmp_path):
     assert reads(carla, "sunday") and not carla.files_with(b"teapot")
 
 
+def test_a_no_about_a_password_says_who_has_the_new_version(trio, tmp_path):
+    anna, ben, carla = trio
+    text = "# Guest wifi\n\nIn the hall.\nPassword: Tulpe-4471-Regen\n"
+    path = str(write(tmp_path, {"wifi.md": text}) / "wifi.md")
+    anna.pkn("publish", path, "--to", "Ben", "--yes")
+    write(tmp_path, {"wifi.md": f"{text}\nAlso in the garden.\n"})
+    for outcome in ("published for its earlier readers", "nothing was changed"):
+        screen = " ".join(on_terminal(anna, "publish", path, *TO_BOTH, typed="y\nn", check=False).split())
+        assert f"{outcome}, and nobody was added" in screen and "not published" not in screen
+    settle()
+    assert reads(ben, "garden") and not reads(carla, "wifi")
+
+
 def test_removing_a_reader_accuses_nobody(trio):
     anna, ben, carla = trio
     note = anna.publish("# Plan\n\nFriday.", *TO_BOTH)
