@@ -33,14 +33,14 @@ def confirm_sharing(problem: str) -> None:
     confirm("Publish it anyway?", otherwise="it was not published")
 
 
-def send_confirming_readers(send: Callable[[bool], _T], *, yes: bool) -> _T:
+def send_confirming_readers(
+    send: Callable[[bool], _T], *, yes: bool, question: str = "Give it more readers?"
+) -> _T:
     """Send a request. If it would give an item more readers, get the user's consent and resend it.
 
     `send` is called with True once the user has consented.
     """
-    return _send_confirming_if_refused(
-        send, ErrorCode.WIDENS, "Give it more readers?", "it was not published", yes=yes
-    )
+    return _send_confirming_if_refused(send, ErrorCode.WIDENS, question, "it was not published", yes=yes)
 
 
 def send_with_confirmation(send: Callable[[bool], _T], *, yes: bool, question: str = "Do it anyway?") -> _T:

@@ -43,7 +43,9 @@ def attach_pictures(app: App, note: str, published: Published, options: PublishR
         widened = [item for item in read(ImportSummary, reply).left if item.widened]
         for item in widened:
             app.note(sanitized(f"{short_path(item.path)} was published before, for {item.audience}"))
-        request = replace(request, widen=bool(widened) and click.confirm("Give it more readers?", err=True))
+        is_move = any(item.moves for item in widened)
+        question = "Give it more readers?" if is_move else "Publish a separate copy for the note's readers?"
+        request = replace(request, widen=bool(widened) and click.confirm(question, err=True))
     summary = read(ImportSummary, run_import(app, request, "attaching"))
     print_file_notes(app, summary, should_ask=False)
     for file in summary.failed:

@@ -207,7 +207,11 @@ def _publish_source(
         source["text"] = text_from_stdin()
 
     def send(request: PublishRequest) -> JsonObject:
-        return send_confirming_readers(partial(_send_or_move, app, request, source), yes=request.secret)
+        return send_confirming_readers(
+            partial(_send_or_move, app, request, source),
+            yes=request.secret,
+            question="Publish a separate copy?",
+        )
 
     reply = team_offer.publish(send, request)
     published = read(Published, reply)

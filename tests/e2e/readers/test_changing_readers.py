@@ -69,6 +69,18 @@ def test_a_no_about_a_password_says_who_has_the_new_version(trio, tmp_path):
     assert reads(ben, "garden") and not reads(carla, "wifi")
 
 
+def test_the_question_about_other_readers_announces_a_copy(trio, tmp_path):
+    anna, ben, carla = trio
+    path = str(write(tmp_path, {"plan.md": "# Plan\n\nFriday.\n"}) / "plan.md")
+    anna.pkn("publish", path, "--to", "Ben")
+    refusal = anna.run("publish", path, "--to", "Carla").stderr
+    assert "would go to Carla" in refusal and "separate" not in refusal
+    screen = " ".join(on_terminal(anna, "publish", path, "--to", "Carla", typed="y").split())
+    assert "to Carla as a separate copy; the one for Ben stays as it is Publish a separate copy?" in screen
+    settle()
+    assert reads(ben, "friday") and reads(carla, "friday")
+
+
 def test_removing_a_reader_accuses_nobody(trio):
     anna, ben, carla = trio
     note = anna.publish("# Plan\n\nFriday.", *TO_BOTH)

@@ -235,6 +235,7 @@ def plan_publication(
         people,
         repr(publish_input.parsed.title),
         confirmed=request.secret if request.widen is None else request.widen,
+        as_copy=current_consent().can_ask,
     )
     parsed = publish_input.parsed
     file = publish_input.file

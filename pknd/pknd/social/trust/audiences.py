@@ -92,19 +92,22 @@ def check_widening(
     confirmed: bool,
     advice: str = "",
     candidates: tuple[Candidate, ...] = (),
+    as_copy: bool = False,
 ) -> None:
     """Refuse an audience change that adds readers, unless the user has confirmed it.
+
+    With `as_copy`, the message says that the new readers would get a copy.
 
     Raises:
         DomainError: confirmation is needed. The message names `subject`, and its hint begins with `advice`.
     """
     if not confirmed and widens_audience(old, new, people):
+        old_readers = describe_audience(people, old)
+        message = f"{subject} is for {old_readers}, and would go to {describe_audience(people, new)}"
+        if as_copy:
+            message += f" as a separate copy; the one for {old_readers} stays as it is"
         raise DomainError(
-            ErrorCode.WIDENS,
-            f"{subject} is for {describe_audience(people, old)}, and would go to "
-            f"{describe_audience(people, new)}",
-            Notice(advice, NextStep(Step.CONFIRM_READERS)),
-            candidates,
+            ErrorCode.WIDENS, message, Notice(advice, NextStep(Step.CONFIRM_READERS)), candidates
         )
 
 
