@@ -167,3 +167,14 @@ def test_who_names_the_friend_whom_a_query_would_ask(office, tmp_path):
         link(office[0], dora)
         settle()
         assert "pkn query would ask Dora" in office[0].run("who", "zither").stderr
+
+
+def test_a_colleagues_note_opens_by_its_title_and_takes_over_none(office):
+    _, ben, cleo = office
+    settle()
+    sent = cleo.publish("# Guest wifi\n\nIn the hall.", "--to", "Ben")
+    settle()
+    assert "Guest wifi" in ben.run("list").stdout
+    assert ben.pkn("show", "Guest wifi")["text"] == ben.pkn("show", sent)["text"]
+    ben.publish("# Guest wifi\n\nAt home.", "--to", "private")
+    assert "At home" in ben.pkn("show", "Guest wifi")["text"]

@@ -9,7 +9,7 @@ stores these hashes as blobs.
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from unicodedata import normalize
 
 from pkn_protocol.control.kinds import PrivateItems
@@ -21,6 +21,8 @@ from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from
 from pknd.storage.store.records.visibility import (
     by_known_sql,
     no_feed_entry_sql,
+    not_carried_copy_sql,
+    not_in_transit_sql,
     private_items_sql,
     visible_sql,
 )
@@ -92,17 +94,31 @@ def items_with_title(
     trashed: bool = False,
     private_items: PrivateItems = PrivateItems.ALL,
 ) -> list[StoredRecord]:
-    """List known people's items with this current title. Exact matches of letter case are preferred."""
-    condition = _IS_IN_TRASH_SQL if trashed else f"{visible_sql()} AND {by_known_sql()}"
+    """List the items with this current title. Exact matches of letter case are preferred.
+
+    Other people's items count only if no known person's has the title, so that they cannot take it over.
+    """
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name = ? AND {condition}"  # noqa: S608
-        f" AND {private_items_sql(private_items)} ORDER BY time, id LIMIT ?",
+        f"SELECT {by_known_sql()} AS is_known, {COLUMNS} FROM {NAMED_RECORDS}"  # noqa: S608
+        f" WHERE name = ? AND {_found_by_title_sql(trashed=trashed)}"
+        f" AND {private_items_sql(private_items)} ORDER BY is_known DESC, time, id LIMIT ?",
         (name_key(title), MAX_NAMESAKES),
-    )
+    ).fetchall()
+    by_known = [stored_from_row(row[1:]) for row in rows if row[0]]
+    by_others = (stored_from_row(row[1:]) for row in rows if not row[0])
+    return _select_by_title(by_known, title) or _select_by_title(by_others, title)
+
+
+def _found_by_title_sql(*, trashed: bool) -> str:
+    """Select the versions that a typed title can mean: known people's, and all others that lists show."""
+    if trashed:
+        return _IS_IN_TRASH_SQL
+    return f"{visible_sql()} AND ({by_known_sql()} OR ({not_carried_copy_sql()} AND {not_in_transit_sql()}))"
+
+
+def _select_by_title(versions: Iterable[StoredRecord], title: str) -> list[StoredRecord]:
     candidates = [
-        (stored, stored.record.body.title)
-        for stored in map(stored_from_row, rows)
-        if isinstance(stored.record.body, Item)
+        (stored, stored.record.body.title) for stored in versions if isinstance(stored.record.body, Item)
     ]
     normalised_title = normalize("NFC", title)
     matches = [
@@ -120,7 +136,7 @@ def titles_with_prefix(db: sqlite3.Connection, prefix: str, *, trashed: bool, li
 
     Only the items that `items_with_title` can find are searched.
     """
-    condition = _IS_IN_TRASH_SQL if trashed else f"{visible_sql()} AND {by_known_sql()}"
+    condition = _found_by_title_sql(trashed=trashed)
     rows = db.execute(
         f"SELECT {COLUMNS} FROM {NAMED_RECORDS} WHERE name >= ?1 AND name < ?1 || char(1114111) "  # noqa: S608
         f"AND {condition}"
