@@ -178,3 +178,15 @@ def test_a_colleagues_note_opens_by_its_title_and_takes_over_none(office):
     assert ben.pkn("show", "Guest wifi")["text"] == ben.pkn("show", sent)["text"]
     ben.publish("# Guest wifi\n\nAt home.", "--to", "private")
     assert "At home" in ben.pkn("show", "Guest wifi")["text"]
+
+
+def test_a_word_of_a_friends_friend_is_not_called_unwritten(tmp_path):
+    dora, _, fred = people = [InsideNode(name, tmp_path) for name in ("Dora", "Anna", "Fred")]
+    with running(*people):
+        link(*people)
+        fred.publish("# Espresso machine\n\nDescale it monthly.", "--to", "public")
+        settle()
+        for words, unknown in ((["espresso"], []), (["espresso", "machine", "zither"], ["zither"])):
+            experts = dora.pkn("who", *words)
+            assert [expert["author_name"] for expert in experts["friends_friends"]] == ["Fred"]
+            assert experts["unknown_words"] == unknown

@@ -166,13 +166,18 @@ class ExpertSearch:
                 _describe_expert(db, person, credited, view, holders)
                 for person in rank_people(credited)[: request.limit]
             )
-            far_matches = [*self._match_leads(db, request, typed, view), *_match_far_solvers(credited)]
+            lead_query, by_leads = self._match_leads(db, request, typed, view)
+            far_matches = [*by_leads, *_match_far_solvers(credited)]
             far_people = describe_far_experts(db, far_matches, view, holders, request.limit)
             if parsed_query is None or request.question:
                 return Experts(request.query, people, (), problem, far_people)
             corrections = parsed_query.corrections if credited else ()
             corrected_words = {correction.word for correction in corrections}
-            unknown_words = tuple(word for word in parsed_query.unknown_words if word not in corrected_words)
+            unknown_words = tuple(
+                word
+                for word in parsed_query.unknown_words
+                if word not in corrected_words and (lead_query is None or word in lead_query.unknown_words)
+            )
             return Experts(request.query, people, corrections, problem, far_people, unknown_words)
 
         return await self._env.store.read(rank_experts)
@@ -218,24 +223,27 @@ class ExpertSearch:
 
     def _match_leads(
         self, db: sqlite3.Connection, request: WhoRequest, typed: TypedQuery, view: PeopleView
-    ) -> list[FarMatch]:
-        """Match the items of leads on their own, so that they change no rank of a known person."""
+    ) -> tuple[ParsedQuery | None, list[FarMatch]]:
+        """Match the items of leads on their own, so that they change no rank of a known person.
+
+        Also return the query as parsed by these items, if they were searched.
+        """
         if request.question or request.audience:
-            return []
+            return None, []
         # Leads could otherwise choose the correction.
         query_request = QueryRequest(request.query, limit=MAX_RANKED_MATCHES, as_typed=True)
         now = self._env.now()
         names = self._recent_hits.claimed_names
         item_filter = build_filter(db, view, query_request, typed, now, names)
         if not may_find_leads(view, typed, item_filter):
-            return []
+            return None, []
         documents = self._matchers.catalogue.readable_subset(
             db, lambda group: group.author in view.leads and not group.scope
         )
         text_of = cached_text_loader(self._texts.read_text)
         matcher = self._matchers.for_subset(db, documents, text_of, leads=True)
         parsed_query = parse_words(matcher, query_request, typed, item_filter)
-        return lead_matches(find_evidence(matcher, parsed_query, item_filter), view)
+        return parsed_query, lead_matches(find_evidence(matcher, parsed_query, item_filter), view)
 
     async def find_similar_solved(self, request: SolvedRequest) -> Related:
         """Find the solved questions that resemble a new question."""
