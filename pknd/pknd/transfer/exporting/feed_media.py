@@ -13,8 +13,11 @@ from urllib.parse import quote
 from pkn_protocol.control.work import FileNote
 from pkn_protocol.media_types import suffix_for
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, parse_cid
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.ids import BadId, Cid, cid_text, did_key, parse_cid, raw_cid
+from pkn_protocol.records.model import Payload, Record
+from pkn_protocol.records.payload import BLOCK_BYTES, SEALED_CHUNK_BYTES, build_tree, seal_chunk
+from pkn_protocol.records.payload import ManifestEntry as BlockEntry
+from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME, ManifestEntry
 from pknd.storage.store.records.items.owners import DROPS
 from pknd.storage.store.records.items.states import current_version
@@ -93,7 +96,8 @@ class FeedMediaFolder:
         if payload is None or (self.root / name).stat().st_size != payload.size:
             folder.untouched_files.append(FileNote(name, _CHANGED_MESSAGE))
         elif is_new or name not in folder.previous_files:
-            folder.adopt(name, _manifest_entry(version))
+            is_verified = is_new or _has_content(self.root / name, payload)
+            folder.adopt(name, replace(_manifest_entry(version), unverified=not is_verified))
         folder.keep_previous(name)
 
     def abort(self) -> None:
@@ -153,14 +157,18 @@ class FeedMediaFolder:
             listed = [name for name in names if quote(f"{self.root.name}/{name}").encode() + b'"' in old_feed]
             if version := stored.get(stem):
                 payload = body_of(version).payload
-                if payload is not None and media_file_name(version) in names:
-                    self._adopt(media_file_name(version), _manifest_entry(version), payload.size)
+                name = media_file_name(version)
+                if payload is not None and name in names:
+                    is_verified = _has_content(self.root / name, payload)
+                    self._adopt(
+                        name, replace(_manifest_entry(version), unverified=not is_verified), payload.size
+                    )
             elif listed and (stem in deleted or has_lost_items):
                 # A file whose item is unknown counts as a last copy.
                 entry = deleted.get(stem) or ManifestEntry(stem, "")
-                self._adopt(listed[0], entry, _stated_size(old_feed, listed[0]))
+                self._adopt(listed[0], replace(entry, unverified=True), _stated_size(old_feed, listed[0]))
             elif stem in deleted and MANIFEST_NAME not in self._names_on_disk:
-                self._adopt_leftover(names, deleted[stem])
+                self._adopt_leftover(names, replace(deleted[stem], unverified=True))
 
     def _adopt_leftover(self, names: Sequence[str], entry: ManifestEntry) -> None:
         """Adopt the file of a deleted version, whose suffix is not known any more.
@@ -177,6 +185,19 @@ class FeedMediaFolder:
     def _adopt(self, name: str, entry: ManifestEntry, size: int | None) -> None:
         is_changed = size not in (None, (self.root / name).stat().st_size)
         self._open().adopt(name, replace(entry, digest=_UNKNOWN_DIGEST) if is_changed else entry)
+
+
+def _has_content(path: Path, payload: Payload) -> bool:
+    """Tell whether a file has exactly the bytes of a payload."""
+    if not path.is_file() or path.stat().st_size != payload.size:
+        return False
+    key = payload.key
+    leaves: list[BlockEntry] = []
+    with open_regular(path) as file:
+        while chunk := file.read(BLOCK_BYTES if key is None else SEALED_CHUNK_BYTES):
+            block = chunk if key is None else seal_chunk(key, len(leaves), chunk)
+            leaves.append(BlockEntry(raw_cid(block), len(block)))
+    return not leaves or build_tree(leaves)[0] == payload.cid
 
 
 def _version_with_content(db: sqlite3.Connection, entry: ManifestEntry) -> Record | None:

@@ -49,6 +49,9 @@ _CHANGED_FILE_MESSAGE = "it was changed since the last export, so it stays; impo
 _CHANGED_ORPHAN_MESSAGE = "it is no longer in pkn, but the file was changed, so it stays"
 _LAST_COPY_MESSAGE = "it stays, since this computer lacks what it has; import it, or delete it"
 _MOVED_COPY_MESSAGE = "it was {} in the export, and this computer lacks what it has; import it, or delete it"
+_UNVERIFIED_MESSAGE = (
+    "it was {} in the export and is no longer published, but may be yours; keep or delete it"
+)
 _IMPORTED_ORPHAN_MESSAGE = "it no longer belongs to the export, but you have imported it, so it stays"
 _SYMLINK_MESSAGE = "a link leads out of the folder here; move it away, and export again"
 
@@ -264,9 +267,9 @@ class ExportFolder:
             self._current_files[backup_path] = replace(self._previous_files[path], aside=True)
             self.last_copies.append(FileNote(backup_path, _LAST_COPY_MESSAGE))
 
-    def _move_into_home(self, path: str) -> None:
+    def _move_into_home(self, path: str, message: str = _MOVED_COPY_MESSAGE) -> None:
         new_path = self._last_copy_checker.move_into_home(self.root / path)
-        self.last_copies.append(FileNote(format_path(new_path), _MOVED_COPY_MESSAGE.format(path)))
+        self.last_copies.append(FileNote(format_path(new_path), message.format(path)))
 
     def _is_last_copy(self, path: str, *, rewritten: bool = False) -> bool:
         manifest_entry = self._previous_files[path]
@@ -339,7 +342,10 @@ class ExportFolder:
             if self._lists_changed_files:
                 self.keep_previous(path)
             return
-        if not self._is_last_copy(path):
+        is_last_copy = self._is_last_copy(path)
+        if self._previous_files[path].unverified and not is_last_copy:
+            self._move_into_home(path, _UNVERIFIED_MESSAGE)
+        elif not is_last_copy:
             target.unlink()
             self.removed += 1
         elif self._last_copy_checker.is_for_upload:

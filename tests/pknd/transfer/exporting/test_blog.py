@@ -149,6 +149,31 @@ async def test_a_last_copy_moves_into_the_home(anna: Inside, tmp_path: Path) -> 
 
 
 @pytest.mark.slow
+async def test_a_file_that_is_known_by_its_name_alone_moves_into_the_home(
+    anna: Inside, tmp_path: Path
+) -> None:
+    daemon, feed, folder = anna.daemon, tmp_path / "show.xml", tmp_path / "show-files"
+    files = [record(tmp_path / f"{name}.wav", 1 << 20) for name in ("converted", "edited", "untouched")]
+    items = [(await publish(daemon, file)).item for file in files]
+    await export(daemon, feed)
+    exported = {path.read_bytes(): path for path in folder.glob("*.wav")}
+    converted, edited, _ = (exported[file.read_bytes()] for file in files)
+    converted.rename(converted.with_suffix(".ogg")).write_bytes(b"converted")
+    same_size = record(edited, 1 << 20).read_bytes()
+    # Earlier releases wrote no manifest.
+    (folder / ".pkn-export.json").unlink()
+    await daemon.library.items.retract(items[0])
+    [first] = (await export(daemon, feed)).last_copies
+    for item in items[1:]:
+        await daemon.library.items.retract(item)
+    summary = await export(daemon, feed)
+    [second] = summary.last_copies
+    assert converted.stem in first.path and edited.name in second.path
+    assert summary.removed == 1 and not media(folder)
+    assert media(anna.folder / "last-copies") == {b"converted", same_size}
+
+
+@pytest.mark.slow
 @pytest.mark.needs("release")
 def test_the_files_of_an_earlier_release_are_recognised(tmp_path: Path) -> None:
     feed, folder = tmp_path / "show.xml", tmp_path / "show-files"
@@ -169,7 +194,9 @@ def test_the_files_of_an_earlier_release_are_recognised(tmp_path: Path) -> None:
     with running(ann := InsideNode("Ann", tmp_path)):
         ann.pkn("move", items[1], "--to", "private", "--yes")
         # The episode that is still published keeps both of its addresses.
-        assert ann.pkn(*command)["removed"] == 4
+        summary = ann.pkn(*command)
+        assert summary["removed"] + len(summary["last_copies"]) == 4
+        assert files[0].read_bytes() in media(ann.inside.folder / "last-copies")
         ann.pkn("publish", str(files[2]), "--title", "Renamed")
         ann.pkn(*command)
     [(guid, _, urls)] = listed(feed)

@@ -54,6 +54,7 @@ class ManifestEntry:
     original: bool = False  # The user imported this very file.
     merged: tuple[str, ...] = ()  # The versions whose texts the file has, besides that of `version`.
     content: str | None = None  # Beside a feed: the id of the content, whose file keeps its name.
+    unverified: bool = False  # Only its name says that pkn wrote it, so it is never deleted.
 
 
 @value_class
