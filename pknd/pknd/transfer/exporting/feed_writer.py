@@ -31,6 +31,7 @@ from pknd.formats.html.conflict_frames import prepend_notice
 from pknd.formats.html.renderer import Renderer
 from pknd.library.contents.saved_files import record_saved_file
 from pknd.library.items import Items
+from pknd.library.links.companion_files import companion_files, is_recording, is_transcript
 from pknd.library.reading.filters import saved_filters
 from pknd.library.references import find_record
 from pknd.library.versions.incomplete_text import incomplete_item_warning
@@ -40,7 +41,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.watches import find_watch
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import ItemFilter, backlinks, passes_filter
+from pknd.storage.store.records.lookup import ItemFilter, backlinks, get_record, passes_filter
 from pknd.storage.store.settings import FEED_ID_SECRET
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, render_atom
 from pknd.transfer.exporting.feed_labels import FeedLabel, label_feed
@@ -49,6 +50,7 @@ from pknd.transfer.exporting.rss import render_rss
 
 _FETCH_TIMEOUT_S = 10.0
 _ID_SECRET_BYTES = 32
+_MAX_LINKING_NOTES = 100
 _EMBEDDED_MEDIA_TYPES = ("image/", "audio/", "video/")
 _EPISODE_MEDIA_TYPES = ("audio/", "video/", "application/ogg")
 
@@ -137,9 +139,7 @@ class FeedWriter:
             for item in found_items
             if is_allowed_in_feed(choice, item.audience) and _suits_feed_type(choice, item)
         ]
-
-        def may_show(record: Record) -> bool:
-            return is_allowed_in_feed(choice, audience_label(view, record.audience or PUBLIC))
+        may_show = partial(self._may_show, choice)
 
         def select_newest(db: sqlite3.Connection) -> FeedItems:
             items = tuple(item for _, item in _newest_first(db, allowed_items)[: choice.limit])
@@ -151,14 +151,25 @@ class FeedWriter:
 
         return await self._env.store.read(select_newest)
 
+    def _may_show(self, choice: FeedChoice, record: Record) -> bool:
+        return is_allowed_in_feed(choice, audience_label(self._people.view, record.audience or PUBLIC))
+
     def is_published(self, db: sqlite3.Connection, version: Record, *, choice: FeedChoice) -> bool:
-        """Tell whether a feed's readers may have a file now. An attachment needs a note that shows it."""
-        audience = audience_label(self._people.view, version.audience or PUBLIC)
+        """Tell whether a feed's readers may have a file now.
+
+        An attachment needs a note for these readers that shows it, and a podcast's transcript its episode.
+        """
         state = state_of(db, version.item_id)
-        if not is_allowed_in_feed(choice, audience) or state.is_trashed or version.id not in state.heads:
+        if not self._may_show(choice, version) or state.is_trashed or version.id not in state.heads:
             return False
-        if state.is_attached and not backlinks(db, version.item_id, limit=1):
-            return False
+        if state.is_attached:
+            notes = backlinks(db, version.item_id, limit=_MAX_LINKING_NOTES)
+            if not any(self._may_show(choice, note.record) for note in notes):
+                return False
+        if choice.podcast and (stored := get_record(db, version.id)) and is_transcript(stored):
+            episodes = filter(is_recording, companion_files(db, stored))
+            if not any(self.is_published(db, episode.record, choice=choice) for episode in episodes):
+                return False
         return passes_filter(db, ItemFilter(now=self._env.now()), version)
 
     async def record_saved_feed(self, text: bytes, choice: FeedChoice) -> None:

@@ -20,6 +20,7 @@ from tests.support.feeds import BASE
 from tests.support.harness import running
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
+from tests.support.named_readers import save_picture
 from tests.support.page import anna
 from tests.support.recordings import VTT
 from tests.support.released import ReleasedNode
@@ -228,6 +229,28 @@ async def test_an_episode_has_the_notes_and_transcript_that_its_listeners_may_re
     transcript = full.find("{*}transcript")
     assert transcript.get("type") == "text/vtt"
     assert (tmp_path / transcript.get("url").removeprefix(BASE)).read_text() == VTT + "gulls"
+    await export(daemon, feed, FeedChoice(tags=("none",), podcast=Podcast("Birds")))
+    assert (VTT + "gulls").encode() in media(tmp_path / "show-files")
+    await daemon.library.items.retract(gulls.item)
+    await export(daemon, feed)
+    assert media(tmp_path / "show-files") == {(tmp_path / "terns.wav").read_bytes()}
+
+
+@pytest.mark.slow
+def test_a_private_note_keeps_no_picture_beside_a_public_feed(tmp_path: Path) -> None:
+    post, command = tmp_path / "post.md", ("export", "feed", str(tmp_path / "blog.xml"), "--base", BASE)
+    post.write_text("# Walk\n\n![](map.png)\n")
+    save_picture(tmp_path / "map.png")
+    with running(ann := InsideNode("Ann", tmp_path)):
+        ann.pkn("publish", str(post), "--to", "public", "--pictures")
+        [picture] = [item["item"] for item in ann.pkn("list", "--kind", "file")["items"]]
+        ann.publish(f"# Diary\n\n![](pkn:{picture})", "--to", "private")
+        ann.pkn(*command)
+        assert len(media(tmp_path / "blog-files")) == 1
+        post.write_text("# Walk\n\nNo map.\n")
+        ann.pkn("publish", str(post))
+        ann.pkn(*command)
+    assert not media(tmp_path / "blog-files")
 
 
 async def test_a_bookmark_in_the_feed_of_a_site_has_its_address(anna: Inside, tmp_path: Path) -> None:
