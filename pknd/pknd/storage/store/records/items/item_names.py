@@ -19,6 +19,7 @@ from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.records.targets import name_key, split_former_names
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
 from pknd.storage.store.records.visibility import (
+    by_colleague_sql,
     by_known_sql,
     no_feed_entry_sql,
     not_carried_copy_sql,
@@ -96,7 +97,7 @@ def items_with_title(
 ) -> list[StoredRecord]:
     """List the items with this current title. Exact matches of letter case are preferred.
 
-    Other people's items count only if no known person's has the title, so that they cannot take it over.
+    Colleagues' items outside teams count only if no other has the title, so that they cannot take it over.
     """
     rows = db.execute(
         f"SELECT {by_known_sql()} AS is_known, {COLUMNS} FROM {NAMED_RECORDS}"  # noqa: S608
@@ -110,10 +111,11 @@ def items_with_title(
 
 
 def _found_by_title_sql(*, trashed: bool) -> str:
-    """Select the versions that a typed title can mean: known people's, and all others that lists show."""
+    """Select the versions that a typed title can mean: known people's and colleagues', never strangers'."""
     if trashed:
         return _IS_IN_TRASH_SQL
-    return f"{visible_sql()} AND ({by_known_sql()} OR ({not_carried_copy_sql()} AND {not_in_transit_sql()}))"
+    is_listed_colleagues = f"{by_colleague_sql()} AND {not_carried_copy_sql()} AND {not_in_transit_sql()}"
+    return f"{visible_sql()} AND ({by_known_sql()} OR ({is_listed_colleagues}))"
 
 
 def _select_by_title(versions: Iterable[StoredRecord], title: str) -> list[StoredRecord]:
