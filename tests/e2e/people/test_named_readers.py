@@ -33,7 +33,8 @@ def keys_of(person):
 
 
 def lacks_key_of_last_edit(person, author):
-    newest = "SELECT rowid FROM record WHERE kind = 'note' ORDER BY time DESC LIMIT 1"
+    # Not by time: `settle` puts the clocks of this process ahead of a released daemon's.
+    newest = "SELECT max(rowid) FROM record WHERE kind = 'note'"
     seals = author.asked_of_disk(f"SELECT scope FROM record WHERE inner = ({newest})")
     return keys_of(person).isdisjoint(seals)
 
