@@ -35,6 +35,8 @@ _HASTY_SHARE = 0.75
 """The share of steps after which the next act does not wait for the daemons."""
 _TRAVELLERS = 3
 _MAX_TOUR_ROUNDS = 4
+_MAX_TOUR_DRAWS = 4
+"""An act may only have chosen the wrong subject, and another choice costs far less than another round."""
 _MAX_TRIES = 4
 """The computers at which a drawn act is tried."""
 _MAX_DRAWS_PER_STEP = 5
@@ -118,11 +120,12 @@ def tour(life: Life) -> list[Act]:
     waiting = list(ACTS)
     for _ in range(_MAX_TOUR_ROUNDS):
         for act in with_forerunners(waiting):
-            if take(life, act):
+            if any(take(life, act) for _ in range(_MAX_TOUR_DRAWS)):
                 waiting = [other for other in waiting if other != act]
                 _rest(life)
         if not waiting:
             break
+        life.story.tell(f"another round begins, for {waiting}")
         meet(life)
     _finish(life)
     return waiting

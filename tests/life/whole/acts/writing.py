@@ -173,7 +173,10 @@ def _give_to(life: Life, at: Computer, item: Any, audience: Audience) -> None:
 @act(1.5)
 def change_readers_of_folder(life: Life, at: Computer) -> None:
     folder = life.chance.choice(FOLDERS)
-    need(any(not life.in_team(item) for item in at.get(f"items?mine=1&folder={folder}").get("items", ())))
+    if all(life.in_team(item) for item in at.get(f"items?mine=1&folder={folder}").get("items", ())):
+        friends = life.audience(at, "trusted")
+        reply = life.send(at, "POST", "items", text=life.text(at), audience=friends.name, folder=folder)
+        life.made(at, reply, friends.group)
     audience = life.pick_audience(at, but=life.world.teams)
     before = own_items(life, at)
     life.send(at, "POST", "readers/folder", folder=folder, audience=audience.name, confirmed=True)
