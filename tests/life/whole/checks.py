@@ -91,6 +91,7 @@ class Meeting:
         """Let the excuses end: a word is gone now, or is owed as before."""
         for word in self._ledger.words.values():
             word.places = self._places_at_writer(word)
+            word.twins &= word.places
             if word.is_owed and not word.places:
                 word.is_owed = word.excuse is None and self._awaits_acceptance(word)
             word.holders = {computer for computer, view in self._views.items() if word in view.reachable}

@@ -67,6 +67,8 @@ class Word:
     groups: set[Group] = field(default_factory=set)
     items: set[str] = field(default_factory=set)
     """The items that carry it, or have carried it."""
+    twins: set[str] = field(default_factory=set)
+    """The items in which its writer has repeated it. It is owed to her as long as one of them is left."""
     places: set[str] = field(default_factory=set)
     """The items and drafts in which its writer found it at the last meeting."""
     holders: set[Computer] = field(default_factory=set)

@@ -171,6 +171,10 @@ class Life:
     def text(self, at: Computer) -> str:
         return f"# Pump {self.word(at, Role.TITLE)}\n\n{self.lines(at)}"
 
+    def long_text(self, at: Computer) -> str:
+        """Return a text whose last word is in its content alone, and not in its record's excerpt."""
+        return f"{self.text(at)}\n{_FILLER}\n\nIt ends with {self.word(at, Role.LINE)}.\n"
+
     def send(self, at: Computer, method: str, route: str, /, **body: Any) -> Any:
         """Send a request that may be refused, and tell the story of it."""
         request = f"{at}: {method} {route} {json.dumps(body).replace(_FILLER, '...')}"
@@ -213,6 +217,13 @@ class Life:
         self.groups[reply["item"]] = group
         self.wrote(at, reply["item"], group, copies=copies)
 
+    def repeated(self, at: Computer, words: Iterable[Word], *twins: str) -> None:
+        """Note that each of these items has the words by itself."""
+        for word in words:
+            # The work of a removed computer does not last.
+            if word.writer == at.person and at.removed_in is None:
+                word.twins.update(twins)
+
     def shown_words(self, item: Any) -> set[Word]:
         return self.ledger.find(shown_text(item))
 
@@ -241,6 +252,11 @@ class Life:
             word.is_left_out_of_rescue |= word.writer == at.person
 
     def removed(self, at: Computer, item: Any, words: set[Word], *, spared: Iterable[Word] = ()) -> None:
-        """Note that an item with these words was deleted or moved. A move carries the `spared` along."""
-        self.deleted(at, words.difference(spared))
+        """Note that an item with these words was deleted or moved. A move carries the `spared` along.
+
+        Words that a twin of the item has stay owed.
+        """
+        for word in words:
+            word.twins.discard(item["item"])
+        self.deleted(at, {word for word in words.difference(spared) if not word.twins})
         self.ledger.without_history.add(item["item"])

@@ -9,16 +9,23 @@ from types import SimpleNamespace
 import pytest
 
 from pknd.library.deleting.kept_words import ErasedWorkSaver
+from pknd.social.trust import audiences
 from pknd.storage.store.engine.erasure import Eraser
+from pknd.storage.store.records.deleting import removal
 from tests.life.whole import crossings
 from tests.life.whole.acts.deleting import erase_item
+from tests.life.whole.acts.repeating import (
+    publish_for_fewer_people,
+    publish_twice_for_everybody,
+    retract_twin,
+)
 from tests.life.whole.acts.writing import publish_for
 from tests.life.whole.checks import meet
 from tests.life.whole.computer import PATIENT_QUERY
 from tests.life.whole.ledger import Role, team
 from tests.life.whole.life import Life
 from tests.life.whole.living import living
-from tests.life.whole.world import SmallWorld
+from tests.life.whole.world import FriendsWorld, SmallWorld
 from tests.support.inside_node import settle
 
 pytestmark = pytest.mark.slow
@@ -96,3 +103,34 @@ def test_a_draft_that_goes_with_its_page_is_a_loss(tmp_path: Path, monkeypatch: 
         crossings.cross(life, crossings.erase, online=[crossings.draft])
     [finding] = life.story.findings
     assert finding.startswith("loss: Carla cannot reach")
+
+
+def test_a_note_for_an_earlier_group_is_a_leak(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    find_people = audiences._find_people
+
+    def reuse_larger_set(view, names, **options):
+        audience = find_people(view, names, **options)
+        readers = view.addressees(audience)
+        return next((name for name, known in view.reader_sets.items() if readers < known.readers), audience)
+
+    monkeypatch.setattr(audiences, "_find_people", reuse_larger_set)
+    with living(tmp_path, seed=1, world=FriendsWorld) as life:
+        publish_for_fewer_people.take(life, life.world.computers["Carla"])
+    assert life.story.findings
+    assert all(finding.startswith("leak") for finding in life.story.findings)
+
+
+def test_bytes_that_go_with_a_twin_are_a_loss(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    drop_unused_blocks = removal.drop_unused_blocks
+
+    def drop_used_blocks_too(db, blocks):
+        db.executemany("DELETE FROM block_use WHERE cid = ?", [(cid,) for cid in blocks])
+        return drop_unused_blocks(db, blocks)
+
+    monkeypatch.setattr(removal, "drop_unused_blocks", drop_used_blocks_too)
+    with living(tmp_path, seed=1, world=SmallWorld) as life:
+        bea = life.world.computers["Bea"]
+        publish_twice_for_everybody.take(life, bea)
+        retract_twin.take(life, bea)
+    assert life.story.findings
+    assert all(finding.startswith("loss: Bea cannot reach") for finding in life.story.findings)

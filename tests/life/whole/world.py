@@ -156,6 +156,18 @@ class SmallWorld(World):
         self.add_computer("Laptop", carla)
 
 
+class FriendsWorld(World):
+    """Only Carla and three friends, who are enough for a group of readers within another."""
+
+    NAMES = ("Anna", "Bea", "Carla", "Dora")
+
+    def begin(self) -> None:
+        anna, bea, carla, dora = self.computers.values()
+        self._start_all((anna, carla), (bea, carla), (dora, carla))
+        for friend in (anna, bea, dora):
+            _befriend(friend, carla)
+
+
 def _befriend(first: Computer, second: Computer) -> None:
     first.ask("POST", f"people/{second.key}/trust", petname=second.name)
     second.ask("POST", f"people/{first.key}/trust", petname=first.name)

@@ -11,11 +11,12 @@ from tests.life.whole.acts import (
     files,
     finding,
     people,
+    repeating,
     writing,
 )
 from tests.life.whole.acts.act import Act
 
-_MODULES = (writing, discussing, files, drafts, finding, feeds, deleting, people, computers)
+_MODULES = (writing, discussing, files, drafts, finding, feeds, repeating, deleting, people, computers)
 ACTS = list({act: None for module in _MODULES for act in vars(module).values() if isinstance(act, Act)})
 
 SEQUELS = {
@@ -27,6 +28,7 @@ SEQUELS = {
     discussing.pass_on: [discussing.answer_far_asker_with_note],
     discussing.answer_far_asker_with_note: [discussing.keep_note],
     discussing.keep_note: [discussing.reply_onward],
+    repeating.publish_twice_for_everybody: [repeating.retract_twin],
     deleting.trash: [deleting.restore_from_trash],
     people.remove_member: [people.add_member],
 }

@@ -145,6 +145,8 @@ def _excuse_unshared_work(life: Life, at: Computer, backed_up_at: int) -> None:
         comes_back = word.role is not Role.SECRET and word.places & shared
         if word.writer == at.person and word.changed_at > backed_up_at and not comes_back:
             word.excuse = "the backup lacks it"
+        if word.writer == at.person and word.changed_at > backed_up_at:
+            word.twins &= shared
 
 
 @act(0.4, "Carla")

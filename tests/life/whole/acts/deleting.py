@@ -41,7 +41,10 @@ def _note_deleted_files(life: Life, at: Computer, reply: Any) -> None:
 
 @act(3)
 def retract(life: Life, at: Computer) -> None:
-    item = life.pick_item(at, is_by(at))
+    retract_item(life, at, life.pick_item(at, is_by(at)))
+
+
+def retract_item(life: Life, at: Computer, item: Any) -> None:
     words = life.all_words(at, item) | _words_left_behind(life, at, item)
     reply = life.send(at, "POST", "retract", items=[item["item"]], archive=True, anyway=True)
     _note_deleted_files(life, at, reply)

@@ -23,6 +23,10 @@ def _save(file: Path, text: str) -> None:
     draft.replace(file)
 
 
+def drawing(label: str) -> str:
+    return f'<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"><text>{label}</text></svg>'
+
+
 def _save_note(life: Life, at: Computer, folder: Path) -> None:
     """Save a note, which may show a picture."""
     text = life.text(at)
@@ -31,8 +35,7 @@ def _save_note(life: Life, at: Computer, folder: Path) -> None:
         # The file keeps its name after an erasure, and pkn remembers its path.
         life.ledger.words[stem].keepers.add(at.person)
         name = f"{stem}.svg"
-        label = f"<text>{life.word(at, Role.FILE)}</text>"
-        _save(folder / name, f'<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9">{label}</svg>')
+        _save(folder / name, drawing(life.word(at, Role.FILE)))
         text += f"\n![Plan]({name})\n"
     _save(folder / f"note-{life.story.step}.md", text)
     life.story.tell(f"{at} saves {sorted(word.text for word in life.new_words)} in {folder}")
