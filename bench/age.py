@@ -17,6 +17,7 @@ from bench.report import Figure, median_of
 from bench.sizes import SIZE, sized
 from tests.support import old_wiki, settling
 from tests.support.old_wiki import Act
+from tests.support.work import count_work
 
 VERSIONS = sized((10, 20), (10, 200), (10, 2000))
 _ROUNDS, _NEWCOMERS = sized((1, 1), (3, 2), (9, 2))
@@ -26,7 +27,7 @@ Costs = dict[str, list[float]]
 
 
 def run() -> Iterator[Figure]:
-    settling.install()
+    count_work()
     # A busy machine takes longer, but no more CPU time.
     settling.DEADLINE_SECONDS = math.inf
     most = VERSIONS[-1]

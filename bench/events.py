@@ -18,9 +18,9 @@ from bench.report import Figure
 from bench.sizes import sized
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.signing import Ed25519Key
-from tests.support import settling
 from tests.support.harness import AnyNode, Node, running, trust_each_other, wait_for
 from tests.support.inside_node import InsideNode, settle
+from tests.support.work import count_work
 
 Costs = dict[tuple[str, str], float]
 _OLD_NOTES = 6
@@ -71,7 +71,7 @@ def _reconnect(node: AnyNode) -> None:
 
 def compare(folders: Mapping[int, Path]) -> Iterator[Figure]:
     """Measure a smaller and a larger prepared home, given by their notes."""
-    settling.install()
+    count_work()
     fewer, more = folders
     small, large = (_measure(folder) | _measure_idle(folder) for folder in folders.values())
     for name in dict.fromkeys(name for name, _ in large):

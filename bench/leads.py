@@ -42,6 +42,7 @@ from pknd.storage.store.social.people import set_opinion
 from tests.support import settling
 from tests.support.inside import Inside
 from tests.support.machines import befriend
+from tests.support.work import count_work
 
 _PEOPLE = sized(400, 400, 1000)
 """A tenth of them must be enough for one new note each."""
@@ -57,7 +58,7 @@ _FULL_DISK = MAX_LEADS_BYTES * LEADS_DISK_DIVISOR
 
 def run(people: int = _PEOPLE, each: int = 50) -> list[Figure]:
     # Otherwise the clock skips while threads work, and the sync's work is charged to the idle hour.
-    settling.install()
+    count_work()
     settling.DEADLINE_SECONDS = math.inf
     with TemporaryDirectory(prefix="pkn-bench-") as folder:
         at_a_tenth = settling.run(_measure_tenth(Path(folder) / "tenth", people // 10, each))

@@ -24,6 +24,7 @@ from pknd.network.mailbox.places.folder import FolderPlace
 from tests.support import settling
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside
+from tests.support.work import count_work
 
 _TEXTS = "SELECT count(*) FROM whole_document"
 _SIZES = "SELECT length(block), size FROM record JOIN payload ON payload.record = inner ORDER BY 2, 1"
@@ -56,7 +57,7 @@ def run() -> Iterator[Figure]:
             (f"a newcomer gets {count:,} pages from a folder", "the newcomer's CPU time")
         ):
             yield median_of(name, [one[at] for one in posted], "s", "a connection", [one[at] for one in sent])
-        settling.install()
+        count_work()
         yield from settling.run(_idle_rounds(Inside("Anna", work), drive))
     yield from mailbox_year.figures(sizes, sized(14, 365, 730))
 

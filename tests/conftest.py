@@ -19,7 +19,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from pkn_protocol.control.references import PAGE_PORT
-from tests.support import compiled_templates, one_core, settling, stand_in_tor
+from tests.support import compiled_templates, one_core, seeds, settling, stand_in_tor, work
 from tests.support.cpu_times import CpuTimes
 from tests.support.forking import ForkingPopen, Forks
 from tests.support.leftovers import end_daemons
@@ -79,7 +79,8 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(CpuTimes(Path(file)))
     # As in the daemon.
     gc.set_threshold(10_000, 20, 20)
-    settling.install()
+    work.count_work()
+    config.pluginmanager.register(seeds)
     if os.environ.get("PKN_JITTER") == "1":
         import_module("tests.support.jitter").install()
     elif hasattr(config, "workerinput"):
@@ -189,16 +190,3 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
     if file := config.getoption("--list-skipped"):
         skipped = sorted(report.nodeid for report in terminalreporter.stats.get("skipped", ()))
         Path(file).write_text("".join(f"{name}\n" for name in skipped), "utf-8")
-
-
-@pytest.fixture
-def no_decoys(monkeypatch: pytest.MonkeyPatch) -> None:
-    """For a test that counts work. Otherwise a recovery record follows some publications, at random."""
-    monkeypatch.setattr("pknd.social.people.recovery_writer.DECOY_RECORD_PROBABILITY", 0)
-
-
-@pytest.fixture
-def patient_copies(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep a busy process from passing for a sleeping friend, who is then skipped for 45 s."""
-    monkeypatch.setattr("pknd.finding.copies.service._RECORD_TIMEOUT_SECONDS", 10.0)
-    monkeypatch.setattr("pknd.library.contents.reader._OFFLINE_WAIT_SECONDS", 10.0)

@@ -49,6 +49,25 @@ async def test_the_clock_does_not_jump_while_a_thread_works(way: str, tmp_path: 
     await store.close()
 
 
+@pytest.mark.slow
+async def test_slow_work_beside_a_daemon_takes_no_time_and_meets_no_timeout(tmp_path: Path) -> None:
+    anna = Inside("Anna", tmp_path)
+    async with anna.running():
+        await settle()
+        before = anna.now()
+        await asyncio.wait_for(asyncio.to_thread(time.sleep, 0.1), 0.01)
+        assert anna.now() == before
+
+
+@pytest.mark.slow
+async def test_work_that_hangs_beside_a_daemon_still_meets_its_timeout(tmp_path: Path) -> None:
+    released = threading.Event()
+    async with Inside("Anna", tmp_path).running():
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(asyncio.to_thread(released.wait), 0.01)
+        released.set()
+
+
 async def test_bytes_that_the_system_holds_back_arrive() -> None:
     loop, received = asyncio.get_running_loop(), bytearray()
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -99,7 +118,7 @@ def test_a_daemons_clock_follows_through_a_restart_but_not_into_the_next_test(
     anna = InsideNode("Anna", tmp_path)
     with running(anna):
         assert ahead(anna.inside) < 100
-        inside_node.settle(seconds=100)
+        inside_node.settle(seconds=200)
         anna.stop()
         anna.start()
         assert ahead(anna.inside) >= 100

@@ -15,7 +15,7 @@ from tests.support.settling import settle
 from tests.support.sizes import sizes
 from tests.support.steps import counted_work
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("no_decoys")]
+pytestmark = pytest.mark.slow
 
 Costs = dict[str, Counter[str]]
 

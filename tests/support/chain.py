@@ -26,7 +26,7 @@ def link(*people):
 
 
 @pytest.fixture
-def chain(tmp_path, patient_copies):
+def chain(tmp_path):
     people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea", "Dora")]
     with running(*people):
         link(*people)
@@ -34,7 +34,7 @@ def chain(tmp_path, patient_copies):
 
 
 @pytest.fixture
-def short_chain(tmp_path, patient_copies):
+def short_chain(tmp_path):
     """The chain without Dora, for tests that need no third step."""
     people = [InsideNode(name, tmp_path) for name in ("Anna", "Carla", "Bea")]
     with running(*people):

@@ -24,6 +24,7 @@ from pkn_protocol.records.ids import parse_did_key
 from pkn_system import system
 from pknd.social.people.recovery_writer import is_state_backed_up
 from tests.support.disk import files_with
+from tests.support.loop_clock import LoopClock
 
 PKN = Path(sys.executable).with_name("pkn")
 START_SECONDS = 60.0
@@ -152,6 +153,7 @@ class Node(AnyNode):
 
     def __init__(self, name: str, folder: Path, *, mdns: bool = False, listen: str = "127.0.0.1:0") -> None:
         super().__init__(name, folder, listen=listen)
+        LoopClock.is_shared = True
         self.mdns = mdns
         self.asks_name = False
         self.log_level = "debug"

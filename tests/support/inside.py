@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -21,12 +20,14 @@ from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES, DATABASE_NA
 from pknd.storage.store.store import Store
 from tests.support import clock_jumps, one_core
 from tests.support.empty_store import copy_database
+from tests.support.seeds import SeededBytes
+from tests.support.settling import SettlingLoop, glance
 
 DEADLINE_SECONDS = 40.0
 
 
 class Inside:
-    """A daemon whose clock is the event loop's plus `offset` milliseconds."""
+    """A daemon with seeded randomness, whose clock is the event loop's plus `offset` milliseconds."""
 
     def __init__(self, name: str, folder: Path) -> None:
         self.name = name
@@ -55,8 +56,8 @@ class Inside:
         self._offset = ms
 
     def now(self) -> int:
-        skipped: float = getattr(self._loop, "skipped", 0)
-        return int((time.time() + skipped) * 1000) + self.offset
+        date = self._loop.clock.date() if isinstance(self._loop, SettlingLoop) else time.time()
+        return round(date * 1000) + self.offset
 
     def pass_time(self, ms: int) -> None:
         """Move the clock on, and keep the connections."""
@@ -67,16 +68,19 @@ class Inside:
     async def running(self) -> AsyncIterator[Daemon]:
         one_core.pin()
         self._loop = loop = asyncio.get_running_loop()
+        if isinstance(loop, SettlingLoop):
+            loop.clock.stop_during_work()
+        random_bytes = SeededBytes(self.name)
         home = open_home(self.folder)
         settings = {**self.settings, "listen": self.listen, "mdns": "false"}
         self.config = config = ConfigFile(home.config, settings)
-        keys, _ = open_keys(home.keys, random_bytes=os.urandom)
+        keys, _ = open_keys(home.keys, random_bytes=random_bytes)
         if not (database := home.folder / DATABASE_NAME).exists():
             copy_database(database)
         store = Store.open(
             home.folder, max_checked_bytes=self.checked_bytes, now=self.store_clock, monotonic=loop.time
         )
-        self.env = Environment(home.folder, store, keys, self.now, loop.time, os.urandom)
+        self.env = Environment(home.folder, store, keys, self.now, loop.time, random_bytes)
         stop = asyncio.Event()
         self.daemon = Daemon(self.env, config, home, stop)
         task = asyncio.create_task(self.daemon.run())
@@ -105,7 +109,7 @@ async def until(what: str, happened: Callable[[], bool]) -> None:
     while not happened():
         if time.monotonic() > deadline:
             raise AssertionError(f"waited {DEADLINE_SECONDS:.0f} s in vain for {what}")
-        await asyncio.sleep(0.005)
+        await glance(0.005)
 
 
 async def until_so(what: str, asked: Callable[[], Awaitable[object]], expected: object) -> None:
@@ -118,7 +122,7 @@ async def until_so(what: str, asked: Callable[[], Awaitable[object]], expected: 
         if time.monotonic() > began + DEADLINE_SECONDS:
             raise AssertionError(f"waited {DEADLINE_SECONDS:.0f} s in vain for {what}: {answer!r}")
         # Asking takes processor time from what is awaited, so the pauses grow.
-        await asyncio.sleep(min(0.005 + (time.monotonic() - began) / 10, 0.05))
+        await glance(min(0.005 + (time.monotonic() - began) / 10, 0.05))
 
 
 async def _answer(asked: Callable[[], Awaitable[object]]) -> object:

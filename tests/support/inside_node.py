@@ -8,10 +8,12 @@ import os
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Coroutine
 from concurrent.futures import Future
 from contextlib import AsyncExitStack
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, ClassVar, TypeVar
 from unittest.mock import patch
 
@@ -61,6 +63,11 @@ class Background:
             cls._current = None
             ending._loop.call_soon_threadsafe(ending._over.set)
             ending._thread.join()
+
+    def time_module(self) -> SimpleNamespace:
+        """Return `time` with the daemons' date, by which commands tell how long ago something was."""
+        clock = self._loop.clock
+        return SimpleNamespace(**vars(time) | {"time_ns": lambda: round(clock.date() * 1000) * 1_000_000})
 
     def run(self, work: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
@@ -137,6 +144,7 @@ class InsideNode(AnyNode):
             patch.multiple(sys, stdin=given, stdout=out, stderr=errors),
             # All daemons share one loop and one core, which must not make one of them pass for stopped.
             patch("pkn_client.transport.PROBE_SECONDS", WAIT_SECONDS),
+            patch("pkn_cli.output.amounts.time", Background.current().time_module()),
         ):
             try:
                 pkn.main(words)

@@ -151,7 +151,7 @@ def test_a_passed_on_answer_keeps_its_writer_and_takes_no_friends_name(tmp_path)
 
 
 @slow
-def test_a_result_names_the_friend_who_knows_its_author(tmp_path, patient_copies):
+def test_a_result_names_the_friend_who_knows_its_author(tmp_path):
     anna, ben, carla, bea = people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben", "Carla", "Bea")]
     with running(*people):
         link(anna, ben, carla, bea)
@@ -169,7 +169,6 @@ def test_a_result_names_the_friend_who_knows_its_author(tmp_path, patient_copies
 @slow
 def test_the_friend_who_answered_supplies_a_text_that_the_other_lacks(tmp_path, monkeypatch):
     monkeypatch.setattr("pknd.network.contents.fetcher.DOCUMENT_BYTES", 1024)
-    monkeypatch.setattr("pknd.library.contents.reader._OFFLINE_WAIT_SECONDS", 10.0)
     people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben", "Carla", "Bea", "Dora")]
     anna, ben, carla, bea, dora = people
     with running(*people):

@@ -14,7 +14,7 @@ from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.steps import counted_work
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("no_decoys")]
+pytestmark = pytest.mark.slow
 
 
 def steps_of(act: Callable[[], object]) -> int:

@@ -117,7 +117,7 @@ async def calls_of(search):
 
 
 @pytest.mark.slow
-async def test_searches_stay_within_their_budgets_of_calls(tmp_path, no_decoys):
+async def test_searches_stay_within_their_budgets_of_calls(tmp_path):
     anna, friend, stranger = (Inside(name, tmp_path) for name in ("Anna", "Ben", "Carla"))
     async with marked(anna.running()), friend.running(), stranger.running():
         await publish_notes(anna, range(60))

@@ -30,7 +30,7 @@ def anna(tmp_path):
 
 
 @pytest.fixture
-def three(anna, tmp_path, patient_copies):
+def three(anna, tmp_path):
     carla = InsideNode("Carla", tmp_path)
     bea = InsideNode("Bea", tmp_path)
     with running(carla, bea):

@@ -14,7 +14,7 @@ SEARCH = "/search?q=nettles"
 
 
 @pytest.fixture
-async def ben(tmp_path, no_decoys):
+async def ben(tmp_path):
     person = Inside("Ben", tmp_path)
     async with person.running():
         yield person

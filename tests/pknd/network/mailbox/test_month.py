@@ -29,12 +29,13 @@ from tests.support.disk import files_with
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, readable, write
 from tests.support.office import invite
-from tests.support.settling import as_work, settle
+from tests.support.settling import settle
 from tests.support.sharing import comments, keys_at, rows, type_words
 from tests.support.storages import rclone_webdav, seaweed_s3
 from tests.support.syncthing import synced
 from tests.support.titles import titles
 from tests.support.wiki import CIRCLE, change, page
+from tests.support.work import as_work
 
 NAMES = ("Annika", "Bernhard", "Carlotta")
 """These and the words are too long to occur in ciphertext by chance."""
