@@ -41,10 +41,12 @@ def run() -> Iterator[Figure]:
     documents = _documents()
     unasked = iter(questions(documents, 1000))
 
-    def compare(name: str, count: int, own: Answer, other_name: str, other: Answer) -> Figure:
-        turns = [(_ms(own, words), _ms(other, words)) for words in islice(unasked, count)]
-        times, others = zip(*turns, strict=True)
-        return median_of(name, times, "ms", other_name, others)
+    def compare(name: str, count: int, own: Answer, others: Mapping[str, Answer]) -> Iterator[Figure]:
+        programs = [own, *others.values()]
+        turns = [[_ms(program, words) for program in programs] for words in islice(unasked, count)]
+        own_times, *others_times = zip(*turns, strict=True)
+        for other_name, times in zip(others, others_times, strict=True):
+            yield median_of(name, own_times, "ms", other_name, times)
 
     with TemporaryDirectory(prefix="pkn-bench-") as temporary:
         folder = Path(temporary)
@@ -57,15 +59,13 @@ def run() -> Iterator[Figure]:
             ours = partial(ask, client_of(node))
             for limit, count in ((10, _MANY), (200, _FEW)):
                 name = f"{limit} results among {len(documents):,} notes"
-                yield compare(
-                    name, count, partial(ours, limit=limit), "tantivy", partial(theirs, limit=limit)
-                )
+                others = {"tantivy": partial(theirs, limit=limit)}
+                yield from compare(name, count, partial(ours, limit=limit), others)
             typed = [words[:end] for words in islice(unasked, 3) for end in range(2, len(words) + 1)]
             suggest = partial(ours, limit=_HITS_WHILE_TYPING)
             yield median_of("results after a typed letter", [_ms(suggest, words) for words in typed], "ms")
             pkn_query = partial(_run_command, [PKN, "query"], node.environment)
-            for other_name, other in _other_commands(folder):
-                yield compare("`pkn query` as a process", _FEW, pkn_query, other_name, other)
+            yield from compare("`pkn query` as a process", _FEW, pkn_query, dict(_other_commands(folder)))
 
 
 def _other_commands(folder: Path) -> Iterator[tuple[str, Answer]]:

@@ -185,7 +185,7 @@ def _measure(label: str, deals: Iterable[_Deal], vectors: _Vectors | None = None
         outcomes = {
             "precision": [name in right for named, right in found for name in named],
             "recall": [any(name in right for name in named) for named, right in found if right],
-            "named although none knows": [bool(named) for named, right in found if not right],
+            "false alarms": [bool(named) for named, right in found if not right],
         }
         for measure, cases in outcomes.items():
             yield Figure(

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import sys
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from pathlib import Path
 
 from bench.report import TABLE_HEAD, Figure, Run
@@ -43,7 +44,8 @@ def main(root: Path, *, check: bool) -> int:
 def _table(name: str, runs: Mapping[str, Run]) -> str:
     if name in TABLES:
         return _headline_table(TABLES[name], runs)
-    rows = [figure.row() for figure in runs[name].figures]
+    figures = runs[name].figures
+    rows = [figures[0].row(), *(figure.row(above) for above, figure in pairwise(figures))]
     return "\n".join([TABLE_HEAD, *rows, "", f"`python -m bench {name}` measured {_origin(runs[name])}."])
 
 

@@ -50,7 +50,6 @@ TABLES = {
     ),
     "searching": (
         _QUERY,
-        Headline("The same, beside a search without an index", "answers", "`pkn query`", "rg"),
         Headline("Of this, the daemon's search for ten results", "answers", "10 results", "tantivy"),
         Headline("Until all of twelve computers have answered", "organisations", "cran, until a query is"),
     ),

@@ -79,7 +79,7 @@ NOTE_WITHDRAWN = "note-withdrawn"
 NOTE_STAYS = "note-stays"
 """The event that a kept note was taken back, and that only an admin can now delete it."""
 ARRIVED = "arrived"
-"""The event that the text of a note has come, which the user could not read when they opened it."""
+"""The user opened a note whose text was missing, and that text has now arrived."""
 EVENT_WORDS = {
     ARRIVED: ("wrote", "You wanted to read it, and it is here now."),
     KEPT_AFTER_WITHDRAWAL: (

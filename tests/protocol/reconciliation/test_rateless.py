@@ -169,7 +169,7 @@ def test_items_that_were_ground_have_no_effect_under_another_key() -> None:
     here = np.concatenate([common, ours])
     known = symbols_needed(here, spoilt, KEY)
     unknown = [symbols_needed(here, spoilt, chance.bytes(16)) for _ in range(9)]
-    # The attack works on who lets the key be known, or there would be nothing to prevent.
+    # The attack must succeed if the key is known. Otherwise this test would show nothing.
     assert known > 500
     assert sorted(unknown)[4] < 1.6 * 110
     assert max(unknown) < 250

@@ -43,7 +43,7 @@ def record_member_activity(db: sqlite3.Connection, env: Environment, shelf: Mail
     for (author, device), time in last_heard_times(files).items():
         record_sign_of_life(db, device, author, time, versions.get(device))
     for (author, _), time in log_comparison_times(shelf).items():
-        # A comparison that lies ahead was noted by a wrong clock.
+        # A stored time in the future came from a wrong clock, so even an earlier one replaces it.
         if not time <= last_sync_time(db, team.id) <= env.now() and is_informed_peer(db, env, team, author):
             save_sync_time(db, team.id, min(time, env.now()))
     if pending_removals := unconfirmed_removals(db, shelf.local_state.me, team):
