@@ -41,7 +41,7 @@ class Rank:
     summary: float = 1.0
     """The factor that places a long text's summary among the other hits of one list."""
     answer: float = 1.0
-    """The factor that keeps a hit without the rarest word below a friend's answer with all the words."""
+    """The factor that keeps a hit that lacks a word below a friend's answer, or a text, with them all."""
     shares: Shares = ()
 
     @property

@@ -59,6 +59,33 @@ def test_a_single_mention_is_found_among_many_books_that_have_the_words_apart(an
     assert "Handbook" not in anna.titles(f"{PUMP} -month")
 
 
+@pytest.mark.parametrize("asker", [0, 2], ids=["at home", "at a friend's friend"])
+def test_one_word_in_a_title_passes_no_text_with_all_the_words(three, asker):
+    notes = {
+        "handbook.md": HANDBOOK,
+        "chores.md": f"# Chores\n\n{filler(12)} The filter sits in the pump, so clean it.",
+        "pump.md": "# Pump\n\nBen has the bicycle pump.",
+        "loans.md": "# Loans\n\nThe pump is out. One pump is back, and one pump is lost.",
+    }
+    import_files(three[0], notes | jottings(*MENTIONS[:2]), "public")
+    settle(10)
+    for words in (
+        "How often should I clean the filter of the pump?",
+        "How do I clean the pump?",
+        "pump clean",
+    ):
+        titles = three[asker].titles(words, "--timeout", "30")
+        assert set(titles[:2]) == {"Handbook", "Chores"} and titles[2:4] == ["Pump", "Loans"], words
+    assert three[asker].titles("pump")[0] == "Pump"
+
+
+def test_a_title_keeps_its_place_above_words_that_lie_apart(anna):
+    import_files(anna, {**jottings(*MENTIONS), "garden.md": GARDEN, "refund.md": "# Refund\n\nAsk for it."})
+    settle()
+    [first, *_] = anna.query("Is there a refund for a train ticket?", "--explain")
+    assert first["title"] == "Refund" and "answer" not in first["explain"]
+
+
 def test_bookmarks_do_not_bury_an_article(anna, tmp_path):
     words = [*PUMP.split(), *"abcdefg"] * 30
     links = (f'<DT><A HREF="https://example.org/{n}">Offer {n}: {word}</A>' for n, word in enumerate(words))

@@ -176,9 +176,19 @@ class CoverageCheck:
         """Return the terms that an item is known to lack: none if it may have words unknown here."""
         if len(self._query.terms) > MAX_TERMS:
             return set()
+        all_terms = set(range(len(self._query.terms)))
+        scanned = self._scanned.get(stored.record.id)
+        if scanned and not (self._widened_query or self._split_compounds) and self._is_short_text(stored):
+            # The scan has all words of a short text, which spares reading it again.
+            in_text = terms_among(self._query, (*scanned.found.counts, *scanned.names))
+            return all_terms - in_text - self._terms_in_comments(stored.record)
         finding = self.examine(db, stored)
-        terms = set(range(len(self._query.terms))).difference(finding.terms)
+        terms = all_terms.difference(finding.terms)
         return terms if terms and self._knows_all_words(db, stored, finding) else set()
+
+    def _is_short_text(self, stored: StoredRecord) -> bool:
+        payload = body_of(stored.record).payload
+        return payload is not None and is_text(payload) and not self.may_be_outsized(stored)
 
     def _knows_all_words(self, db: sqlite3.Connection, stored: StoredRecord, finding: Finding) -> bool:
         item = body_of(stored.record)

@@ -10,7 +10,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from math import inf
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.search.best_part import terms_among
+from pkn_protocol.search.names import names_of
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.weights import COMMENT_SHARE, JUST_BELOW, MIN_CEILING_RELEVANCE, SOLVED_FACTOR
 from pknd.finding.search.matching.hits import LocalHit
@@ -113,13 +116,57 @@ def place_below_answers(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
     rarest_terms = {term for term in subjects if weights[term] == greatest_weight}
     ranks = []
     for hit in hits:
-        score = hit.rank.score
-        is_too_high = score > JUST_BELOW * ceiling
+        is_too_high = hit.rank.score > JUST_BELOW * ceiling
         if is_too_high and rarest_terms & scoring.coverage.lacking_terms(snapshot.db, hit.stored):
-            ranks.append(replace(hit.rank, answer=_squeezed(score, ceiling) / score))
+            ranks.append(_place_below(hit.rank, ceiling))
         else:
             ranks.append(hit.rank)
     return ranks
+
+
+def place_below_whole_matches(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
+    """One word in a name lifts no hit above a text that has all the words together.
+
+    The other hits that lack a word fall with that hit, so that none passes it by a mere mention.
+    """
+    query = snapshot.scoring.query
+    if not snapshot.scoring.rescore or query.subject_count < 2:
+        return None
+    subjects = set(query.subject_positions)
+    stems_by_hit = snapshot.stems_of(hits)
+    whole_stems = {stems for stems in set(stems_by_hit) if subjects <= terms_among(query, stems)}
+    whole_hits = [hit for hit, stems in zip(hits, stems_by_hit, strict=True) if stems in whole_stems]
+    if len(whole_hits) in (0, len(hits)):
+        return None
+    check = snapshot.scoring.coverage
+    ceiling = min((hit.rank.score for hit in whole_hits if _is_whole_match(snapshot, hit)), default=inf)
+    high_hits = [
+        hit
+        for hit, stems in zip(hits, stems_by_hit, strict=True)
+        if stems not in whole_stems and hit.rank.score > JUST_BELOW * ceiling
+    ]
+
+    def lacks_word(hit: LocalHit) -> bool:
+        return not subjects.isdisjoint(check.lacking_terms(snapshot.db, hit.stored))
+
+    def has_one_word_in_name(hit: LocalHit) -> bool:
+        return len(subjects & terms_among(query, names_of(body_of(hit.stored.record)))) == 1
+
+    if not any(map(lacks_word, filter(has_one_word_in_name, high_hits))):
+        return None
+    falling = {hit.stored.record.id for hit in high_hits if lacks_word(hit)}
+    return [_place_below(hit.rank, ceiling) if hit.stored.record.id in falling else hit.rank for hit in hits]
+
+
+def _is_whole_match(snapshot: Snapshot, hit: LocalHit) -> bool:
+    """Tell whether a hit that has all the words has them together, and may set a limit for others."""
+    check = snapshot.scoring.coverage
+    is_together = not check.may_be_outsized(hit.stored) or check.of(snapshot.db, hit.stored).has_all
+    return is_together and _sets_ceiling(snapshot, hit, hit.rank)
+
+
+def _place_below(rank: Rank, ceiling: float) -> Rank:
+    return replace(rank, answer=rank.answer * _squeezed(rank.score, ceiling) / rank.score)
 
 
 def _without_list_factors(rank: Rank) -> Rank:

@@ -77,6 +77,7 @@ HIT_SIGNALS: Sequence[Signal] = (
 LIST_SIGNALS: Sequence[Signal] = (
     FactorSignal(factor_signals.place_long_summaries),
     FactorSignal(factor_signals.place_below_answers),
+    FactorSignal(factor_signals.place_below_whole_matches),
 )
 """The signals that all hits pass again whenever one has come or changed."""
 
