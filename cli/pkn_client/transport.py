@@ -21,6 +21,7 @@ from pkn_client.watchdog import PROBE_SECONDS, UNRESPONSIVE_SECONDS, Watchdog
 from pkn_protocol.aliases import add_aliases
 from pkn_protocol.control.errors import (
     CONSENT_HEADER,
+    FAR_TITLES_HEADER,
     PROBLEMS_HEADER,
     PROGRAM_HEADER,
     VERBS_HEADER,
@@ -136,6 +137,13 @@ class Transport:
 
     def get(self, path: str, parameters: Parameters = (), *, seconds: float = ANSWER_SECONDS) -> JsonObject:
         return self.ask("GET", path, parameters, seconds=seconds)
+
+    def allow_far_titles(self) -> None:
+        """Let a title that this client reads also mean a note from beyond the user's friends.
+
+        Anybody there may choose any title, so a program that writes to the items that it finds must not ask.
+        """
+        self._headers = self._headers | {FAR_TITLES_HEADER: "1"}
 
     @contextmanager
     def consenting(self, *words: str) -> Iterator[None]:

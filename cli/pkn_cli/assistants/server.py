@@ -48,6 +48,8 @@ def create_server(client: Caller, permissions: Permissions, home: Path) -> MCPSe
             description = " ".join((tool.__doc__ or "").split())
             server.add_tool(_as_mcp_tool(tool, home), description=description, annotations=hints)
 
+    # The tools that write send their titles to routes of their own, which never take a far one.
+    client.allow_far_titles()
     finding = FindingTools(client, permissions)
     reading = ReadingTools(client, permissions)
     add(_READS, finding.search, reading.read, reading.changes, finding.who_knows, finding.related)

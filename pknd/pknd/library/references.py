@@ -44,7 +44,7 @@ For an ambiguous prefix, the error lists the matches.
 _CID_CHARS = 59
 _MAX_VERSION_DIGITS = 6
 _BASE32_ALPHABET = frozenset("abcdefghijklmnopqrstuvwxyz234567")
-_MAX_CANDIDATES = 10
+MAX_CANDIDATES = 10
 _SHOWN_CANDIDATE_ID_CHARS = 10
 SHORT_ID_CHARS = 8
 """Number of characters of an id that tables show, not counting the common prefix `bafyrei`.
@@ -106,7 +106,7 @@ def find_record(db: sqlite3.Connection, ref: str, *, follow: bool = True) -> Sto
             # Only a hint: a script that edits by title must not bring back a trashed page.
             if trashed := items_with_title(db, " ".join(title.split()), trashed=True):
                 next_step = NextStep(Step.RESTORE_ITEM, {"item": title})
-                candidates = tuple(_describe_title_match(db, page) for page in trashed[:_MAX_CANDIDATES])
+                candidates = tuple(describe_title_match(db, page) for page in trashed[:MAX_CANDIDATES])
                 raise DomainError(error.code, f"{title!r} is in the trash", next_step, candidates) from None
             raise
         return _find_numbered_version(db, version_by_title, _parse_version_number(version, ref, title))
@@ -164,9 +164,7 @@ def check_exact_title(db: sqlite3.Connection, ref: str) -> None:
         return
     record = find_record(db, ref).record
     if not ref.startswith(_CID_PREFIX) and getattr(record.body, "title", None) != ref:
-        items = dict.fromkeys(
-            (record.item_id, *(match.record.item_id for match in matches[:_MAX_CANDIDATES]))
-        )
+        items = dict.fromkeys((record.item_id, *(match.record.item_id for match in matches[:MAX_CANDIDATES])))
         raise DomainError(
             ErrorCode.AMBIGUOUS,
             f"{ref!r} is both a title and the beginning of an id"
@@ -177,12 +175,15 @@ def check_exact_title(db: sqlite3.Connection, ref: str) -> None:
         )
 
 
+def may_be_title(ref: str) -> bool:
+    """Rule out an id, so that an item whose title is the id of a missing item is not found in its place."""
+    return not without_address(ref).strip().lower().startswith((_CID_PREFIX, "pkn:"))
+
+
 def _find_by_title(
     db: sqlite3.Connection, ref: str, *, trashed: bool = False, private_items: PrivateItems = PrivateItems.ALL
 ) -> StoredRecord | None:
-    # An item whose title is the id of a missing item must not be found in that item's place.
-    is_id = without_address(ref).strip().lower().startswith((_CID_PREFIX, "pkn:"))
-    if is_id:
+    if not may_be_title(ref):
         return None
     matches = items_with_title(db, " ".join(ref.split()), trashed=trashed, private_items=private_items)
     # An enclosure, the copy of a note that was sent as an answer, has that note's title. So has a referral.
@@ -193,7 +194,7 @@ def _find_by_title(
             ErrorCode.AMBIGUOUS,
             f"{len(matches)} pages or files have the title {ref!r}",
             "type the reference of one",
-            tuple(_describe_title_match(db, match) for match in matches[:_MAX_CANDIDATES]),
+            tuple(describe_title_match(db, match) for match in matches[:MAX_CANDIDATES]),
         )
     return current_version(db, matches[0].record.item_id) if matches else None
 
@@ -211,14 +212,20 @@ def _name_addressees(db: sqlite3.Connection, audience: str) -> str:
     return "for " + " and ".join(sorted(names[reader] for reader in reader_set.readers))
 
 
-def _describe_title_match(db: sqlite3.Connection, version: StoredRecord) -> Candidate:
-    """Describe an item by its folder, author and audience, to tell it from others with the same title."""
+def describe_title_match(
+    db: sqlite3.Connection, version: StoredRecord, claimed_name: str | None = None
+) -> Candidate:
+    """Describe an item by its folder, author and audience, to tell it from others with the same title.
+
+    `claimed_name` names an author whose profile is not stored.
+    """
     record = version.record
     audience = record.audience or "public"
     profile = current_record(db, record.author, "profile")
+    name = claimed_name if profile is None else getattr(profile.record.body, "name", "")
     distinguishing_details = (
         (state_of(db, record.item_id).path or "").strip("/"),
-        "" if profile is None else f"by {getattr(profile.record.body, 'name', '')}",
+        f"by {name}" if name else "",
         _name_addressees(db, audience) if is_for_named_people(audience) else name_in(audience) or audience,
     )
     label = f"{getattr(record.body, 'title', '')} ({', '.join(filter(None, distinguishing_details))})"
@@ -229,7 +236,7 @@ def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredReco
     id_prefix, version = split_version(ref)
     number = None if version is None else _parse_version_number(version, ref, id_prefix)
     low, high = id_range(id_prefix)
-    ids = ids_in_range(db, low, high, limit=_MAX_CANDIDATES + 1)
+    ids = ids_in_range(db, low, high, limit=MAX_CANDIDATES + 1)
     if number is None and follow and (replacement := _find_replacement(db, ids, low, high)) is not None:
         return replacement
     retracted_rows = db.execute(
@@ -253,12 +260,12 @@ def _find_by_id(db: sqlite3.Connection, ref: str, *, follow: bool) -> StoredReco
             else _suggest_search(ref),
         )
     if len(ids) > 1:
-        count_text = f"more than {_MAX_CANDIDATES}" if len(ids) > _MAX_CANDIDATES else len(ids)
+        count_text = f"more than {MAX_CANDIDATES}" if len(ids) > MAX_CANDIDATES else len(ids)
         raise DomainError(
             ErrorCode.AMBIGUOUS,
             f"{ref!r} is the beginning of {count_text} ids",
             "type more of it",
-            tuple(_describe_id_match(db, cid) for cid in ids[:_MAX_CANDIDATES]),
+            tuple(_describe_id_match(db, cid) for cid in ids[:MAX_CANDIDATES]),
         )
     stored = get_record(db, ids[0])
     if stored is None:

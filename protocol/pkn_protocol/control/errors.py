@@ -72,6 +72,11 @@ VERBS_HEADER = "Pkn-Verbs"
 
 The daemon's hints may then name `pkn move`, `trash`, `erase` and `restart`, which release 0.6.0 lacks.
 """
+FAR_TITLES_HEADER = "Pkn-Far-Titles"
+"""The request header that lets the title in a GET mean an item from beyond the horizon.
+
+A client sends it only if it writes nothing to the item that it gets.
+"""
 PROBLEMS_HEADER = "Pkn-Problems"
 """A reply header with warnings that do not depend on the request, percent-encoded and joined by spaces."""
 

@@ -338,7 +338,8 @@ def _bind_search_news_routes(router: Router, services: Services) -> None:
 
     async def begin_watching(request: news.WatchedRequest) -> news.Watched:
         if request.item:
-            await services.finding.copies.open_item(request.item)
+            item = await services.finding.copies.resolve_title(request.item)
+            await services.finding.copies.open_item(item)
         return await services.finding.watch_list.start_watching(request)
 
     bind = router.bind

@@ -17,11 +17,13 @@ from cachetools import LRUCache, TTLCache
 from pkn_protocol import amounts
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.references import split_version, without_address
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, did_key, is_record_cid
 from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
+from pknd.finding.copies.far_titles import resolve_far_title
 from pknd.finding.copies.storing import (
     CopySource,
     copy_for_lead_item,
@@ -44,7 +46,7 @@ from pknd.finding.copies.suppliers import (
 from pknd.finding.search.hit_source import HitSource
 from pknd.finding.search.peers.peer_query import decode_valid_records
 from pknd.finding.search.peers.recent_hits import RecentHits
-from pknd.library.references import find_item, id_range
+from pknd.library.references import find_item, id_range, may_be_title
 from pknd.library.versions.item_text import load_versions
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
@@ -176,6 +178,18 @@ class Copies:
         self._wakeup = env.store.changes.wakeup(Topic.CONNECTIONS)
         self._edited_items: set[Cid] = set()
         """The items whose new versions by distant people sync has brought, without their contents."""
+
+    async def resolve_title(
+        self, ref: str, private_items: PrivateItems = PrivateItems.ALL, *, is_allowed: bool = False
+    ) -> str:
+        """Replace the title of a far item with its id, or refuse it: see `resolve_far_title`."""
+        if not may_be_title(ref):
+            return ref
+        hits = list(self.recent_hits.values())
+        view = self._people.view
+        return await self._env.store.read(
+            lambda db: resolve_far_title(db, ref, hits, view, private_items, is_allowed=is_allowed)
+        )
 
     async def open_item(
         self, ref: str, *, is_read: bool = False, is_download: bool = False, is_local: bool = False

@@ -5,6 +5,8 @@ from __future__ import annotations
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Profile, Record
 from pkn_protocol.values import value_class
+from pknd.storage.store.records.items.versions import PUBLIC_SCOPE
+from pknd.storage.store.records.lookup import StoredRecord
 
 
 @value_class
@@ -26,3 +28,8 @@ class HitSource:
         return next(
             (record.body.name for record in self.author_records if isinstance(record.body, Profile)), None
         )
+
+
+def wrap_as_stored_record(record: Record, now: int) -> StoredRecord:
+    """Wrap a record from a peer's answer so that it can be ranked like a stored one. Its row number is 0."""
+    return StoredRecord(0, record, now, head=True, shown=True, scope=PUBLIC_SCOPE)

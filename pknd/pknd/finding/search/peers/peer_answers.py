@@ -19,6 +19,7 @@ from pkn_protocol.search.other_forms import with_other_forms
 from pkn_protocol.search.query import Query, Term, parse_query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.languages import STEMMERS
+from pknd.finding.search.hit_source import wrap_as_stored_record
 from pknd.finding.search.matching.hits import LocalHit, Receipt
 from pknd.finding.search.matching.judging.coverage import HolderReport
 from pknd.finding.search.matching.judging.ranking_context import Snapshot
@@ -41,7 +42,6 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.items.versions import PUBLIC_SCOPE
 from pknd.storage.store.records.lookup import StoredRecord, get_records, passes_filter
 
 
@@ -268,10 +268,10 @@ class _AnswerRanker:
 
     def _make_rankable_record(self, record: Record, stored: StoredRecord | None) -> StoredRecord:
         if stored is None:
-            return _wrap_as_stored_record(record, self._now)
+            return wrap_as_stored_record(record, self._now)
         if not stored.shown and record.author in self._view.leads and not stored.scope:
             # A lead's version of another person's page is valid at the peer, though not locally.
-            return _wrap_as_stored_record(record, self._now)
+            return wrap_as_stored_record(record, self._now)
         return stored
 
     def _claimed_score_if_usable(self, hit: PeerHit) -> HitDetail | None:
@@ -279,8 +279,3 @@ class _AnswerRanker:
         if hit.record.id in self._state.locally_searched or hit.record.author in self._view.doubted_authors:
             return None
         return hit.detail
-
-
-def _wrap_as_stored_record(record: Record, now: int) -> StoredRecord:
-    """Wrap a record from a peer's answer so that it can be ranked like a stored one. Its row number is 0."""
-    return StoredRecord(0, record, now, head=True, shown=True, scope=PUBLIC_SCOPE)

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 from unicodedata import normalize
 
 from pkn_protocol.control.kinds import PrivateItems
@@ -21,10 +22,13 @@ from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from
 from pknd.storage.store.records.visibility import (
     by_colleague_sql,
     by_known_sql,
+    copy_row_sql,
+    introduced_sql,
     no_feed_entry_sql,
     not_carried_copy_sql,
     not_in_transit_sql,
     private_items_sql,
+    shown_head_sql,
     visible_sql,
 )
 from pknd.storage.store.rows import insert_rows
@@ -107,7 +111,7 @@ def items_with_title(
     ).fetchall()
     by_known = [stored_from_row(row[1:]) for row in rows if row[0]]
     by_others = (stored_from_row(row[1:]) for row in rows if not row[0])
-    return _select_by_title(by_known, title) or _select_by_title(by_others, title)
+    return select_by_title(by_known, title) or select_by_title(by_others, title)
 
 
 def _found_by_title_sql(*, trashed: bool) -> str:
@@ -118,7 +122,38 @@ def _found_by_title_sql(*, trashed: bool) -> str:
     return f"{visible_sql()} AND ({by_known_sql()} OR ({is_listed_colleagues}))"
 
 
-def _select_by_title(versions: Iterable[StoredRecord], title: str) -> list[StoredRecord]:
+class FarItems(NamedTuple):
+    """Current public versions by people beyond the horizon."""
+
+    all: list[StoredRecord]
+    listed: list[StoredRecord]
+    """Those that a known person has shared, or has supplied when the user opened them."""
+    late_results: list[StoredRecord]
+    """Those that a search which keeps looking has brought through a known person."""
+
+
+def far_items_named(db: sqlite3.Connection, name: str) -> FarItems:
+    """List the items from beyond the horizon that the index has under this name. See `select_by_title`."""
+    rows = db.execute(
+        f"SELECT {introduced_sql()} AS is_introduced, {visible_sql(for_few_rows=True)}"  # noqa: S608
+        f" AND {not_carried_copy_sql()}, EXISTS (SELECT 1 FROM {copy_row_sql()} AND reserved_for NOT NULL),"
+        f" {COLUMNS} FROM {NAMED_RECORDS} WHERE name = ? AND audience IS NULL AND {shown_head_sql()}"
+        f" AND NOT {by_known_sql()} ORDER BY is_introduced DESC, time, id LIMIT ?",
+        (name_key(name), MAX_NAMESAKES),
+    )
+    items = FarItems([], [], [])
+    for is_introduced, is_listed, is_reserved, *columns in rows:
+        stored = stored_from_row(columns)
+        items.all.append(stored)
+        if is_introduced and is_listed:
+            items.listed.append(stored)
+        elif is_introduced and is_reserved:
+            items.late_results.append(stored)
+    return items
+
+
+def select_by_title(versions: Iterable[StoredRecord], title: str) -> list[StoredRecord]:
+    """Keep one version of each item with this title. Exact matches of letter case are preferred."""
     candidates = [
         (stored, stored.record.body.title) for stored in versions if isinstance(stored.record.body, Item)
     ]
