@@ -42,7 +42,7 @@ class Conversation:
 
 
 class Life:
-    """The seed fixes the choices, but neither keys nor timing."""
+    """The seed fixes the choices here, and `living` hands it to the daemons for their keys and chance."""
 
     def __init__(self, world: World, seed: int) -> None:
         self.seed = seed

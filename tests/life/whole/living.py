@@ -27,7 +27,9 @@ from tests.life.whole.network import FAR_AWAY
 from tests.life.whole.world import World, members_by_group
 from tests.support.harness import WAIT_SECONDS
 from tests.support.inside_node import settle
+from tests.support.loop_clock import LoopClock
 from tests.support.page import _renderer
+from tests.support.seeds import begin_scenario
 
 T = TypeVar("T")
 STEPS_BETWEEN_MEETINGS = 100
@@ -45,6 +47,7 @@ _MAX_DRAWS_PER_STEP = 5
 @contextmanager
 def living(folder: Path, seed: int, world: type[World] = World) -> Iterator[Life]:
     """Begin a life. The findings of its meetings are printed at its end."""
+    begin_scenario("whole life", str(seed), LoopClock.first_date)
     life = Life(world(folder), seed)
     log = logging.getLogger("pkn")
     level = log.level
@@ -59,7 +62,6 @@ def living(folder: Path, seed: int, world: type[World] = World) -> Iterator[Life
             patch("aiohttp.web_response.rfc822_formatted_time", _http_date),
             # All daemons share one loop and one core, which must not make one of them pass for stopped.
             patch("pkn_client.transport.PROBE_SECONDS", WAIT_SECONDS),
-            patch("pknd.finding.copies.service._RECORD_TIMEOUT_SECONDS", 10.0),
         ):
             life.world.begin()
             life.ledger.begin_epoch(members_by_group(life.world.gather()))
