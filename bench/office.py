@@ -20,6 +20,7 @@ from pkn_protocol.control.news import MAX_LINES
 from pkn_protocol.control.questions import HELP
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
+from tests.support.work import count_work
 
 _SEED = 2
 """The thresholds were chosen on the shelves of the seed 1."""
@@ -36,6 +37,7 @@ class _Outcome(NamedTuple):
 
 
 def run() -> Iterator[Figure]:
+    count_work()
     shelves = read_shelves(_SEED)
     with TemporaryDirectory(prefix="pkn-bench-") as temporary:
         folder = Path(temporary)

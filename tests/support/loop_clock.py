@@ -10,6 +10,8 @@ STALL_SECONDS = 2.0
 """If no work ends for so long, it may be waiting for a timeout. So the clock runs until the next rest."""
 _LONGEST_STOP_SECONDS = 20.0
 """The same for work that goes on and on."""
+HEAD_START_SECONDS = 60
+"""Keeps a stopped clock ahead of the times of files and other processes, however slow the machine is."""
 _TICK_SECONDS = 0.001
 _LONGEST_LEAD_SECONDS = 0.5
 """How far ticks may take the date ahead of the timers. A daemon takes ten seconds for a sleep."""
@@ -26,7 +28,7 @@ class LoopClock:
     """It begins as the machine's clock. After `stop_during_work`, only rests and ticks move it."""
 
     is_shared: ClassVar[bool] = False
-    """Whether the test has a daemon in another process. No clock may then fall behind that one's."""
+    """Whether the test has a daemon in another process, whose clock does not stop."""
     first_date: ClassVar[int | None] = None
     """When the test's first daemon started, in seconds since 1970."""
     _latest: ClassVar[LoopClock | None] = None
@@ -60,7 +62,7 @@ class LoopClock:
     def stop_during_work(self) -> None:
         if self.stops or self.is_shared:
             return
-        LoopClock.first_date = self.first_date or math.ceil(self.date())
+        LoopClock.first_date = self.first_date or math.ceil(self.date()) + HEAD_START_SECONDS
         date = math.ceil(self._latest.date()) if self._latest else self.first_date
         LoopClock._latest = self
         # Whole seconds, so that sums are rounded alike in each run.

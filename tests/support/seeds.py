@@ -19,6 +19,14 @@ from tests.support.loop_clock import LoopClock
 CI_SEED = "1"
 _RELAYS = frozenset({"pknd.storage.environment"})
 """Modules that draw for their callers."""
+_OTHER_VARIABLES = (
+    "PKN_LIFE_SEEDS",
+    "PKN_LIFE_STEPS",
+    "PKN_LIFE_ROUNDS",
+    "PKN_SIM_SEED",
+    "PKN_JITTER",
+    "PKN_NO_FORKS",
+)
 
 
 class _Scenario:
@@ -68,6 +76,10 @@ def begin_scenario(name: str, seed: str, first_date: int | None) -> None:
     LoopClock.begin_test(first_date)
 
 
+def current_seed() -> str:
+    return _scenario.seed
+
+
 def _seed(*, is_long: bool) -> str:
     explores = is_long or os.environ.get("PKN_JITTER") == "1"
     return os.environ.get("PKN_SEED") or (os.environ["PKN_DAILY_SEED"] if explores else CI_SEED)
@@ -115,7 +127,7 @@ def _repeating_command(item: pytest.Item) -> str:
         "PKN_START": LoopClock.first_date,
         "PKN_DAILY_SEED": os.environ["PKN_DAILY_SEED"] if item.get_closest_marker("long") else None,
         "PYTHONHASHSEED": _hash_seed,
-        **{name: os.environ.get(name) for name in ("PKN_LIFE_SEEDS", "PKN_JITTER", "PKN_NO_FORKS")},
+        **{name: os.environ.get(name) for name in _OTHER_VARIABLES},
     }
     settings = [f"{name}={shlex.quote(str(value))}" for name, value in variables.items() if value]
     return " ".join([*settings, ".venv/bin/pytest", shlex.quote(item.nodeid)])

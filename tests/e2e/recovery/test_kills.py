@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 import random
 import threading
 import time
@@ -15,6 +14,7 @@ import pytest
 
 import pkn_client
 from tests.support.harness import Node, running
+from tests.support.seeds import current_seed
 
 pytestmark = pytest.mark.slow
 
@@ -127,9 +127,7 @@ def everything(node: Node) -> Iterator[dict[str, object]]:
 
 @pytest.mark.parametrize("kills", [2, pytest.param(50, marks=[pytest.mark.long, pytest.mark.timeout(1800)])])
 def test_what_a_daemon_acknowledged_is_there_after_kills(tmp_path: Path, kills: int) -> None:
-    seed = int(os.environ.get("PKN_SEED") or random.SystemRandom().randrange(1 << 32))
-    print(f"again with PKN_SEED={seed}")
-    chance = random.Random(seed)
+    chance = random.Random(current_seed())
     node, published = Node("Ann", tmp_path), Published()
     with running(node):
         for life in range(kills):

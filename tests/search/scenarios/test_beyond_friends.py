@@ -324,6 +324,7 @@ def test_a_browser_shows_this_disk_first_and_then_opens_a_far_result(chain, chro
 @slow
 @pytest.mark.needs("release")
 @pytest.mark.parametrize("old", ["Anna", "Carla", "Bea"])
+@pytest.mark.usefixtures("patient_copies")
 def test_a_release_may_stand_in_any_place(tmp_path, old):
     anna, carla, bea = people = [
         ReleasedNode(name, tmp_path, "0.5.0") if name == old else InsideNode(name, tmp_path)

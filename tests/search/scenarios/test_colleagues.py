@@ -135,6 +135,7 @@ def test_a_member_who_never_joined_is_asked_once_in_the_browser(people, chromium
 @slow
 @pytest.mark.needs("release")
 @pytest.mark.parametrize("old", ["Anna", "Carla", "Bea"])
+@pytest.mark.usefixtures("patient_copies")
 def test_phrases_and_languages_work_with_release_0_6_in_any_place(tmp_path, old):
     anna, carla, bea = nodes = [
         ReleasedNode(name, tmp_path, "0.6.0") if name == old else InsideNode(name, tmp_path)

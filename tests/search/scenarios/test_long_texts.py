@@ -289,6 +289,7 @@ def test_a_released_forwarder_brings_the_book_and_lifts_no_word_list(anna, tmp_p
         assert anna.titles(REFUND, "--timeout", "30") == ["Journeys", "Offers"]
 
 
+@pytest.mark.usefixtures("patient_copies")
 def test_a_released_asker_gets_the_book_of_a_holder_with_few_texts(three, tmp_path):
     _, carla, bea = three
     without_leads(carla)

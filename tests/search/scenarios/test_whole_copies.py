@@ -220,6 +220,7 @@ def test_links_in_a_friends_texts_open_through_her(short_chain, has_leads):
 
 @pytest.mark.parametrize("old", ["Anna", "Carla", "Bea"])
 @pytest.mark.needs("release")
+@pytest.mark.usefixtures("patient_copies")
 def test_release_0_6_may_stand_in_any_place(tmp_path, old):
     anna, carla, bea = people = [
         ReleasedNode(name, tmp_path, "0.6.0") if name == old else InsideNode(name, tmp_path)
