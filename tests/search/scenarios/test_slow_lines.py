@@ -2,97 +2,28 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
-from contextlib import contextmanager, suppress
 from dataclasses import replace
-from itertools import pairwise
-from typing import Any
 
 import pytest
 
 from pkn_protocol.invitations.invitation import Address
 from pkn_protocol.invitations.text import read_invitation, write_invitation
-from tests.support.chain import publish, without_leads
-from tests.support.harness import running, trust_each_other
-from tests.support.inside_node import Background, InsideNode, settle
-from tests.support.site import stop_accepting
+from tests.support.chain import publish
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.slow_lines import FOUR_PINGS_SECONDS, chain_over_lines, slow_line
 
 pytestmark = pytest.mark.slow
-
-FOUR_PINGS_SECONDS = 135
-
-
-class Line:
-    """A proxy in the daemons' loop, whose delay can change. So `settle` skips the delay too."""
-
-    def __init__(self, target):
-        self.round_trip = 0.0
-        self._port = int(target.address.rpartition(":")[2])
-        self._tasks = set[Any]()
-        self._server = Background.current().run(asyncio.start_server(self._join, "127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self._server.sockets[0].getsockname()[1]}"
-
-    async def _join(self, source, back):
-        self._tasks.add(asyncio.current_task())
-        with suppress(OSError, asyncio.CancelledError):
-            answers, onward = await asyncio.open_connection("127.0.0.1", self._port)
-            try:
-                await asyncio.gather(self._copy(source, onward), self._copy(answers, back))
-            finally:
-                onward.close()
-        back.close()
-
-    async def _copy(self, source, sink):
-        def deliver(data):
-            if not sink.is_closing():
-                sink.write(data)
-
-        while data := await source.read(2**16):
-            asyncio.get_running_loop().call_later(self.round_trip / 2, deliver, data)
-
-    async def close(self):
-        await stop_accepting(self._server)
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks)
-
-
-@contextmanager
-def chain_over_lines(folder, *names):
-    people = [InsideNode(name, folder) for name in names]
-    with running(*people):
-        lines = [Line(person) for person in people[1:]]
-        try:
-            for line, (first, second) in zip(lines, pairwise(people), strict=True):
-                without_leads(second)
-                trust_each_other(first, second)
-                first.pkn("connect", line.address)
-            yield people, lines
-        finally:
-            for person in people:
-                person.stop()
-            Background.current().run(asyncio.wait_for(_close(lines), 10))
-
-
-async def _close(lines):
-    for line in lines:
-        await line.close()
 
 
 def test_a_guest_joins_and_is_told_the_inviters_name(tmp_path):
     anna, carla = InsideNode("Anna", tmp_path), InsideNode("Carla", tmp_path)
-    with running(anna, carla):
-        line = Line(carla)
+    with running(anna, carla), slow_line(carla, anna, carla) as line:
         line.round_trip = 2.0
         address = Address("127.0.0.1", int(line.address.rpartition(":")[2]))
         invitation = replace(read_invitation(carla.pkn("invite")["invitation"]), addresses=(address,))
-        try:
-            joining = anna.pkn("join", write_invitation(invitation), "--yes")
-        finally:
-            anna.stop()
-            carla.stop()
-            Background.current().run(asyncio.wait_for(line.close(), 10))
+        joining = anna.pkn("join", write_invitation(invitation), "--yes")
     assert joining["person"]["name"] == "Carla"
 
 
