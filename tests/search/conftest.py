@@ -1,5 +1,7 @@
 """The same fixtures as in tests/pknd: a real database and three people."""
 
+import pytest
+
 from tests.pknd.conftest import anna, bruno, chiara, db, env, store
 
 __all__ = ["anna", "bruno", "chiara", "db", "env", "store"]
