@@ -29,7 +29,7 @@ from tests.support.harness import WAIT_SECONDS
 from tests.support.inside_node import settle
 from tests.support.loop_clock import LoopClock
 from tests.support.page import _renderer
-from tests.support.seeds import begin_scenario
+from tests.support.seeds import begin_scenario, current_seed
 
 T = TypeVar("T")
 STEPS_BETWEEN_MEETINGS = 100
@@ -47,7 +47,7 @@ _MAX_DRAWS_PER_STEP = 5
 @contextmanager
 def living(folder: Path, seed: int, world: type[World] = World) -> Iterator[Life]:
     """Begin a life. The findings of its meetings are printed at its end."""
-    begin_scenario("whole life", str(seed), LoopClock.first_date)
+    begin_scenario(f"whole life {seed}", current_seed(), LoopClock.first_date)
     life = Life(world(folder), seed)
     log = logging.getLogger("pkn")
     level = log.level
