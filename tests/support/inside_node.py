@@ -14,7 +14,7 @@ from concurrent.futures import Future
 from contextlib import AsyncExitStack
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar, TypeVar, cast
 from unittest.mock import patch
 
 from pkn_cli.catalogue import resolve_command_name
@@ -41,10 +41,10 @@ class Background:
     def __init__(self) -> None:
         self.nodes: set[InsideNode] = set()
         self._over = asyncio.Event()
-        started: Future[asyncio.AbstractEventLoop] = Future()
+        started: Future[settling.SettlingLoop] = Future()
 
         async def serve() -> None:
-            started.set_result(asyncio.get_running_loop())
+            started.set_result(cast("settling.SettlingLoop", asyncio.get_running_loop()))
             await self._over.wait()
 
         self._thread = threading.Thread(target=settling.run, args=(serve(),), name="daemons", daemon=True)

@@ -62,8 +62,9 @@ class LoopClock:
     def stop_during_work(self) -> None:
         if self.stops or self.is_shared:
             return
-        LoopClock.first_date = self.first_date or math.ceil(self.date()) + HEAD_START_SECONDS
-        date = math.ceil(self._latest.date()) if self._latest else self.first_date
+        first_date = self.first_date or math.ceil(self.date()) + HEAD_START_SECONDS
+        date = math.ceil(self._latest.date()) if self._latest else first_date
+        LoopClock.first_date = first_date
         LoopClock._latest = self
         # Whole seconds, so that sums are rounded alike in each run.
         self._reading = _Reading(math.ceil(self.monotonic()), None)
