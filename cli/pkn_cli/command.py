@@ -162,7 +162,7 @@ class PknCommand(click.Command):
             _confirm_if_readers_outdated(ctx)
         if self.name in _CHECKED_COMMANDS | _NOTE_COMMANDS:
             _apply_consent(ctx, may_ask=self.name in _CHECKED_COMMANDS)
-        if self.name in _READING_COMMANDS:
+        if self.name in _READING_COMMANDS and not ctx.params.get("drop_old"):
             ctx.obj.client.allow_far_titles()
         result = None
         try:

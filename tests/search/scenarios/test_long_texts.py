@@ -79,6 +79,17 @@ def test_one_word_in_a_title_passes_no_text_with_all_the_words(three, asker):
     assert three[asker].titles("pump")[0] == "Pump"
 
 
+def test_a_title_with_two_of_the_words_does_not_fall_with_a_title_that_has_one(anna):
+    notes = {
+        "diary.md": f"# Diary\n\nA full schedule. {filler(8)} Slow cleaning. {filler(8)} A pump came.",
+        "cleaning.md": "# Pump cleaning\n\nRinse it.",
+        "pump.md": "# Pump\n\nBen has the bicycle pump.",
+    }
+    import_files(anna, notes | jottings(*MENTIONS))
+    settle()
+    assert anna.titles("pump cleaning schedule")[:3] == ["Pump cleaning", "Diary", "Pump"]
+
+
 def test_a_title_keeps_its_place_above_words_that_lie_apart(anna):
     import_files(anna, {**jottings(*MENTIONS), "garden.md": GARDEN, "refund.md": "# Refund\n\nAsk for it."})
     settle()

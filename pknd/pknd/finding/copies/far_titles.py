@@ -17,7 +17,7 @@ from pknd.base.errors import DomainError
 from pknd.finding.search.hit_source import HitSource, wrap_as_stored_record
 from pknd.library.references import MAX_CANDIDATES, describe_title_match, find_visible_item
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.items.item_names import far_items_named, select_by_title
+from pknd.storage.store.records.items.item_names import far_items_named, items_with_title, select_by_title
 from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import StoredRecord
 
@@ -33,7 +33,7 @@ def resolve_far_title(
 ) -> str:
     """Return the id of the far item that has the title `ref`. Return any other `ref` unchanged.
 
-    `hits` are the recent search results. Raises DomainError, with the items' references, if several have the
+    `hits` are the user's recent results. Raises DomainError, with the items' references, if several have the
     title or if the request is not allowed to mean one.
     """
     failure = _failure_to_find(db, ref, private_items)
@@ -62,12 +62,19 @@ def resolve_far_title(
 
 
 def _failure_to_find(db: sqlite3.Connection, ref: str, private_items: PrivateItems) -> DomainError | None:
-    """Return the error of the usual lookup, if `ref` means no nearer item at all."""
+    """Return the error of the usual lookup, if `ref` means no nearer item at all.
+
+    A nearer item keeps its title in the trash, and also if it lacks the version that `ref` names.
+    """
+    name, version = split_version(ref)
+    if version is not None and _failure_to_find(db, name, private_items) is None:
+        return None
+    if items_with_title(db, " ".join(ref.split()), trashed=True, private_items=private_items):
+        return None
     try:
         find_visible_item(db, ref, private_items)
     except DomainError as error:
-        # The candidates of such an error are in the trash, where they keep their title.
-        if error.code in (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE) and not error.candidates:
+        if error.code in (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE):
             return error
     return None
 

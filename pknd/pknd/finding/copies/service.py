@@ -163,7 +163,7 @@ class Copies:
         self, env: Environment, people: People, network: Network, sync: Sync, fetcher: Fetcher
     ) -> None:
         self.recent_hits = RecentHits()
-        """The hits that the user's searches have shown."""
+        """The hits that the user's searches have shown, and those that were passed on to peers."""
         self._env = env
         self._people = people
         self._network = network
@@ -183,9 +183,9 @@ class Copies:
         self, ref: str, private_items: PrivateItems = PrivateItems.ALL, *, is_allowed: bool = False
     ) -> str:
         """Replace the title of a far item with its id, or refuse it: see `resolve_far_title`."""
-        if not may_be_title(ref):
+        if not may_be_title(ref) or self._matching_hits(_ids_named_by(ref)):
             return ref
-        hits = list(self.recent_hits.values())
+        hits = self.recent_hits.shown()
         view = self._people.view
         return await self._env.store.read(
             lambda db: resolve_far_title(db, ref, hits, view, private_items, is_allowed=is_allowed)
@@ -388,13 +388,17 @@ class Copies:
             for plan in await self._env.store.read(partial(plan_opened_copies, items=items)):
                 await self._confirm_copy(plan)
 
-    async def _store_matching_hits(self, ids: _IdRange) -> bool:
-        """Store the recent hits whose version or item is in `ids`. Tell whether there were any."""
-        hits = [
+    def _matching_hits(self, ids: _IdRange) -> list[HitSource]:
+        """Return the recent hits whose version or item is in `ids`."""
+        return [
             hit
             for hit in self.recent_hits.values()
             if ids.includes(hit.record.id) or ids.includes(hit.record.item_id)
         ]
+
+    async def _store_matching_hits(self, ids: _IdRange) -> bool:
+        """Store the recent hits that `ids` names. Tell whether there were any."""
+        hits = self._matching_hits(ids)
         for hit in hits:
             await self.store_hit(hit)
             self.recent_hits.pop(hit.record.id, None)

@@ -128,6 +128,7 @@ def place_below_whole_matches(snapshot: Snapshot, hits: Sequence[LocalHit]) -> R
     """One word in a name lifts no hit above a text that has all the words together.
 
     The other hits that lack a word fall with that hit, so that none passes it by a mere mention.
+    A name with several of the words keeps its place.
     """
     query = snapshot.scoring.query
     if not snapshot.scoring.rescore or query.subject_count < 2:
@@ -149,12 +150,12 @@ def place_below_whole_matches(snapshot: Snapshot, hits: Sequence[LocalHit]) -> R
     def lacks_word(hit: LocalHit) -> bool:
         return not subjects.isdisjoint(check.lacking_terms(snapshot.db, hit.stored))
 
-    def has_one_word_in_name(hit: LocalHit) -> bool:
-        return len(subjects & terms_among(query, names_of(body_of(hit.stored.record)))) == 1
+    def words_in_name(hit: LocalHit) -> int:
+        return len(subjects & terms_among(query, names_of(body_of(hit.stored.record))))
 
-    if not any(map(lacks_word, filter(has_one_word_in_name, high_hits))):
+    if not any(words_in_name(hit) == 1 and lacks_word(hit) for hit in high_hits):
         return None
-    falling = {hit.stored.record.id for hit in high_hits if lacks_word(hit)}
+    falling = {hit.stored.record.id for hit in high_hits if words_in_name(hit) <= 1 and lacks_word(hit)}
     return [_place_below(hit.rank, ceiling) if hit.stored.record.id in falling else hit.rank for hit in hits]
 
 
