@@ -7,7 +7,7 @@ import pytest
 
 from pkn_client import Error
 from tests.support.assistant import assistant
-from tests.support.chain import chain, listed, opened, publish, short_chain, without_leads  # noqa: F401
+from tests.support.chain import chain, listed, opened, publish, short_chain  # noqa: F401
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.keep_looking import keep_looking
@@ -98,14 +98,6 @@ def test_a_far_note_stands_in_for_no_missing_version_and_no_results_reference(ch
     assert "no version 2" in anna.run("show", "Gas kiln@2").stderr
     anna.query("glazes", "--timeout", "30")
     assert "By Dora" in text_by_title(anna, reference)
-
-
-def test_a_result_that_was_only_passed_on_answers_to_no_title(chain):
-    anna, carla, bea, dora = chain
-    without_leads(bea)
-    publish(dora, kiln("Fire it slowly."))
-    assert anna.query("kiln", "--timeout", "30")
-    assert "pkn query" in carla.run("show", "Gas kiln").stderr
 
 
 def test_two_far_notes_with_one_title_are_listed(chain):

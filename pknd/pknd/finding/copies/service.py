@@ -163,7 +163,7 @@ class Copies:
         self, env: Environment, people: People, network: Network, sync: Sync, fetcher: Fetcher
     ) -> None:
         self.recent_hits = RecentHits()
-        """The hits that the user's searches have shown, and those that were passed on to peers."""
+        """The hits that the user's searches have shown."""
         self._env = env
         self._people = people
         self._network = network
@@ -185,7 +185,7 @@ class Copies:
         """Replace the title of a far item with its id, or refuse it: see `resolve_far_title`."""
         if not may_be_title(ref) or self._matching_hits(_ids_named_by(ref)):
             return ref
-        hits = self.recent_hits.shown()
+        hits = list(self.recent_hits.values())
         view = self._people.view
         return await self._env.store.read(
             lambda db: resolve_far_title(db, ref, hits, view, private_items, is_allowed=is_allowed)

@@ -66,6 +66,9 @@ class NoCopies:
 
     store_author_name = open_item
 
+    async def resolve_title(self, typed: str, private_items: object, *, is_allowed: bool) -> str:
+        return typed
+
 
 class AllDelivered:
     async def status_of_record(self, record: str) -> None:

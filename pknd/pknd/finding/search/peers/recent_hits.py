@@ -27,16 +27,9 @@ class RecentHits(FIFOCache[Cid, HitSource]):
 
         The mapping is replaced and never modified, so any thread may read it.
         """
-        self._shown_ids = FIFOCache[Cid, None](MAX_RECENT_HITS)
-
-    def shown(self) -> list[HitSource]:
-        """Return the hits of the user's own searches, without those that were only passed on to a peer."""
-        return [hit for cid, hit in self.items() if cid in self._shown_ids]
 
     def remember(self, hits: Mapping[Cid, HitSource]) -> None:
-        """Add the hits of one of the user's own searches."""
         self.update(hits)
-        self._shown_ids.update(dict.fromkeys(hits))
         new_names = {hit.record.author: name for hit in hits.values() if (name := hit.claimed_name)}
         if not new_names.items() <= self.claimed_names.items():
             self.claimed_names = dict([*self.claimed_names.items(), *new_names.items()][-MAX_RECENT_HITS:])
