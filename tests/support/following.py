@@ -13,6 +13,7 @@ from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.control.work import ImportSummary
 from tests.support.folders import write
 from tests.support.inside import Inside, until_so
+from tests.support.loop_clock import LoopClock
 from tests.support.settling import settle
 
 REST = 0.3
@@ -86,6 +87,8 @@ class Garden:
 async def following(
     tmp_path: Path, files: Mapping[str, str | bytes], audience: str | None = None
 ) -> AsyncIterator[Garden]:
+    # A followed folder compares the times of files with the daemon's.
+    LoopClock.is_shared = True
     ann = Inside("Ann", tmp_path)
     garden = Garden(ann, write(tmp_path / "notes", files))
     async with ann.running():

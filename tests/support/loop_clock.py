@@ -28,7 +28,7 @@ class LoopClock:
     """It begins as the machine's clock. After `stop_during_work`, only rests and ticks move it."""
 
     is_shared: ClassVar[bool] = False
-    """Whether the test has a daemon in another process, whose clock does not stop."""
+    """Whether the test must keep step with the machine's clock, as for a daemon in another process."""
     first_date: ClassVar[int | None] = None
     """When the test's first daemon started, in seconds since 1970."""
     _latest: ClassVar[LoopClock | None] = None
