@@ -37,7 +37,7 @@ class LoopClock:
         self.stops = False
         self._reading = _Reading(0.0, running_since=0.0)
         self._date_offset = time.time() - time.monotonic()
-        self._ticked_to = 0.0
+        self._lead = 0.0
         self._last_rest = 0.0
 
     @classmethod
@@ -57,7 +57,7 @@ class LoopClock:
 
     def date(self) -> float:
         """Return the seconds since 1970."""
-        return max(self.monotonic(), self._ticked_to) + self._date_offset
+        return self.monotonic() + self._lead + self._date_offset
 
     def stop_during_work(self) -> None:
         if self.stops or self.is_shared:
@@ -76,10 +76,18 @@ class LoopClock:
         self._reading = self._reading._replace(seconds=self._reading.seconds + seconds)
 
     def tick(self) -> None:
-        """Date what comes next a millisecond later, as it would be. The next rest absorbs these ticks."""
-        if not self.is_running:
-            self._ticked_to = max(self.monotonic(), self._ticked_to) + _TICK_SECONDS
-            self.skip(max(0, self._ticked_to - self.monotonic() - _LONGEST_LEAD_SECONDS))
+        """Date what comes next a millisecond later, as it would be. No timer comes nearer by that."""
+        if self.is_running:
+            return
+        if self._lead < _LONGEST_LEAD_SECONDS:
+            self._lead += _TICK_SECONDS
+        else:
+            self.skip(_TICK_SECONDS)
+
+    def rest(self, seconds: float) -> None:
+        """Skip a rest of `settle`. It absorbs the ticks, whose number may vary."""
+        self.skip(seconds)
+        self._lead = max(0.0, self._lead - seconds)
 
     def note_rest(self) -> None:
         self._last_rest = time.monotonic()

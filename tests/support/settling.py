@@ -183,7 +183,7 @@ class SettlingLoop(EventLoop):
             if waiter.rest <= 0:
                 waiter.settled.set_result(None)
             waiter.rest -= step
-        self.clock.skip(step)
+        self.clock.rest(step)
 
     def _sending(self) -> list[str]:
         return work.sending(list(self._selector.get_map()))
