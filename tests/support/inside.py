@@ -18,12 +18,14 @@ from pknd.storage.home import open_home
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES, DATABASE_NAME
 from pknd.storage.store.store import Store
-from tests.support import clock_jumps, one_core
+from tests.support import clock_jumps, http_dates, one_core
 from tests.support.empty_store import copy_database
 from tests.support.seeds import SeededBytes
 from tests.support.settling import SettlingLoop, glance
 
 DEADLINE_SECONDS = 40.0
+
+http_dates.install()
 
 
 class Inside:
