@@ -1,4 +1,4 @@
-"""Servers on a loop whose clock stops send its date, since a daemon judges a peer's clock by the header `Date`."""
+"""A server sends the date of a stopped clock, since daemons judge a peer by its header `Date`."""
 
 from __future__ import annotations
 
