@@ -42,7 +42,7 @@ class LoopClock:
 
     @classmethod
     def begin_test(cls, first_date: int | None) -> None:
-        """Without a date, the test begins at the machine's, by which files and commands go."""
+        """Without a date, the test begins at the machine's, plus the head start."""
         cls.is_shared = False
         cls.first_date = first_date
         cls._latest = None

@@ -42,7 +42,7 @@ class Conversation:
 
 
 class Life:
-    """The seed fixes the choices here, and `living` hands it to the daemons for their keys and chance."""
+    """The seed fixes the choices. The daemons' keys and chance also follow the test's seed."""
 
     def __init__(self, world: World, seed: int) -> None:
         self.seed = seed

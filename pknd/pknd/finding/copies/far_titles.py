@@ -69,13 +69,12 @@ def _failure_to_find(db: sqlite3.Connection, ref: str, private_items: PrivateIte
     name, version = split_version(ref)
     if version is not None and _failure_to_find(db, name, private_items) is None:
         return None
-    if items_with_title(db, " ".join(ref.split()), trashed=True, private_items=private_items):
-        return None
     try:
         find_visible_item(db, ref, private_items)
     except DomainError as error:
         if error.code in (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE):
-            return error
+            trashed = items_with_title(db, " ".join(ref.split()), trashed=True, private_items=private_items)
+            return None if trashed else error
     return None
 
 
