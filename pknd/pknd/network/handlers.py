@@ -115,6 +115,7 @@ class PeerHandlers:
                 async for records in self.serve_records(connection, message):
                     yield records
             case m.Ask():
+                await self.wing.sync.wait_for_proofs(connection)
                 async for answers in self.answer_query(connection, message):
                     yield answers
             case m.Have():

@@ -24,7 +24,7 @@ Beyond the limit, pushed records are dropped. The peer gets them at a later sync
 PROOFS_TIMEOUT_SECONDS = 2.0
 """Time to wait for a new peer's first `Want` message, which lists the authors that the peer subscribes to.
 
-pknd sends that message at once. A program that only downloads blocks may never send it.
+pknd sends that message at once. A program that only searches or downloads may never send it.
 """
 
 

@@ -322,7 +322,7 @@ class Sync:
         return self._node.may_see(self._driver.ensure_peer(connection).connection_id, scope)
 
     async def wait_for_proofs(self, connection: Connection) -> None:
-        """Wait until `may_see` knows a new peer. A request for a block can overtake the peer's proofs."""
+        """Wait until `may_see` knows a new peer. A query or a request can overtake the peer's proofs."""
         await self._driver.ensure_peer(connection).wait_for_proofs()
 
     async def serve(self, connection: Connection) -> None:
