@@ -115,7 +115,10 @@ class PeerHandlers:
                 async for records in self.serve_records(connection, message):
                     yield records
             case m.Ask():
-                await self.wing.sync.wait_for_proofs(connection)
+                # Until sync has begun here, the peer may see nothing, and the answer would be empty.
+                await self.wing.sync.peer_of(connection).started.wait()
+                if not message.public:
+                    await self.wing.sync.wait_for_proofs(connection)
                 async for answers in self.answer_query(connection, message):
                     yield answers
             case m.Have():

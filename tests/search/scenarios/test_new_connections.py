@@ -16,11 +16,11 @@ async def test_a_query_right_after_connecting_is_answered_in_full(tmp_path, monk
         remember = directory.remember_connection
 
         async def remember_on_slow_disk(connection):
-            await asyncio.sleep(1)
+            await asyncio.sleep(3)
             await remember(connection)
 
         monkeypatch.setattr(directory, "remember_connection", remember_on_slow_disk)
         await meet(stranger, anna)
         found = asyncio.create_task(found_titles(stranger.daemon, "boiler"))
-        await settle()
+        await settle(5)
         assert await found == ["Boiler"]
