@@ -35,8 +35,8 @@ _CHECKED_COMMANDS = frozenset(
 """Commands that give others a text or file. They ask about its secrets, and take `--allow-secrets`."""
 _NOTE_COMMANDS = frozenset(("ask", "cut", "edit", "follow", "import", "move", "publish"))
 """Commands that read in a note who may get it. They take `--as-prose`."""
-_READING_COMMANDS = frozenset(("diff", "get", "history", "open", "related", "show"))
-"""Commands for which a title may also mean a note from beyond the user's friends."""
+_READING_COMMANDS = frozenset(("diff", "get", "open", "related", "show"))
+"""Commands that only read, so that a title may also mean a note from beyond the user's friends."""
 
 
 def _resolve_item(context: click.Context, _: click.Parameter, typed: str | None) -> str | None:
@@ -162,7 +162,7 @@ class PknCommand(click.Command):
             _confirm_if_readers_outdated(ctx)
         if self.name in _CHECKED_COMMANDS | _NOTE_COMMANDS:
             _apply_consent(ctx, may_ask=self.name in _CHECKED_COMMANDS)
-        if self.name in _READING_COMMANDS and not ctx.params.get("drop_old"):
+        if self.name in _READING_COMMANDS:
             ctx.obj.client.allow_far_titles()
         result = None
         try:

@@ -58,6 +58,8 @@ def history(
     All readers of an item can read its old versions, until you drop them. That cannot be undone. The current
     text, links, comments and other people's versions stay.
     """
+    if not drop_old:
+        app.client.allow_far_titles()
     if signed or request:
         if drop_old:
             raise click.UsageError("--signed and --drop-old cannot be used together")
