@@ -46,7 +46,7 @@ def _table(name: str, runs: Mapping[str, Run]) -> str:
         return _headline_table(TABLES[name], runs)
     figures = runs[name].figures
     rows = [figures[0].row(), *(figure.row(above) for above, figure in pairwise(figures))]
-    return "\n".join([TABLE_HEAD, *rows, "", f"`python -m bench {name}` measured {_origin(runs[name])}."])
+    return "\n".join([TABLE_HEAD, *rows, "", f"`python -m bench {name}` measured {_origins([runs[name]])}."])
 
 
 def _headline_table(headlines: Sequence[Headline], runs: Mapping[str, Run]) -> str:
@@ -54,8 +54,8 @@ def _headline_table(headlines: Sequence[Headline], runs: Mapping[str, Run]) -> s
     for headline in headlines:
         figure = _find_figure(headline, runs[headline.benchmark])
         lines.append(f"| {headline.label} | {figure.amount} | {figure.comparison} |")
-    origins = sorted({_origin(runs[headline.benchmark]) for headline in headlines})
-    return "\n".join([*lines, "", f"The benchmarks measured {', and '.join(origins)}."])
+    origins = _origins([runs[headline.benchmark] for headline in headlines])
+    return "\n".join([*lines, "", f"The benchmarks measured {origins}."])
 
 
 def _find_figure(headline: Headline, run: Run) -> Figure:
@@ -65,10 +65,16 @@ def _find_figure(headline: Headline, run: Run) -> Figure:
     raise SystemExit(f'the manual needs "{headline.figure}"; run {headline.benchmark} with all its inputs')
 
 
-def _origin(run: Run) -> str:
-    machine = run.machine
-    cores = f"{machine['processors']} cores ({machine['processor']})"
-    return f"pkn {run.version} on {cores}, with Python {machine['python']}"
+def _origins(runs: Sequence[Run]) -> str:
+    """Name each machine once, with the versions that were measured on it."""
+    versions: dict[str, set[str]] = {}
+    for run in runs:
+        machine = run.machine
+        cores = f"{machine['processors']} cores ({machine['processor']})"
+        versions.setdefault(f"{cores}, with Python {machine['python']}", set()).add(run.version)
+    return ", and ".join(
+        f"pkn {' and '.join(sorted(measured))} on {place}" for place, measured in sorted(versions.items())
+    )
 
 
 if __name__ == "__main__":

@@ -403,7 +403,10 @@ def id_range(ref: str) -> tuple[bytes, bytes]:
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
             f"{ref!r} is not a reference or title",
-            Notice("references have only the letters a to z and the digits 2 to 7", _suggest_search(ref)),
+            Notice(
+                "give the whole title, or a reference of the letters a to z and the digits 2 to 7",
+                _suggest_search(ref),
+            ),
         )
     if not text.startswith(_CID_PREFIX):
         text = _CID_PREFIX + text

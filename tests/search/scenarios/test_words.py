@@ -120,6 +120,7 @@ def test_a_title_is_no_reference_and_the_message_says_how_to_find_it(typed: str,
     refused = ann.run("show", typed)
     assert refused.returncode == 2
     assert "not a reference" in refused.stderr
+    assert "the whole title" in refused.stderr
     assert "pkn query" in refused.stderr
 
 
