@@ -12,6 +12,8 @@ from pkn_protocol.values import value_class
 
 ACCEPTED, DECLINED = "accepted", "declined"
 """The values of `mark` in the reply with which an item's owner accepts or declines a suggestion."""
+DECISION_TEXTS = {ACCEPTED: "Accepted this change.", DECLINED: "Declined this change."}
+"""The text of such a reply, until its writer edits it."""
 PACKED_BYTES = 8 * 1024
 """Size limit of a compressed patch.
 

@@ -74,6 +74,20 @@ def test_each_keeps_her_own_words_when_the_original_ends(three, recipient, act):
     assert not bea.files_with(b"zeolite") and not bea.files_with(b"tallow")
 
 
+def test_a_reason_that_was_added_to_a_decision_is_kept(three):
+    anna, carla, bea = three
+    question, referral = pass_on(anna, carla, "Bea")
+    for line in ("We have two of those.", "Both are blue."):
+        add_line(bea, referral, line, suggest=True)
+    for suggestion in carla.pkn("show", referral)["comments"]:
+        do(carla, "merge", suggestion["id"], "--decline")
+    decision, _ = [one for one in carla.pkn("show", referral)["comments"] if one["own"]]
+    carla.control.call(EDIT.of(decision["id"]), EditRequest(text=f"{decision['text']} One was sold."))
+    do(anna, "erase", "--others", "--yes", question)
+
+    assert rescued_lines(carla) == ["One was sold."]
+
+
 def test_the_question_is_not_kept_after_its_first_version_was_deleted(three):
     anna, carla, _ = three
     question, referral = pass_on(anna, carla, "Bea")

@@ -34,7 +34,7 @@ from pkn_protocol.records.referrals import (
     status_of,
 )
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_of
+from pkn_protocol.records.suggestions import DECISION_TEXTS, HEADING, patch_of
 from pkn_protocol.sign_offs.marks import parse_sign_off
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
@@ -433,11 +433,8 @@ class ErasedWorkFinder:
         text = text_without_quote(body, self._with_hidden_comments(remark, body.text))
         text = strip_fallback_text(body, text)
         if (patch := patch_of(remark)) is None:
-            return (
-                ""
-                if body.mark in (ACCEPTED, DECLINED) or text in THREAD_MARK_TEXTS.values()
-                else mark_note(text, body.mark)
-            )
+            text = text.removeprefix(DECISION_TEXTS.get(body.mark or "", ""))
+            return "" if text in THREAD_MARK_TEXTS.values() else mark_note(text, body.mark)
         # The rest of a suggestion quotes the page.
         message = f"\n{text}".rpartition(f"\n{HEADING}\n")[0]
         added, removed = ([line[1:] for line in patch.diff.split("\n") if line[:1] == sign] for sign in "+-")

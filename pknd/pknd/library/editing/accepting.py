@@ -17,7 +17,7 @@ from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.records.suggestions import ACCEPTED, DECLINED
+from pkn_protocol.records.suggestions import ACCEPTED, DECISION_TEXTS, DECLINED
 from pkn_protocol.text.merge import MergedText, merge_tags, merge_texts, merge_values
 from pkn_protocol.text.patches import patched
 from pknd.base import log
@@ -273,7 +273,7 @@ class SuggestionDecider:
         state = await self._env.store.read(partial(state_of, item=suggestion.record.item_id))
         if version and state.circle is not None and state.circle not in self._publisher.people.circles:
             return  # The text is published, and the user has left the suggestion's circle.
-        body = Comment(suggestion.record.id, f"{mark.capitalize()} this change.", base=version, mark=mark)
+        body = Comment(suggestion.record.id, DECISION_TEXTS[mark], base=version, mark=mark)
         await self._publisher.commit(
             [UnsignedRecord("comment", state.audience, state.item, body=body, preconditions=())]
         )
