@@ -62,6 +62,8 @@ def comment(world: World, at: Machine) -> None:
 
 def retract(world: World, at: Machine) -> None:
     item = world.one_of(item for item in world.model.at_hand(at.name) if item.author == at.person)
+    if any(version.author != at.person for version in item.versions):
+        raise NothingToDo  # It would go into the team's trash, which the model lacks.
     world.tell(f"{at.name} retracts {item.texts[0].marker}")
     at.ask("DELETE", "items", item.id)
     item.retracted_at = world.model.step

@@ -294,6 +294,26 @@ async def test_the_users_other_machine_keeps_only_what_the_retraction_has_not_se
     assert await traces(laptop, b"Zanzibar") == []
 
 
+async def test_a_comment_after_the_users_own_retraction_is_kept(office: Office) -> None:
+    anna = office.people[0]
+    laptop = await laptop_of(office, anna)
+    page = await write(laptop, "# Boiler\n\nOne.", "public")
+    await laptop.daemon.library.remarks.comment(page, CommentRequest("Zanzibar."))
+    await settle()
+    await office.stop(laptop)
+    await anna.daemon.library.items.retract(page)
+    await office.stop(*office.running)
+    await settle()
+    await office.start(laptop)
+    await laptop.daemon.library.remarks.comment(page, CommentRequest("Written on the train."))
+    await office.start(anna)
+    await meet(laptop, anna)
+    await settle()
+    [copy] = await kept(anna)
+    assert "Written on the train." in await text_at(anna, copy.id)
+    assert await traces(laptop, b"Zanzibar") == []
+
+
 @pytest.mark.slow
 async def test_news_of_the_trash(office: Office) -> None:
     anna, bruno, chiara, _ = office.people

@@ -40,6 +40,7 @@ def test_an_import_on_a_full_volume_tells_what_is_in(volume: Path, tmp_path: Pat
     ann = Node("Ann", volume)
     with running(ann):
         done = ann.run("import", str(notes), "--yes", "--json")
+        assert done.stdout, done.stderr
         told = json.loads(done.stdout)
         assert done.returncode == 1
         assert 0 < told["imported"] < 400

@@ -65,6 +65,13 @@ def unseen_versions(retraction: Record, own_versions: Sequence[Record]) -> set[C
     }
 
 
+def is_later_remark(own_record: Record, retraction: Record) -> bool:
+    """Tell whether another device wrote a comment or share too late for an item's retraction to mean it."""
+    if own_record.is_item or read_seen(retraction) is None:
+        return False
+    return own_record.by != retraction.by and own_record.time > retraction.time
+
+
 def _dropped_ids(db: sqlite3.Connection, item: Cid) -> list[Cid]:
     rows = db.execute(
         "SELECT block FROM record WHERE item = ? AND +kind = ? AND understood ORDER BY time DESC LIMIT ?",
