@@ -110,13 +110,14 @@ class PeerHandlers:
         await self.wing.sync.receive(connection, message)
 
     async def on_request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
+        if isinstance(message, m.Ask | m.Have | m.Arrived | m.Get):
+            # Until sync has begun here, the peer may see nothing, and the answer would be empty.
+            await self.wing.sync.peer_of(connection).started.wait()
         match message:
             case m.Fetch():
                 async for records in self.serve_records(connection, message):
                     yield records
             case m.Ask():
-                # Until sync has begun here, the peer may see nothing, and the answer would be empty.
-                await self.wing.sync.peer_of(connection).started.wait()
                 if not message.public:
                     await self.wing.sync.wait_for_proofs(connection)
                 async for answers in self.answer_query(connection, message):

@@ -216,7 +216,7 @@ class NewsLine:
     def event_words(self) -> tuple[str, str]:
         """The verb phrase that goes between the person's name and the title, and a sentence to follow."""
         if self.event == KEPT and self.by is not None and self.by.own:
-            return "deleted text that lacked your last edit, now in", EVENT_WORDS[KEPT][1]
+            return "deleted text that lacked your last edit or comment, now in", EVENT_WORDS[KEPT][1]
         if self.event == KEPT and self.item.media_type == SIGNATURES_TYPE:
             return "deleted a signed text, now in", EVENT_WORDS[KEPT][1]
         if self.event == NOTE_KEPT and self.item.speaker:

@@ -298,6 +298,7 @@ async def test_a_comment_after_the_users_own_retraction_is_kept(office: Office) 
     anna = office.people[0]
     laptop = await laptop_of(office, anna)
     page = await write(laptop, "# Boiler\n\nOne.", "public")
+    laptop.pass_time(120_000)  # Its clock is ahead, so its first comment seems later than the retraction.
     await laptop.daemon.library.remarks.comment(page, CommentRequest("Zanzibar."))
     await settle()
     await office.stop(laptop)

@@ -53,7 +53,7 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.deleting.seen_versions import seen_fields
+from pknd.storage.store.records.deleting.seen_versions import last_remark_time, seen_fields
 from pknd.storage.store.records.discussion.remarks import find_remark_versions, first_version_id
 from pknd.storage.store.records.items.audience_changes import (
     is_private_now,
@@ -330,9 +330,11 @@ class Retractor:
         if moved and (new_audience == PRIVATE or is_private_now(db, item)):
             extra[MOVED_FIELD] = True
         precondition = same_heads(state_of(db, item))
-        return retraction_draft(
+        draft = retraction_draft(
             audience, item, precondition, extra=extra, in_transaction=self.prepare_fingerprints(db, item)
         )
+        # A computer whose clock is ahead would otherwise keep a comment that the user meant to delete.
+        return replace(draft, after=last_remark_time(db, item, self._env.keys.author))
 
     async def _retract_batch(
         self,

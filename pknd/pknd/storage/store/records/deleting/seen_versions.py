@@ -65,6 +65,12 @@ def unseen_versions(retraction: Record, own_versions: Sequence[Record]) -> set[C
     }
 
 
+def last_remark_time(db: sqlite3.Connection, item: Cid, me: AuthorId) -> int:
+    """Return the time of the user's newest comment or share of an item, or 0."""
+    query = "SELECT max(time) FROM record WHERE item = ? AND +author = ? AND +kind IN ('comment', 'share')"
+    return int(db.execute(query, (item, me)).fetchone()[0] or 0)
+
+
 def is_later_remark(own_record: Record, retraction: Record) -> bool:
     """Tell whether another device wrote a comment or share too late for an item's retraction to mean it."""
     if own_record.is_item or read_seen(retraction) is None:
