@@ -213,7 +213,7 @@ async def test_an_episode_has_the_notes_and_transcript_that_its_listeners_may_re
     daemon, feed = anna.daemon, tmp_path / "show.xml"
     gulls, terns = [await publish(daemon, record(tmp_path / f"{name}.wav")) for name in ("gulls", "terns")]
     for name, audience in (("gulls", "public"), ("terns", "private")):
-        (tmp_path / f"{name}.vtt").write_text(VTT + name)
+        (tmp_path / f"{name}.vtt").write_bytes((VTT + name).encode())
         await publish(daemon, tmp_path / f"{name}.vtt", audience)
     await publish(daemon, f"# All\n\n[One](pkn:{gulls.item}) and [two](pkn:{terns.item})")
     await publish(daemon, f"# Secret\n\n[Cut this](pkn:{terns.item})", "private")
