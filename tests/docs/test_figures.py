@@ -1,5 +1,6 @@
 """The manual's figures are those that the benchmarks wrote."""
 
+import re
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -38,7 +39,8 @@ def test_a_new_run_fails_the_check_until_all_pages_have_its_figures_and_version(
     assert main(checkout, check=False) == main(checkout, check=True) == 0
     for page in PAGES:
         text = (checkout / page).read_text("utf-8")
-        assert "98,765 ms" in text and "7.7.7" in text
+        assert "98,765 ms" in text
+        assert re.search(r"measured pkn ([\d.]+ and )*7\.7\.7 on ", text)
 
 
 @pytest.mark.parametrize("page", PAGES)
