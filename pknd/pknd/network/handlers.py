@@ -82,16 +82,22 @@ class PeerHandlers:
         self.wing.dialer.on_connected(connection.peer.device)
         self.wing.reach.on_connected(connection)
         self.live.on_connected(connection)
-        await self.wing.directory.remember_connection(connection)
-        self.env.store.changes.notify(Topic.CONNECTIONS)
-        self.wing.joining.on_connected(connection)
+        # Nothing may wait before sync begins: until then a request finds that the peer may see nothing, and
+        # the peer gets no proofs from this side.
         async with (
+            asyncio.TaskGroup() as tasks,
             self.wing.exchange.serving(connection),
             self.wing.changes.serving(connection),
             self.wing.receipts.serving(connection),
             self.wing.marks.serving(connection),
         ):
+            tasks.create_task(self._remember(connection))
             await self.wing.sync.serve(connection)
+
+    async def _remember(self, connection: Connection) -> None:
+        await self.wing.directory.remember_connection(connection)
+        self.env.store.changes.notify(Topic.CONNECTIONS)
+        self.wing.joining.on_connected(connection)
 
     async def on_message(self, connection: Connection, message: m.Message) -> None:
         if isinstance(message, m.Seek | m.Present):
@@ -110,9 +116,6 @@ class PeerHandlers:
         await self.wing.sync.receive(connection, message)
 
     async def on_request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
-        if isinstance(message, m.Ask | m.Have | m.Arrived | m.Get):
-            # Until sync has begun here, the peer may see nothing, and the answer would be empty.
-            await self.wing.sync.peer_of(connection).started.wait()
         match message:
             case m.Fetch():
                 async for records in self.serve_records(connection, message):
