@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Any
+
+import pytest
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
@@ -83,6 +86,20 @@ async def await_shared_pass(words: bytes, *people: Inside) -> None:
 
 async def dial(one: Daemon, other: Daemon) -> Connection:
     return await one.network.channel.dial("127.0.0.1", other.network.channel.port)
+
+
+def delay_storing_connections(person: Inside, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Play a disk that takes three seconds for each new connection, also after a restart."""
+    directory_class = type(person.daemon.network.directory)
+    remember = directory_class.remember_connection
+    author = person.env.keys.author
+
+    async def remember_late(directory: Any, connection: Connection) -> None:
+        if directory._env.keys.author == author:
+            await asyncio.sleep(3)
+        await remember(directory, connection)
+
+    monkeypatch.setattr(directory_class, "remember_connection", remember_late)
 
 
 async def in_step(daemon: Daemon, *, peers: int) -> None:

@@ -98,6 +98,7 @@ class PeerHandlers:
         await self.wing.directory.remember_connection(connection)
         self.env.store.changes.notify(Topic.CONNECTIONS)
         self.wing.joining.on_connected(connection)
+        self.wing.leads.on_connected(connection)
 
     async def on_message(self, connection: Connection, message: m.Message) -> None:
         if isinstance(message, m.Seek | m.Present):

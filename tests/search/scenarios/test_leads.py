@@ -38,6 +38,7 @@ from tests.support.chain import (
 from tests.support.chromium import Visit, chromium  # noqa: F401
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
+from tests.support.links import delay_storing_connections
 from tests.support.machines import join
 from tests.support.people import Person
 from tests.support.sizes import examples
@@ -96,6 +97,18 @@ def test_only_a_query_shows_a_lead_until_it_is_opened(short_chain):
     assert "Autoclave" in listed(anna) and listed(carla).count("Autoclave") == 1
     assert "Autoclave" in found(anna, '"descale it as"')
     assert bea.id in anna.run("people", "--json").stdout
+
+
+@slow
+def test_a_lead_who_connects_is_listed_even_if_the_disk_is_slow(short_chain, monkeypatch):
+    anna, _, bea = short_chain
+    publish(bea)
+    settle()
+    assert "Autoclave" not in listed(anna)
+    delay_storing_connections(anna.inside, monkeypatch)
+    bea.connect(anna)
+    settle(10)
+    assert "Autoclave" in listed(anna)
 
 
 @slow

@@ -72,6 +72,11 @@ class LeadKeeper:
             Topic.PEOPLE, Topic.SETTINGS, Topic.STATES, Topic.REMARKS, Topic.REMOVALS
         )
 
+    def on_connected(self, connection: Connection) -> None:
+        """Stop hiding a lead, once the connection with her is stored."""
+        if connection.peer.author in self._people.view.leads:
+            self._wakeup.set()
+
     def receive(self, connection: Connection, message: m.Leads | m.Want) -> None:
         """Note a peer's list. It is empty if the first want comes without one."""
         if isinstance(message, m.Leads):
@@ -80,9 +85,7 @@ class LeadKeeper:
             self._received_lists[connection] = ()
         else:
             return
-        view = self._people.view
-        peer = connection.peer.author
-        if peer in view.partners.people or peer in view.leads:
+        if connection.peer.author in self._people.view.partners.people:
             self._wakeup.set()
 
     async def run(self) -> None:
