@@ -40,4 +40,5 @@ def small_volume(folder: Path, mebibytes: int) -> Iterator[Path]:
     try:
         yield volume
     finally:
-        subprocess.run(["umount", volume], check=True)
+        # The workers of a killed daemon hold its log open for a moment longer.
+        subprocess.run(["umount", "--lazy", volume], check=True)

@@ -21,7 +21,6 @@ from pkn_protocol.values import dataclass
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, put_blocks, set_complete
 from pknd.storage.store.contents.reading import first_missing_block
-from pknd.storage.store.errors import translate_error
 from pknd.storage.store.records.lookup import get_by_rowid, is_in_row
 from pknd.storage.store.rows import select_in
 
@@ -113,13 +112,9 @@ class AwaitedContents:
 
         This is done before the database transaction, so that the transaction need not wait for these writes.
         """
-        files = self._env.store.files
-        try:
-            for cid, block, _ in blocks:
-                if len(block) > MAX_IN_ROW_BYTES:
-                    files.write(cid, block)
-        except OSError as error:
-            raise translate_error(error, self._env.store.path) from error
+        for cid, block, _ in blocks:
+            if len(block) > MAX_IN_ROW_BYTES:
+                self._env.store.files.write(cid, block)
 
     def _commit_blocks(
         self,

@@ -18,6 +18,7 @@ from pkn_protocol.records.ids import BadId, Cid, cid_text, parse_cid
 from pkn_system import system
 from pknd.base.disk import replace_file
 from pknd.storage.store.contents.partials import PartialBlocks, PartialFile
+from pknd.storage.store.errors import translate_error
 
 _UNFINISHED_WRITES_FOLDER = "unfinished"
 _PARTIAL_BLOCKS_FOLDER = "partial"
@@ -69,8 +70,14 @@ class BlockFiles:
         """Write a verified block durably. A damaged file of the same block is replaced.
 
         Any thread may call this before `put_block`, so that the database's writer thread need not wait for
-        the disk. Raises OSError, for example on a full disk, and then leaves no partial file behind.
+        the disk. Raises DiskFull or OSError, and then leaves no partial file behind.
         """
+        try:
+            self._write(cid, block)
+        except OSError as error:
+            raise translate_error(error, self._folder) from error
+
+    def _write(self, cid: Cid, block: bytes) -> None:
         path = self.path(cid)
         if path.exists() and self.read(cid) == block:
             self.damaged_cids.discard(cid)
