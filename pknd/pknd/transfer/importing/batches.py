@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections import deque
-from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from dataclasses import field, replace
 from pathlib import Path
 
@@ -53,6 +53,9 @@ _MAX_FILES_LISTED_SINGLY = 3
 """A team's home page lists up to this many imported files one by one."""
 
 
+OnStored = Callable[[sqlite3.Connection, int, Cid], None]
+"""Step for the transaction that stores a file. It gets the file's number and its item."""
+
 _Drafts = dict[int, tuple[UnsignedVersion, str | None]]
 """Drafts by file number, each with an optional notice for the user."""
 
@@ -89,6 +92,7 @@ class BatchWriter:
         folder_plan: FolderPlan,
         *,
         keep_metadata: bool,
+        on_stored: OnStored,
     ) -> None:
         self._env = env
         self._publisher = publisher
@@ -98,6 +102,7 @@ class BatchWriter:
         self._plans = plans
         self._folder_plan = folder_plan
         self._keep_metadata = keep_metadata
+        self._on_stored = on_stored
         self._vault_folders = VaultFolders()
         self._import_id: int | None = None
         self._link_handle_by_file: dict[int, bytes] = {}
@@ -324,6 +329,8 @@ class BatchWriter:
         def in_transaction(db: sqlite3.Connection) -> None:
             if self._import_id is not None:
                 add_imported_items(db, self._import_id, _new_item_ids(signed_drafts))
+            for number, signed in signed_drafts.items():
+                self._on_stored(db, number, signed.record.item_id)
 
         await self._publisher.commit(
             list(signed_drafts.values()), in_transaction=in_transaction, on_refused=on_refused

@@ -8,9 +8,11 @@ from typing import Any
 
 import pytest
 
+import pkn_client
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.readers import FolderReadersChanged, FolderReadersRequest, ReadersRequest
 from pknd.base.errors import DomainError
+from pknd.storage.store.errors import DiskFull
 from tests.support.folders import imported, items, write
 from tests.support.following import Garden, following
 from tests.support.inside import Inside
@@ -62,6 +64,24 @@ async def test_a_choice_is_asked_for_once_and_counts_for_later_files(tmp_path: P
         other = write(tmp_path / "other", {"pea.md": "# Pea\n"})
         await ann.daemon.social.settings.set("default_audience", "trusted")
         assert (await imported(ann, other, dry_run=True))["unchosen"] == []
+
+
+async def test_a_former_draft_stays_back_even_if_its_import_broke_off(tmp_path: Path, monkeypatch) -> None:
+    def fail(*_):
+        raise DiskFull(tmp_path)
+
+    ann = Inside("Ann", tmp_path)
+    notes = write(
+        tmp_path / "notes", {"finance/cards.md": "# Cards\n", "finance/plan.md": DRAFT + "# Plan\n"}
+    )
+    async with ann.running():
+        with monkeypatch.context() as patch, pytest.raises(pkn_client.Error, match="no room left"):
+            patch.setattr("pknd.transfer.importing.stages.apply.relink", fail)
+            await imported(ann, notes, choice="private")
+        write(notes, {"finance/plan.md": "# Plan\n"})
+        await imported(ann, notes)
+        assert staying(await move(ann, "trusted", "finance/")) == {"Plan"}
+        assert await titles_for(ann, "trusted") == {"Cards"}
 
 
 async def test_more_readers_get_only_what_a_fresh_import_would_share(tmp_path: Path) -> None:

@@ -5,10 +5,8 @@ By then a draft may have lost its mark, and an upload's file is gone.
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
 from collections.abc import Iterable
-from pathlib import Path
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import Cid
@@ -17,8 +15,6 @@ from pknd.library.sources.planning import AudienceRules
 from pknd.social.trust.audiences import AUDIENCES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.settings import ITEM_LIMIT
-from pknd.storage.store.sources.source_files import source_at
-from pknd.transfer.importing.job import ImportJob
 from pknd.transfer.importing.kept_back.unseen_content import is_unextracted
 from pknd.transfer.importing.scan import ImportScan, ScannedFile
 
@@ -43,33 +39,25 @@ def put_limit(db: sqlite3.Connection, item: Cid, limit: ItemLimit) -> None:
     ITEM_LIMIT.of(item).put(db, limit)
 
 
-async def remember_limits(job: ImportJob, scan: ImportScan, published: Iterable[int]) -> None:
-    """Store the limits of the files that an import has published outside of teams."""
+def find_limits(scan: ImportScan, numbers: Iterable[int]) -> dict[int, ItemLimit]:
+    """Return the limits of those files that an import publishes outside of teams. Blocking."""
+    is_upload = scan.is_upload
+    shown = {target for file in scan.files.values() for target in (*file.links, *file.shown)}
+    limits = {}
+    for number in numbers:
+        verdict = scan.verdict(number)
+        limit = _stated_limit(verdict.rules)
+        if limit is None and is_upload:
+            limit = _upload_limit(scan.files[number], number in shown or verdict.shown_by is not None)
+        if limit is not None and verdict.audience in AUDIENCES:
+            limits[number] = limit
+    return limits
 
-    def find_limits() -> dict[Path, ItemLimit]:
-        is_upload = scan.is_upload
-        shown = {target for file in scan.files.values() for target in (*file.links, *file.shown)}
-        limits = {}
-        for number in published:
-            file = scan.files[number]
-            verdict = scan.verdict(number)
-            limit = _stated_limit(verdict.rules)
-            if limit is None and is_upload:
-                limit = _upload_limit(file, number in shown or verdict.shown_by is not None)
-            if limit is not None and verdict.audience in AUDIENCES:
-                limits[file.file.path] = limit
-        return limits
 
-    def store_limits(db: sqlite3.Connection) -> None:
-        for path, limit in limits.items():
-            if (source := source_at(db, path)) is None:
-                continue
-            # A former draft keeps its limit.
-            if limit.reason or limit_of(db, source.item) is None:
-                put_limit(db, source.item, limit)
-
-    if limits := await asyncio.to_thread(find_limits):
-        await job.env.store.write(store_limits)
+def remember_limit(db: sqlite3.Connection, item: Cid, limit: ItemLimit) -> None:
+    # A former draft keeps its limit.
+    if limit.reason or limit_of(db, item) is None:
+        put_limit(db, item, limit)
 
 
 def _stated_limit(rules: AudienceRules) -> ItemLimit | None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncGenerator, Container, Iterable, Mapping, Sequence
-from contextlib import aclosing
+from collections.abc import AsyncGenerator, Collection, Container, Mapping, Sequence
+from contextlib import aclosing, suppress
 from functools import partial
 from pathlib import Path
 
@@ -15,6 +15,7 @@ from pkn_protocol.control.work import (
     FileNote,
     Progress,
 )
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.folder import FoundFile
@@ -22,6 +23,7 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.library.editing.filing import move_to_folders
 from pknd.library.sources.canonical_paths import ZIPPED_FOLDERS
 from pknd.library.sources.planning import FilePlan
+from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.settings import ASKED_GUESS, UNSHOWN_KNOWN
 from pknd.storage.store.sources.kept_back import hash_path
 from pknd.storage.store.sources.source_files import (
@@ -30,15 +32,14 @@ from pknd.storage.store.sources.source_files import (
     move_source,
     put_sources,
     relocate_sources,
-    source_at,
     update_source_details,
 )
 from pknd.storage.store.sources.standalone import mark_standalone
 from pknd.transfer.importing.analysis_pool import AnalysisPool
-from pknd.transfer.importing.batches import BatchWriter
+from pknd.transfer.importing.batches import BatchWriter, OnStored
 from pknd.transfer.importing.folder_choices import remember_choice
 from pknd.transfer.importing.job import ImportJob
-from pknd.transfer.importing.kept_back.item_limits import remember_limits
+from pknd.transfer.importing.kept_back.item_limits import find_limits, remember_limit
 from pknd.transfer.importing.kept_back.kept_back_rows import (
     build_left_out_rows,
     folders_to_remember,
@@ -106,6 +107,7 @@ async def apply_plan(
         to_write,
         plan.folder_plan,
         keep_metadata=job.request.keep_metadata,
+        on_stored=await asyncio.to_thread(_plan_item_marks, job, scan, to_write),
     )
     written = writer.progress
     started_at = job.env.now()
@@ -121,7 +123,6 @@ async def apply_plan(
         async for progress in steps:
             yield progress
     published = {number: file_plan for number, file_plan in to_write.items() if number in written.stored}
-    await _mark_standalone(job, scan, published)
     relinked_count = 0
     replaced = {} if written.is_volume_full else plan.replaced
     if not written.is_volume_full:
@@ -135,8 +136,9 @@ async def apply_plan(
         async with aclosing(_arrange_tree(job, scan, plan, writer, started_at)) as steps:
             async for progress in steps:
                 yield progress
-    await _mark_named_once(job, read, plan, published)
-    await remember_limits(job, scan, published)
+    # Without these marks the next import only repeats its notices, whereas an error would hide the report.
+    with suppress(DiskFull):
+        await _mark_named_once(job, read, plan, published)
     yield AppliedImport(published, replaced, written.notes, list(written.failed.values()), relinked_count)
 
 
@@ -220,28 +222,29 @@ async def _move_items(
         await job.env.store.write(folder_plan.save_roots)
 
 
-async def _mark_standalone(job: ImportJob, scan: ImportScan, stored: Iterable[int]) -> None:
-    """Mark the pictures and documents that the user named explicitly as standalone, not attachments.
+def _plan_item_marks(job: ImportJob, scan: ImportScan, numbers: Collection[int]) -> OnStored:
+    """Return the step that stores an item's limit on readers, and whether it is standalone. Blocking.
 
-    Files that a note embeds are not marked.
+    It runs in the item's own transaction, since an import that ends early is not repeated for stored files.
     """
+    limits = find_limits(scan, numbers)
     named_paths = set(job.named_paths)
-    files = (scan.files[number] for number in stored)
-    paths = [
-        scanned.file.path
-        for scanned in files
-        if scanned.is_attachment
-        and not scan.verdict(scanned.number).shown_by
-        and scanned.file.path in named_paths
-    ]
+    # A picture or document that the user named is no attachment, unless a note embeds it.
+    standalone_files = {
+        number
+        for number in numbers
+        if scan.files[number].is_attachment
+        and not scan.verdict(number).shown_by
+        and scan.files[number].file.path in named_paths
+    }
 
-    def mark_items(db: sqlite3.Connection) -> None:
-        for path in paths:
-            if (source := source_at(db, path)) is not None:
-                mark_standalone(db, source.item)
+    def mark_item(db: sqlite3.Connection, number: int, item: Cid) -> None:
+        if number in limits:
+            remember_limit(db, item, limits[number])
+        if number in standalone_files:
+            mark_standalone(db, item)
 
-    if paths:
-        await job.env.store.write(mark_items)
+    return mark_item
 
 
 async def _update_unchanged_sources(job: ImportJob, import_plan: ImportPlan) -> None:
