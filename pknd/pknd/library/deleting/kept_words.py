@@ -32,6 +32,7 @@ from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.deleting.kept_copies import (
     KeptCopy,
@@ -169,7 +170,7 @@ class ErasedWorkSaver:
     async def _withdraw_file(self, file: AttachmentPlan) -> None:
         try:
             await self._retractor.withdraw_attachment(file)
-        except WriteConflict:
+        except (WriteConflict, DiskFull):
             raise
         except DomainError as error:
             # A file that cannot be copied must not keep the user's words from being saved.

@@ -241,10 +241,9 @@ class Retractor:
         self, attachment: AttachmentPlan, in_transaction: TransactionStep | None = None
     ) -> None:
         """Delete one attachment or narrow its audience, as planned. Raise DomainError if that fails."""
-        records, _, kept_attachments = await self.draft_withdrawals([attachment])
-        if kept_attachments:
-            raise DomainError(ErrorCode.CONFLICT, f"an attachment {kept_attachments.popitem()[1].note}")
-        await self._publisher.commit(records, in_transaction=in_transaction)
+        narrower = AttachmentNarrower(self._env.store, self._publisher, self._env.now())
+        retractions = await self._draft_withdrawal(attachment, narrower)
+        await self._publisher.commit([*narrower.records, *retractions], in_transaction=in_transaction)
 
     async def draft_withdrawals(
         self, attachments: Sequence[AttachmentPlan]
@@ -255,28 +254,32 @@ class Retractor:
         the id of its copy. The third has the outcome of each attachment that has to stay as it is, by version
         id.
         """
-        store = self._env.store
-        attachment_narrower = AttachmentNarrower(self._env.store, self._publisher, self._env.now())
+        narrower = AttachmentNarrower(self._env.store, self._publisher, self._env.now())
         retractions = []
         kept_attachments = {}
-        for attachment in (
-            candidate for candidate in attachments if candidate.new_audience != candidate.audience
-        ):
+        for attachment in attachments:
             try:
-                if attachment.new_audience is not None:
-                    await asyncio.to_thread(attachment_narrower.add, attachment, attachment.new_audience)
-                make_retraction = partial(
-                    self.draft_retraction, item=attachment.stored.record.item_id, audience=attachment.audience
-                )
-                retractions.append(
-                    replace(await store.read(make_retraction), preconditions=attachment.preconditions)
-                )
+                retractions += await self._draft_withdrawal(attachment, narrower)
             except DomainError as error:
                 note = f"keeps its readers: {error.message}"
                 kept_attachments[attachment.stored.record.id] = replace(
                     self._describe_attachment(attachment), outcome="kept", note=note
                 )
-        return [*attachment_narrower.records, *retractions], attachment_narrower.new_ids, kept_attachments
+        return [*narrower.records, *retractions], narrower.new_ids, kept_attachments
+
+    async def _draft_withdrawal(
+        self, attachment: AttachmentPlan, narrower: AttachmentNarrower
+    ) -> list[UnsignedRecord]:
+        """Draft an attachment's retraction, unless it keeps its readers. `narrower` gets its copy."""
+        if attachment.new_audience == attachment.audience:
+            return []
+        if attachment.new_audience is not None:
+            await asyncio.to_thread(narrower.add, attachment, attachment.new_audience)
+        item = attachment.stored.record.item_id
+        retraction = await self._env.store.read(
+            partial(self.draft_retraction, item=item, audience=attachment.audience)
+        )
+        return [replace(retraction, preconditions=attachment.preconditions)]
 
     def _describe_attachment(self, attachment: AttachmentPlan) -> AttachmentOutcome:
         make_outcome = partial(

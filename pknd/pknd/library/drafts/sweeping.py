@@ -43,6 +43,8 @@ The last tab may still reconnect, or submit its form.
 """
 _TAB_SAVE_GRACE_MS = 3000
 """Time that a browser tab gets to save its text, after it sent its last batch of edits."""
+_NO_ROOM_RETRY_SECONDS = 300.0
+"""Each attempt reads the whole file, and the user needs a while to make room."""
 _DEBOUNCE_SECONDS = 0.5
 
 
@@ -198,8 +200,14 @@ class DraftSweeper:
                     attachment, partial(stored.forget_early_file, file=file)
                 )
             except DomainError as error:
-                log.failure("draft.file_stays", error)
-                self._failed_files.add(file)
+                self._postpone_file(file, error)
+
+    def _postpone_file(self, file: Cid, error: DomainError) -> None:
+        log.failure("draft.file_stays", error)
+        if error.code == ErrorCode.NO_ROOM:
+            self._retry_delays.append(_NO_ROOM_RETRY_SECONDS)
+        else:
+            self._failed_files.add(file)
 
     async def _sweep_files(self, item: Cid) -> None:
         """Retract the files that were shared during live editing, but that no version or draft embeds."""
@@ -222,8 +230,7 @@ class DraftSweeper:
                     await self._items.retract(cid_text(file))
             except DomainError as error:
                 if error.code not in (ErrorCode.RETRACTED, ErrorCode.NO_SUCH_ITEM):
-                    log.failure("draft.file_stays", error)
-                    self._failed_files.add(file)
+                    self._postpone_file(file, error)
                     continue
             await self._env.store.write(partial(stored.forget_early_file, file=file))
 

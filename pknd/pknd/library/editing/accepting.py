@@ -155,7 +155,7 @@ class SuggestionDecider:
                         ref, MergeRequest(), timeout_s=_FETCH_TIMEOUT_SECONDS, is_automatic=True
                     )
                 except DomainError as error:
-                    if error.code == ErrorCode.UNREACHABLE:
+                    if error.code in (ErrorCode.UNREACHABLE, ErrorCode.NO_ROOM):
                         checked_pages.pop(record.item_id, None)
                     else:
                         log.event("edit.not_accepted", LogLevel.WARNING, comment=ref, error=error.code)

@@ -25,6 +25,7 @@ from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.drafts.service import DraftForm
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.version_drafts import UnsignedVersion
+from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.private_drafts import DraftBase, PrivateDraft
 from pknd.storage.store.records.lookup import get_record
 from tests.support.authoring import hits, refused, seen, text_of
@@ -335,6 +336,27 @@ async def test_a_file_that_was_attached_offline_becomes_private(tmp_path: Path) 
         await refused(seen(ann.daemon, files["Cy"]), ErrorCode.RETRACTED)
         assert (await seen(cy.daemon, files["Cy"])).audience == "private"
         assert not await ann.env.store.read(lambda db: get_record(db, parse_cid(files["Ben"])))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("may_still_read", [False, True])
+async def test_a_file_becomes_private_once_there_is_room(tmp_path: Path, monkeypatch, may_still_read) -> None:
+    def fail(_):
+        raise DiskFull(tmp_path)
+
+    async with wiki(tmp_path, "Ann", "Ben") as people:
+        ann, ben = people
+        members = ("Ben",) if may_still_read else ()
+        await ann.daemon.social.circles.new_section("board", CIRCLE, CircleRequest(members))
+        item = await page(ann, TEXT)
+        async with unaware_of(ann.daemon.library.audience_changer.change(item, MOVE), people, ben):
+            file = await share_chart(ben, item)
+            await change(ben, item, "Check", f"Check ![chart](pkn:{file})")
+            monkeypatch.setattr(ben.daemon.library.publisher, "sign_file", fail)
+        assert (await seen(ben.daemon, file)).audience != "private"
+        monkeypatch.undo()
+        await settle(310)
+        assert (await seen(ben.daemon, file)).audience == "private"
 
 
 async def share_chart(person, item):
