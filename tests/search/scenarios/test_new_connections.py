@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import parse_cid
 from pknd.storage.store.records.lookup import get_record
 from tests.support.inside import Inside
@@ -32,10 +33,11 @@ async def test_a_friend_gets_a_sealed_text_right_after_connecting(tmp_path, monk
             await befriend(anna, bruno)
             note = parse_cid(await write(anna, "Boiler", "trusted"))
             await settle()
-        text = anna.env.store.read_blocking(lambda db: get_record(db, note)).record.body.payload.cid
+        stored = await anna.env.store.read(lambda db: get_record(db, note))
+        assert stored and (payload := body_of(stored.record).payload)
         delay_storing_connections(anna if slow_side == "owner" else bruno, monkeypatch)
         async with bruno.running():
             connection = await dial(bruno.daemon, anna.daemon)
-            block = asyncio.create_task(connection.fetch_block(text, max_bytes=1000))
+            block = asyncio.create_task(connection.fetch_block(payload.cid, max_bytes=1000))
             await settle(5)
             assert await block is not None
