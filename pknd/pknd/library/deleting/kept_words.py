@@ -9,6 +9,7 @@ import sqlite3
 from collections.abc import Collection, Sequence
 from functools import partial
 
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
@@ -32,7 +33,6 @@ from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.deleting.kept_copies import (
     KeptCopy,
@@ -170,10 +170,12 @@ class ErasedWorkSaver:
     async def _withdraw_file(self, file: AttachmentPlan) -> None:
         try:
             await self._retractor.withdraw_attachment(file)
-        except (WriteConflict, DiskFull):
+        except WriteConflict:
             raise
         except DomainError as error:
-            # A file that cannot be copied must not keep the user's words from being saved.
+            if error.code == ErrorCode.NO_ROOM:
+                raise
+            # A file that can never be copied must not keep the user's words from being saved.
             log.failure("items.file_stays", error)
 
     def _plan_saving(self, db: sqlite3.Connection, item: Cid) -> _SavePlan | None:

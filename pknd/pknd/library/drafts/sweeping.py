@@ -65,6 +65,8 @@ class DraftSweeper:
         self._retry_delays: list[float] = []
         self._failed_files: set[Cid] = set()
         """Files that could not be retracted or made private. The daemon tries again at its next start."""
+        self._retry_time_by_file: dict[Cid, float] = {}
+        """The failed files that only lacked room, and are tried again sooner."""
 
     async def run(self) -> None:
         store = self._env.store
@@ -72,6 +74,7 @@ class DraftSweeper:
         all_changes = store.changes.wakeup(Topic.DRAFTS, Topic.STATES, Topic.REMOVALS, Topic.REMARKS)
         while True:
             self._retry_delays = []
+            self._release_postponed_files()
             for draft_id in (draft_ids := await store.read(stored.draft_ids)):
                 async with self._drafts.lock:
                     await self._sweep_draft(draft_id)
@@ -204,10 +207,19 @@ class DraftSweeper:
 
     def _postpone_file(self, file: Cid, error: DomainError) -> None:
         log.failure("draft.file_stays", error)
+        self._failed_files.add(file)
         if error.code == ErrorCode.NO_ROOM:
+            self._retry_time_by_file[file] = self._env.monotonic() + _NO_ROOM_RETRY_SECONDS
             self._retry_delays.append(_NO_ROOM_RETRY_SECONDS)
-        else:
-            self._failed_files.add(file)
+
+    def _release_postponed_files(self) -> None:
+        now = self._env.monotonic()
+        for file, retry_time in list(self._retry_time_by_file.items()):
+            if retry_time > now:
+                self._retry_delays.append(retry_time - now)
+            else:
+                del self._retry_time_by_file[file]
+                self._failed_files.remove(file)
 
     async def _sweep_files(self, item: Cid) -> None:
         """Retract the files that were shared during live editing, but that no version or draft embeds."""

@@ -45,6 +45,7 @@ from pknd.social.people.future_records import future_dated_items
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.states import current_version, state_of
@@ -154,8 +155,10 @@ class SuggestionDecider:
                     await self.accept(
                         ref, MergeRequest(), timeout_s=_FETCH_TIMEOUT_SECONDS, is_automatic=True
                     )
+                except DiskFull:
+                    raise  # The loop starts again after a pause, and the page is still unchecked.
                 except DomainError as error:
-                    if error.code in (ErrorCode.UNREACHABLE, ErrorCode.NO_ROOM):
+                    if error.code == ErrorCode.UNREACHABLE:
                         checked_pages.pop(record.item_id, None)
                     else:
                         log.event("edit.not_accepted", LogLevel.WARNING, comment=ref, error=error.code)

@@ -20,12 +20,12 @@ from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.live.drafts import DraftContent
 from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.records.ids import cid_text, parse_cid
+from pknd.base.errors import DomainError
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.drafts.service import DraftForm
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.version_drafts import UnsignedVersion
-from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.private_drafts import DraftBase, PrivateDraft
 from pknd.storage.store.records.lookup import get_record
 from tests.support.authoring import hits, refused, seen, text_of
@@ -342,7 +342,7 @@ async def test_a_file_that_was_attached_offline_becomes_private(tmp_path: Path) 
 @pytest.mark.parametrize("may_still_read", [False, True])
 async def test_a_file_becomes_private_once_there_is_room(tmp_path: Path, monkeypatch, may_still_read) -> None:
     def fail(_):
-        raise DiskFull(tmp_path)
+        raise DomainError(ErrorCode.NO_ROOM, "this needs 30 MB", "free some space")
 
     async with wiki(tmp_path, "Ann", "Ben") as people:
         ann, ben = people
