@@ -34,7 +34,9 @@ async def test_a_friend_gets_a_sealed_text_right_after_connecting(tmp_path, monk
             note = parse_cid(await write(anna, "Boiler", "trusted"))
             await settle()
         stored = await anna.env.store.read(lambda db: get_record(db, note))
-        assert stored and (payload := body_of(stored.record).payload)
+        assert stored
+        payload = body_of(stored.record).payload
+        assert payload
         delay_storing_connections(anna if slow_side == "owner" else bruno, monkeypatch)
         async with bruno.running():
             connection = await dial(bruno.daemon, anna.daemon)
