@@ -63,10 +63,8 @@ class DraftSweeper:
         self._live = live
         self._drafts = drafts
         self._retry_delays: list[float] = []
-        self._failed_files: set[Cid] = set()
-        """Files that could not be retracted or made private. The daemon tries again at its next start."""
-        self._retry_time_by_file: dict[Cid, float] = {}
-        """The failed files that only lacked room, and are tried again sooner."""
+        self._retry_time_by_file: dict[Cid, float | None] = {}
+        """Files that could not be retracted or made private. None means the daemon's next start."""
 
     async def run(self) -> None:
         store = self._env.store
@@ -192,7 +190,7 @@ class DraftSweeper:
                     preconditions=(same_heads(file), no_new_links(db, cid)),
                 )
                 for cid, file in files.items()
-                if file.audience != PRIVATE and cid not in self._failed_files
+                if file.audience != PRIVATE and cid not in self._retry_time_by_file
                 for version in load_versions(db, file.heads)
             ]
 
@@ -207,25 +205,27 @@ class DraftSweeper:
 
     def _postpone_file(self, file: Cid, error: DomainError) -> None:
         log.failure("draft.file_stays", error)
-        self._failed_files.add(file)
         if error.code == ErrorCode.NO_ROOM:
             self._retry_time_by_file[file] = self._env.monotonic() + _NO_ROOM_RETRY_SECONDS
             self._retry_delays.append(_NO_ROOM_RETRY_SECONDS)
+        else:
+            self._retry_time_by_file[file] = None
 
     def _release_postponed_files(self) -> None:
         now = self._env.monotonic()
         for file, retry_time in list(self._retry_time_by_file.items()):
+            if retry_time is None:
+                continue
             if retry_time > now:
                 self._retry_delays.append(retry_time - now)
             else:
                 del self._retry_time_by_file[file]
-                self._failed_files.remove(file)
 
     async def _sweep_files(self, item: Cid) -> None:
         """Retract the files that were shared during live editing, but that no version or draft embeds."""
 
         def read(db: sqlite3.Connection) -> dict[Cid, bool]:
-            if not (files := set(stored.early_files(db, item)) - self._failed_files):
+            if not (files := set(stored.early_files(db, item)) - self._retry_time_by_file.keys()):
                 return {}
             is_used_by_file = {file: True for file in files if linking_items(db, file)}
             if self._live.is_open(item) or unsaved_trees(db, self._read_page(db, item)):
