@@ -28,6 +28,7 @@ from pknd.main import EXIT_HOME_IN_USE
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.store import Store
 from tests.support import settling
+from tests.support.disk import small_volume
 from tests.support.harness import Node, running
 from tests.support.homes import occupy
 from tests.support.inside import Inside
@@ -37,7 +38,7 @@ from tests.support.titles import listed_titles
 pytestmark = pytest.mark.slow
 
 KEPT = "The quince hedge was planted in March."
-VOLUME_BYTES = 8 * 1024 * 1024
+VOLUME_MEBIBYTES = 8
 """Above what the daemon leaves free on any volume."""
 
 
@@ -264,13 +265,8 @@ def test_a_home_that_another_daemon_serves_is_left_to_it(ada: Node) -> None:
 
 @pytest.fixture
 def volume(tmp_path: Path) -> Iterator[Path]:
-    folder = tmp_path / "volume"
-    folder.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={VOLUME_BYTES}", "tmpfs", str(folder)], check=True)
-    try:
+    with small_volume(tmp_path, VOLUME_MEBIBYTES) as folder:
         yield folder
-    finally:
-        subprocess.run(["umount", str(folder)], check=True)
 
 
 @pytest.mark.needs("root")
