@@ -12,6 +12,7 @@ from pathlib import Path
 import click
 
 from pkn_cli.failures import Failure
+from pkn_system.home import has_temporary_folder
 
 _DESCRIPTOR_PATH_PATTERN = re.compile(
     r"/dev/(?:std(?:in|out|err)|tty|fd/\d+)|/proc/(?:self|thread-self)/fd/\d+"
@@ -65,7 +66,9 @@ def input_path_for_daemon(path: str) -> str:
     import shutil
     import tempfile
 
-    folder = click.get_current_context().with_resource(tempfile.TemporaryDirectory(prefix="pkn-input-"))
+    context = click.get_current_context()
+    parent = None if has_temporary_folder() else context.obj.home
+    folder = context.with_resource(tempfile.TemporaryDirectory(prefix="pkn-input-", dir=parent))
     copy = Path(folder, "input")
     with Path(path).open("rb") as stream, copy.open("wb") as file:
         shutil.copyfileobj(stream, file)

@@ -21,7 +21,7 @@ from pkn_cli.service.manager import ServiceManager, daemon_command, errors_file,
 from pkn_client.process import find_daemon_pid
 from pkn_protocol.control.status import SHUT_DOWN, STATUS, UPGRADE_FILE, Stopping
 from pkn_system import system
-from pkn_system.home import SOCKET_CHECK_SECONDS, TRACE_FILE_NAME
+from pkn_system.home import SOCKET_CHECK_SECONDS, TRACE_FILE_NAME, has_temporary_folder
 
 # Time for a cold disk, or for one step of an upgrade. A normal start takes less than a second.
 START_TIMEOUT_SECONDS = 60.0
@@ -95,8 +95,10 @@ def restart_system_unit(app: App, unit: str) -> JsonObject:
     try:
         run_manager("systemctl", "--no-ask-password", "restart", unit)
     except Failure as failure:
-        restart_command = shell_command("sudo systemctl restart {}", unit)
-        raise Failure(failure.code, failure.message, f"type: {restart_command}") from None
+        # systemctl waits until the daemon is ready, and an upgrade may take longer than it was given.
+        if not (failure.code == "timed-out" and _read_upgrade_progress(app.home)):
+            restart_command = shell_command("sudo systemctl restart {}", unit)
+            raise Failure(failure.code, failure.message, f"type: {restart_command}") from None
     for _ in _poll_upgrade_progress(app.home):
         if (status := _fetch_status(app)) is not None:
             return status
@@ -212,7 +214,7 @@ class _DirectlyLaunchedDaemon:
 @contextmanager
 def _launch_directly(home: Path, options: Sequence[str], recovery_words: str) -> Iterator[_LaunchedDaemon]:
     # A file, not a pipe: the daemon outlives this process, and must be able to write.
-    with tempfile.TemporaryFile() as stderr_file, _open_recovery_words_pipe(recovery_words) as stdin:
+    with _open_error_file(home) as stderr_file, _open_recovery_words_pipe(recovery_words) as stdin:
         process = system.start_detached(
             [*daemon_command(home), *_escape_dash_in_name(options)],
             stdin=stdin,
@@ -222,6 +224,13 @@ def _launch_directly(home: Path, options: Sequence[str], recovery_words: str) ->
         yield _DirectlyLaunchedDaemon(process, stderr_file)
         # The daemon keeps running. Without this line Popen would warn about that.
         process.returncode = process.returncode or 0
+
+
+def _open_error_file(home: Path) -> IO[bytes]:
+    if has_temporary_folder():
+        return tempfile.TemporaryFile()
+    home.mkdir(mode=0o700, parents=True, exist_ok=True)
+    return tempfile.TemporaryFile(dir=home)
 
 
 def _escape_dash_in_name(options: Sequence[str]) -> list[str]:
@@ -282,6 +291,20 @@ def _start_failure(errors: IO[bytes], status: int, log_path: str) -> Failure:
     if status == EXIT_WRONG_WORDS:
         return Failure("wrong-words", message)
     return Failure("start-failed", f"pknd did not start: {message}")
+
+
+def is_main_of_container(app: App) -> bool:
+    """Tell whether stopping the daemon ends the container that this command runs in."""
+    pid = find_daemon_pid(app.home)
+    return pid is not None and system.is_main_of_container(pid)
+
+
+def refuse_in_container(app: App, advice: str) -> None:
+    """Refuse a command that would stop the daemon, and then be killed together with the container."""
+    if is_main_of_container(app):
+        raise Failure(
+            "conflict", "pknd is this container's main program, and its end would kill this command", advice
+        )
 
 
 def stop_daemon(app: App) -> Stopping | None:

@@ -61,6 +61,17 @@ def home_folder(home_option: str | None) -> Path:
     return Path(os.path.realpath(Path(chosen_folder).expanduser()))
 
 
+def has_temporary_folder() -> bool:
+    """Tell whether the system has a place for temporary files. With a read-only root, the home stands in."""
+    import tempfile
+
+    try:
+        tempfile.gettempdir()
+    except FileNotFoundError:
+        return False
+    return True
+
+
 def default_home() -> Path:
     """Return the home of a daemon that gets neither `--home` nor PKN_HOME."""
     return home_folder(_data_folder())

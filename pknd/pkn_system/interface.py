@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from pkn_system.notifiers.interface import Notifier
 
+FIRST_UNPRIVILEGED_PORT = 1024
 EntryMark = Literal["link", "cloud", "hidden"]
 SandboxGap = Literal["calls", "writes", "truncation"]
 """What a sandbox fails to stop: system calls after `confine`, or changes of files after `start_read_only`."""
@@ -256,6 +257,16 @@ class Processes(ABC):
     @abstractmethod
     def on_stop_signals(self, loop: AbstractEventLoop, handle: Callable[[Signals], None]) -> None:
         """Call `handle` on the loop whenever the process is asked to end."""
+
+    def fork_below_init(self) -> None:
+        """As a container's first process, go on in a child, while the parent does the duties of init."""
+
+    def is_main_of_container(self, pid: int) -> bool:
+        """Tell whether this process runs in a container that ends with the daemon `pid`."""
+        return False
+
+    def notify_service_manager(self, state: str) -> None:
+        """Send a state such as READY=1 to a service manager that asks for it, without blocking."""
 
     def outlive_terminal(self) -> None:
         """Go on running when the terminal of this process closes."""

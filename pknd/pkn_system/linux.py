@@ -154,6 +154,24 @@ class Linux(Posix):
         # A heap for each thread would keep 2 to 3 MiB unused, and the interpreter runs one at a time.
         _call_glibc("mallopt", _M_ARENA_MAX, 1)
 
+    def fork_below_init(self) -> None:
+        from pkn_system.init import fork_below_init
+
+        fork_below_init()
+
+    def is_main_of_container(self, pid: int) -> bool:
+        # A daemon of `pkn up` has a session of its own.
+        is_in_first_session = _stat_field(pid, 6) == _stat_field(1, 6)
+        return is_in_first_session and "pknd" in (self.command_line(1) or "")
+
+    def notify_service_manager(self, state: str) -> None:
+        from socket import AF_UNIX, SOCK_DGRAM, SOCK_NONBLOCK, socket
+
+        if address := os.environ.get("NOTIFY_SOCKET"):
+            with socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK) as notify_socket:
+                # An @ stands for the abstract namespace.
+                notify_socket.sendto(state.encode(), f"\0{address[1:]}" if address[0] == "@" else address)
+
     def limit_resources(self, pid: int, niceness: int, memory_bytes: int) -> None:
         import resource
 

@@ -11,10 +11,13 @@ import asyncio
 import os
 
 from pkn_protocol.control.status import SettingSource
+from pkn_system.home import TRACE_FILE_NAME
 from pknd.base import (
     log,
     machine,  # noqa: TID251 - an entry point
+    supervisor,
 )
+from pknd.base.crashes import exit_at_sigterm
 from pknd.base.tasks import STREAKS, Loop, run_with_restarts
 from pknd.base.version import VERSION
 from pknd.faces.control.server import serve_control_api
@@ -40,7 +43,9 @@ async def run(config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
     """
     # Keys are on disk before there is a database.
     keys, _ = open_keys(home.keys, random_bytes=machine.random_bytes, in_use=home.database.exists())
-    store = Store.open(home.folder)
+    # An upgrade blocks the event loop, perhaps for minutes.
+    with exit_at_sigterm(home.folder / TRACE_FILE_NAME):
+        store = Store.open(home.folder)
     env = Environment(home.folder, store, keys, machine.now, machine.monotonic, machine.random_bytes)
     try:
         await Daemon(env, config, home, stop).run()
@@ -99,7 +104,9 @@ class Daemon:
         listen_setting = await config.setting("listen")
         may_wait = listen_setting.source is SettingSource.FILE
         # Upward: peers' messages go to services of several wings, so the finding wing has the handlers.
-        await network.channel.start(config.config.listen, self.finding.peer_handlers, may_wait=may_wait)
+        await network.channel.start(
+            config.config.listen, self.finding.peer_handlers, may_wait=may_wait, keeps_port=config.keeps_port
+        )
         log.event("daemon.listening", address=" ".join(network.directory.listen_addresses()))
 
     async def _serve_until_stopped(self) -> None:
@@ -113,6 +120,8 @@ class Daemon:
             await self.faces.start()
             env.store.start_damage_check()
             log.event("daemon.ready", version=VERSION, home=env.home, pid=os.getpid())
+            supervisor.report_ready()
+            loop_tasks.append(tasks.create_task(supervisor.ping_watchdog(), name="watchdog"))
             await self._stop_event.wait()
             for task in loop_tasks:
                 task.cancel()

@@ -30,7 +30,7 @@ from pknd.base import (
     machine,  # noqa: TID251 - an entry point
 )
 from pknd.base.advice import with_advice
-from pknd.base.crashes import trace_crashes
+from pknd.base.crashes import exit_at_sigterm, trace_crashes
 from pknd.base.errors import DomainError
 from pknd.base.failures import known_cause, summarise_error
 from pknd.base.log import LogFormat
@@ -38,7 +38,8 @@ from pknd.base.version import VERSION
 from pknd.storage.backup.placement import finish_restore, has_staged_home
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import SETTINGS
-from pknd.storage.home import Home, open_home
+from pknd.storage.config.variables import read_variables
+from pknd.storage.home import Home, open_home, provide_temporary_folder
 from pknd.storage.store.engine.lock import HomeLock
 from pknd.storage.store.errors import HomeInUse
 
@@ -91,7 +92,9 @@ def main(arguments: Sequence[str] | None = None, run: RunDaemon | None = None) -
             finish_restore(home.folder)
             if seed is not None:
                 _recover_keys(home, seed, new_key=options.new_key)
-            config = ConfigFile(home.config, _settings_from_options(options))
+            provide_temporary_folder(home)
+            start_settings = read_variables(os.environ) | _settings_from_options(options)
+            config = ConfigFile(home.config, start_settings)
             log.configure(
                 config.config.log_level,
                 LogFormat(options.log_format),
@@ -108,8 +111,10 @@ def main(arguments: Sequence[str] | None = None, run: RunDaemon | None = None) -
             if warning := network_drive_warning(home.folder):
                 log.event("home.network_drive", LogLevel.WARNING, problem=warning, hint=MOVE_HOME_HINT)
             if invitation is not None:
-                _join_device(home, invitation)
-            with trace_crashes(home.folder / TRACE_FILE_NAME, is_expected=_find_user_error):
+                _join_device(home, invitation, start_settings)
+                config = ConfigFile(home.config, start_settings)
+            trace = home.folder / TRACE_FILE_NAME
+            with trace_crashes(trace, is_expected=_find_user_error), exit_at_sigterm(trace):
                 _serve(run or load_daemon(), config, home, _settings_from_options(options))
             log.event("daemon.stopped")
         except Exception as error:
@@ -145,8 +150,12 @@ def _serve(run: RunDaemon, config: ConfigFile, home: Home, settings: dict[str, s
         gc.collect()
         finish_restore(home.folder)
         # The name on the command line was that of the earlier identity.
-        settings = {key: text for key, text in settings.items() if key != "name"} | {"web": "true"}
-        config = ConfigFile(home.config, settings)
+        settings = _without_name(settings) | {"web": "true"}
+        config = ConfigFile(home.config, _without_name(read_variables(os.environ)) | settings)
+
+
+def _without_name(settings: dict[str, str]) -> dict[str, str]:
+    return {key: text for key, text in settings.items() if key != "name"}
 
 
 def _run_on_loop(work: Coroutine[object, None, object]) -> object:
@@ -178,10 +187,11 @@ def _read_invitation() -> Invitation:
     return read_device_invitation(sys.stdin.read(_MAX_INPUT_CHARS), now=machine.now())
 
 
-def _join_device(home: Home, invitation: Invitation) -> None:
+def _join_device(home: Home, invitation: Invitation, settings: dict[str, str]) -> None:
     from pknd.network.devices.joining import DeviceJoin
 
-    _run_on_loop(DeviceJoin(home, invitation, machine.now(), machine.monotonic, machine.random_bytes).run())
+    joining = DeviceJoin(home, invitation, machine.now(), machine.monotonic, machine.random_bytes, settings)
+    _run_on_loop(joining.run())
 
 
 def load_daemon() -> RunDaemon:
@@ -227,12 +237,13 @@ def argument_parser() -> argparse.ArgumentParser:
         prog="pknd",
         description="The daemon of a personal knowledge network. It runs in the foreground; "
         "`pkn up` starts it in the background.",
-        epilog="Example: pknd --name Anna --background &",
+        epilog="A variable such as PKN_CONFIG_HELPER=true gives any setting for this run. "
+        "Example: pknd --name Anna --background &",
         allow_abbrev=False,
     )
     parser.add_argument("--home", metavar="DIR", help="where everything is kept (default: $PKN_HOME)")
     parser.add_argument(
-        "--name", help="the name that others see; `pkn up` or the browser can ask for it later"
+        "--name", help="the name that others see; it does not rename a user who has several computers"
     )
     setup_options = parser.add_mutually_exclusive_group()
     setup_options.add_argument(

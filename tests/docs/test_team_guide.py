@@ -23,7 +23,7 @@ def steps_of(guide: str, heading: str) -> list[tuple[str, str]]:
     return TYPED.findall(text.split(f"\n## {heading}\n")[1].partition("\n## ")[0])
 
 
-STEPS = steps_of("team.md", "In a terminal") + steps_of("server.md", "An always-on helper")
+STEPS = steps_of("team.md", "In a terminal") + steps_of("server.md", "A team's server")
 
 
 def test_the_guide_sets_up_a_team_that_outlives_its_founder(tmp_path: Path) -> None:
@@ -34,8 +34,11 @@ def test_the_guide_sets_up_a_team_that_outlives_its_founder(tmp_path: Path) -> N
     (tmp_path / "safety.md").write_text("# Safety\n\nCount the tools.\n", "utf-8")
     values = {name: str(tmp_path / name) for name in ("handbook", "safety.md")}
     with running(*nodes.values()):
+        values["pkn.example.org"] = server.address
         for name, line in STEPS:
             words = [values.get(word, word) for word in shlex.split(line)]
+            if words[0] == "up":  # It runs already.
+                continue
             answer = nodes[name].pkn(*words)
             settle()
             if words[0] == "invite":

@@ -11,6 +11,7 @@ from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Record
 from pknd.network.channel.connection import Connection
 from pknd.network.devices.joining import DeviceJoin, read_device_invitation
+from pknd.storage.config.settings import Config
 from pknd.storage.home import open_home
 from pknd.storage.store.social import people
 from pknd.storage.store.social.own_settings import setting_blocks
@@ -23,8 +24,8 @@ from tests.support.titles import titles
 class _QuickJoin(DeviceJoin):
     """Gives a new home the empty database that `Inside` uses, instead of running all migrations."""
 
-    async def _request_admission(self, seed: bytes) -> tuple[Connection, list[Record]]:
-        admission = await super()._request_admission(seed)
+    async def _request_admission(self, config: Config, seed: bytes) -> tuple[Connection, list[Record]]:
+        admission = await super()._request_admission(config, seed)
         # Not earlier: the join must find the home new, and a refusal must leave it so.
         if not self.home.database.exists():
             copy_database(self.home.database)

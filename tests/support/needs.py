@@ -43,8 +43,11 @@ def why_lacking(what: str) -> str | None:
         return None if find_spec(what) else "Zensical is not installed: make site installs it"
     if what == "chromium":
         return None if shutil.which("chromium") else "Chromium is not installed"
-    if what in ("ffmpeg", "rclone", "syncthing", "weed", "gio", "desktop-file-validate", *_SHELLS):
+    if what in ("caddy", "ffmpeg", "rclone", "syncthing", "weed", "gio", "desktop-file-validate", *_SHELLS):
         return None if shutil.which(what) else f"{what} is not installed"
+    if what == "nginx":
+        has_streams = Path("/usr/lib/nginx/modules/ngx_stream_module.so").exists()
+        return None if has_streams else "Debian's nginx and libnginx-mod-stream are not installed"
     if what == "tor":
         # The first tor on the PATH is the stand-in, so the real one is found by its companion.
         return None if shutil.which("tor-gencert") else "tor is not installed"

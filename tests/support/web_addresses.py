@@ -22,7 +22,7 @@ _ATTRIBUTE_PATTERN = re.compile(r'(?<![\w-])(href|src|action|formaction|data-[\w
 _EXPRESSION_MARK_PATTERN = re.compile(r"\0(\d+)\0")
 _SCRIPT_STRING_PATTERN = re.compile(r"""(["`])(/[a-z](?:\$\{.*?\}(?=[/?&#`])|[^"`])*)\1""")
 _SCRIPT_POST_PATTERN = re.compile(r'\b(?:post|send|ask)\(|method: "POST"')
-_SCRIPT_GET_PATTERN = re.compile(r"\b(?:fetch|EventSource|connect|textAt|replaceState)\(")
+_SCRIPT_GET_PATTERN = re.compile(r"\b(?:fetch|follow|EventSource|connect|textAt|replaceState)\(")
 _CALLS_WITH_A_LINK = ("redirect_to", "redirect_with_warnings", "StepLink")
 
 

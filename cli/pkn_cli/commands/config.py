@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -20,6 +21,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, clip, terminal_width
 from pkn_protocol.control import recognition
+from pkn_protocol.control.devices import DEVICES
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF
 from pkn_protocol.control.routes import Route
 from pkn_protocol.control.status import (
@@ -158,6 +160,10 @@ def _print_changed_setting(app: App, reply: JsonObject, is_running: bool) -> Non
     app.say(f"{sanitized(setting.key)} = {sanitized(setting.value)}")
     for alert in setting.alerts:
         app.note(f"pkn: {alert.text}; {alert.next}")
+    if (variable := f"PKN_CONFIG_{setting.key.upper()}") in os.environ:
+        app.note(f"the variable {variable} overrides this at the next start")
+    if setting.key == "name" and is_running and len(app.client.call(DEVICES).devices) > 1:
+        app.note(f"this is your name on all your computers; to name one of them: {typed('device rename')}")
     if setting.key == "meaning" and is_running:
         wait_for_model(app)
     if setting.key == "tor" and is_running:

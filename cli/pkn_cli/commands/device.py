@@ -50,7 +50,9 @@ def device() -> None:
 
 
 @device.command(
-    "invite", prints="the invitation, and on a terminal also its QR code.", examples=["pkn device invite"]
+    "invite",
+    prints="the invitation, and on a terminal also its QR code.",
+    examples=["pkn device invite", "pkn device invite --server pkn.example.org"],
 )
 @click.option(
     "--expires",
@@ -60,7 +62,12 @@ def device() -> None:
     help="Let it expire after 10min, 12h or 2d (default 1h).",
 )
 @options.addresses
-def invite(app: App, minutes: int | None, addresses: tuple[str, ...]) -> None:
+@click.option(
+    "--server",
+    metavar="HOST[:PORT]",
+    help="Dial the new computer at this address, if it cannot reach this one.",
+)
+def invite(app: App, minutes: int | None, addresses: tuple[str, ...], server: str | None) -> None:
     """Make an invitation for another computer of yours.
 
     On that computer, type pkn up --join with it while your daemon runs here. It then has your items, private
@@ -71,7 +78,7 @@ def invite(app: App, minutes: int | None, addresses: tuple[str, ...]) -> None:
     standard input. Undo: pkn invite remove.
     """
     reply = call_with_recovery_words(
-        lambda words: app.client.json(INVITE_DEVICE, InviteDeviceRequest(minutes, addresses, words))
+        lambda words: app.client.json(INVITE_DEVICE, InviteDeviceRequest(minutes, addresses, words, server))
     )
     print_invitation(app, app.read_result(Invitation, reply))
 

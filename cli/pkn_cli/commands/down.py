@@ -5,7 +5,7 @@ from __future__ import annotations
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.output.deliveries import note_undelivered
-from pkn_cli.starting import stop_daemon
+from pkn_cli.starting import is_main_of_container, stop_daemon
 from pkn_protocol.control.codec import to_json
 
 
@@ -16,6 +16,8 @@ def down(app: App) -> None:
     The command returns when the daemon has ended. Everything that you published is on disk. It names
     what has reached no other person yet.
     """
+    if is_main_of_container(app):
+        app.warn("the container ends with pknd, and so does this command")
     stopping = stop_daemon(app)
     pid, undelivered = (None, ()) if stopping is None else (stopping.pid, stopping.undelivered)
     warnings = stopping.warnings if stopping else ()

@@ -23,7 +23,7 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.sharing_review import print_sharing_paused
-from pkn_cli.starting import start_daemon, stop_daemon
+from pkn_cli.starting import refuse_in_container, start_daemon, stop_daemon
 from pkn_protocol.control.status import STATUS
 from pkn_system import system
 
@@ -98,6 +98,7 @@ def _stop_and_repair(app: App) -> JsonObject:
 
     If a daemon is just starting, wait and try again: that daemon exits when it finds the damage.
     """
+    refuse_in_container(app, "stop the container, and repair in a new one that has the same volume")
     deadline = time.monotonic() + _RETRY_TIMEOUT_SECONDS  # noqa: TID251
     while True:
         try:

@@ -11,7 +11,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.service.calls import run_manager
 from pkn_cli.service.manager import system_unit_of
 from pkn_cli.service.ownership import take_over_command
-from pkn_cli.starting import is_new_home, restart_system_unit, start_daemon, stop_daemon
+from pkn_cli.starting import is_new_home, refuse_in_container, restart_system_unit, start_daemon, stop_daemon
 from pkn_protocol.control.status import Status
 
 
@@ -30,6 +30,7 @@ def restart(app: App) -> None:
             raise
         options = last_options(app, for_up=True)
         was_stopped = False
+    refuse_in_container(app, "restart the container, as with docker restart")
     # A mistake in the file must not leave the user without a daemon.
     settings_offline(app, "list")
     if (unit := system_unit_of(app.home)) and (not was_stopped or _is_systemd_unit_active(unit.stem)):

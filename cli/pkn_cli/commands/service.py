@@ -9,6 +9,7 @@ import click
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.offline import settings_offline
 from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.service.manager import (
     ServiceManager,
@@ -20,6 +21,7 @@ from pkn_cli.service.manager import (
 )
 from pkn_client.process import find_daemon_pid
 from pkn_system import system
+from pkn_system.interface import FIRST_UNPRIVILEGED_PORT
 
 
 @click.group("service", cls=DefaultGroup, default="show")
@@ -84,12 +86,17 @@ def unit(app: App) -> None:
     The unit starts your daemon with the system, as the owner of your home, and needs no login. It takes over
     from a daemon that is already running. The command installs nothing.
     """
-    from pkn_cli.service.systemd import build_system_unit
+    from pkn_cli.service.systemd import ROOT_USER, build_system_unit
 
     if system.service_manager != "systemd":
         raise Failure("no-service-manager", "this system has no systemd", f"use: {typed('service install')}")
     _require_home(app)
-    text = build_system_unit(daemon_command(app.home), app.home, str(app.home.stat().st_uid))
+    user = str(app.home.stat().st_uid)
+    port = int(settings_offline(app, "get", "listen")["value"].rpartition(":")[2])
+    has_low_port = 0 < port < FIRST_UNPRIVILEGED_PORT
+    text = build_system_unit(daemon_command(app.home), app.home, user, has_low_port=has_low_port)
+    if user == ROOT_USER:
+        app.warn(f"{app.home} belongs to root, so this unit runs pkn as root; set pkn up as an ordinary user")
     name = service_name(app.home)
     file = f"/etc/systemd/system/{name}.service"
     if app.json:

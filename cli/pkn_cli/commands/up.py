@@ -20,7 +20,7 @@ from pkn_cli.service.manager import system_unit_of
 from pkn_cli.service.offer import offer_start_at_login
 from pkn_cli.service.ownership import take_over_command
 from pkn_cli.sharing_review import print_sharing_paused
-from pkn_cli.starting import is_new_home, start_daemon
+from pkn_cli.starting import is_main_of_container, is_new_home, start_daemon, stop_daemon
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.invitations import INVITATIONS
 from pkn_protocol.control.status import IDENTITY, OPEN_BROWSER, SET_SETTING, STATUS, SettingRequest, Status
@@ -111,6 +111,9 @@ def _start(
         status = app.client.json(STATUS)
     except NotRunning:
         status = None
+    if status is not None and invitation is not None and _is_awaiting_setup(app, status):
+        stop_daemon(app)
+        status = None
     if status is not None:
         if new_key:
             raise Failure("conflict", "pknd is running", f"stop it first: {typed('down')}")
@@ -142,6 +145,8 @@ def _start(
     if "--name" not in options and not browser_asks_name and is_new_home(app.home):
         options += ["--name", _ask_for_name(app)]
     status, started = start_daemon(app, options)
+    if started and options[:1] == ["--name"] and " ".join(options[1].split()) != status["name"]:
+        app.note(f"--name had no effect; to rename yourself everywhere: {typed('config set name NAME')}")
     _print_status(app, status if browser_asks_name else _ask_name_if_missing(app, status), started=started)
 
 
@@ -151,6 +156,11 @@ def _lacks_name(status: JsonObject) -> bool:
     After a recovery of the identity the user need not, because friends' computers send the name back.
     """
     return not status["name"] and not status.get("recovered")
+
+
+def _is_awaiting_setup(app: App, status: JsonObject) -> bool:
+    """Tell whether this is the daemon that the installation leaves running, with an identity not yet used."""
+    return _lacks_name(status) and not status["items"] and not is_main_of_container(app)
 
 
 def _ask_name_if_missing(app: App, status: JsonObject) -> JsonObject:

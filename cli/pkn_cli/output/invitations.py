@@ -25,7 +25,10 @@ def _invite_command(invitation: Invitation) -> str:
 def ways_to_guest(invitation: Invitation) -> list[str]:
     """List the ways by which the inviter reaches a guest in another network."""
     if invitation.kind == "device":
-        return ["bring both computers into one network for this step"]
+        return [
+            "bring both computers into one network for this step",
+            f"for a server, let this computer dial it: {typed('device invite --server HOST')}",
+        ]
     between_homes = f"between homes: you both type {typed('config set tor true')}, then invite again"
     if invitation.circle is not None:
         mailbox_command = typed("team mailbox {} FOLDER", invitation.circle)
@@ -63,6 +66,8 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
             f"{format_time(invitation.expires)}"
         )
         app.note("give it to nobody else: the computer that uses it reads all your items and acts as you")
+        if invitation.for_server:
+            app.note("keep pkn running here: this computer dials the server until it has joined")
     elif invitation.circle is not None:
         join_command = shell_command(
             "pkn join LINK --mailbox PLACE" if invitation.mailbox else "pkn join LINK"

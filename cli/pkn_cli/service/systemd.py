@@ -14,6 +14,9 @@ from pkn_cli.service.calls import run_manager
 
 # EX_TEMPFAIL: another pknd serves this home. Starting it again would not help.
 _HOME_IN_USE_STATUS = 75
+ROOT_USER = "0"
+# Without these, root could not import other users' files or write backups into their folders.
+_ROOT_FILE_CAPABILITIES = "CAP_DAC_OVERRIDE CAP_DAC_READ_SEARCH CAP_FOWNER"
 
 _USER_UNIT_TEMPLATE = """\
 [Unit]
@@ -44,16 +47,41 @@ RequiresMountsFor={home}
 StartLimitIntervalSec=0
 
 [Service]
-Type=exec
+Type=notify
 User={user}
 ExecStartPre=-{stop}
 ExecStart={command}
+# The upgrade of a large home must not be cut short.
+TimeoutStartSec=infinity
+WatchdogSec=300
 Restart=on-failure
 RestartSec=15
 RestartPreventExitStatus={in_use}
 KillMode=mixed
 OOMPolicy=continue
+
+# Home folders, /tmp and drives stay open, since imports, followed folders and backups may be anywhere.
+ProtectSystem=full
+ReadWritePaths={home} -/usr/local
 NoNewPrivileges=true
+CapabilityBoundingSet={capabilities}
+AmbientCapabilities={port_capability}
+PrivateDevices=true
+ProtectClock=true
+ProtectControlGroups=true
+ProtectHostname=true
+ProtectKernelLogs=true
+ProtectKernelModules=true
+ProtectKernelTunables=true
+ProtectProc=invisible
+LockPersonality=true
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
+RestrictNamespaces=true
+RestrictRealtime=true
+SystemCallArchitectures=native
+SystemCallFilter=~@clock @cpu-emulation @debug @module @mount @obsolete @raw-io @reboot @swap
+SystemCallErrorNumber=EPERM
+UMask=0077
 
 [Install]
 WantedBy=multi-user.target
@@ -104,16 +132,22 @@ def build_user_unit(command: Sequence[str], errors: Path) -> str:
     )
 
 
-def build_system_unit(command: Sequence[str], home: Path, user: str) -> str:
+def build_system_unit(command: Sequence[str], home: Path, user: str, *, has_low_port: bool = False) -> str:
     """Return the text of the system-wide unit that runs the daemon on a server.
 
     The unit has no restart limit, because a server has no user who could restart the daemon by hand. Before
     it starts, the unit stops any daemon that an installation, an update or `pkn up` has started.
+
+    With `has_low_port`, the daemon may listen on a port below 1024.
     """
     stop_command = [sys.executable, "-P", "-m", "pkn_cli.desktop", "--home", str(home), "--stop"]
     # Only commands have variables.
     mount = quote_word(str(home)).replace("$$", "$")
+    port_capability = "CAP_NET_BIND_SERVICE" if has_low_port else ""
+    file_capabilities = _ROOT_FILE_CAPABILITIES if user == ROOT_USER else ""
     return _SYSTEM_UNIT_TEMPLATE.format(
+        port_capability=port_capability,
+        capabilities=f"{port_capability} {file_capabilities}".strip(),
         stop=_format_exec_line(stop_command),
         command=_format_exec_line(command),
         home=mount,

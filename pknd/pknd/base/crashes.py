@@ -8,6 +8,8 @@ stack traces at its next start.
 from __future__ import annotations
 
 import faulthandler
+import os
+import signal
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -48,6 +50,25 @@ def trace_crashes(path: Path, is_expected: Callable[[Exception], object]) -> Ite
                     path.write_text(traceback_text, "utf-8", "replace")
                 else:
                     path.unlink()
+
+
+@contextmanager
+def exit_at_sigterm(trace: Path) -> Iterator[None]:
+    """Let SIGTERM end the process at once, and not as a crash, while no event loop can handle it.
+
+    This is for the start. No request has been answered by then, and the next start resumes an upgrade.
+    """
+
+    def exit_now(*_: object) -> None:
+        with suppress(OSError):
+            trace.unlink()
+        os._exit(0)
+
+    earlier_handler = signal.signal(signal.SIGTERM, exit_now)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGTERM, earlier_handler)
 
 
 def _report_crash(stacks: str) -> None:

@@ -35,6 +35,7 @@ from pknd.network.deliveries.service import Deliveries
 from pknd.network.devices.catching_up import caught_up_with_devices
 from pknd.network.devices.exchange import StateExchange
 from pknd.network.devices.inviting import DeviceInvitations
+from pknd.network.devices.servers import InvitedServers
 from pknd.network.devices.stray_records import StrayRecords
 from pknd.network.invitations.accepting import JoinService
 from pknd.network.invitations.addresses import own_addresses
@@ -255,7 +256,11 @@ class NetworkWing:
             caught_up_with_devices, env, self.channel, self.dialer, self.sync, self.exchange
         )
         self.device_invitations = DeviceInvitations(
-            env, self.invitations, self.exchange, on_admitted=people.on_circles_changed
+            env,
+            self.invitations,
+            self.exchange,
+            InvitedServers(env, self.channel, self.directory),
+            on_admitted=people.on_circles_changed,
         )
         self.host = InvitationHost(
             env, people, {Kind.PERSON: PersonAdmission(people), Kind.DEVICE: self.device_invitations}
@@ -369,6 +374,7 @@ class NetworkWing:
 
     async def disconnect(self) -> None:
         """Stop all traffic with peers and mailboxes. Call this before the higher wings close."""
+        await self.device_invitations.servers.stop()
         await self.mailboxes.stop()
         await self.discovery.stop()
         await self.channel.stop()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sqlite3
 from contextlib import suppress
 
 from pkn_protocol.control.status import LogLevel
@@ -13,8 +14,11 @@ from pknd.social.people.default_audience import UserSettings
 from pknd.social.people.founding_records import write_founding_records
 from pknd.social.people.recovery import Recovery
 from pknd.social.people.service import People
+from pknd.storage.config.file import ReadOnlySettings
 from pknd.storage.store.records.admission.void_records import resume_removals
+from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.settings import DEVICE, OWNER
+from pknd.storage.store.social.people import devices_of
 from pknd.storage.wiring import StorageWing
 
 
@@ -36,6 +40,7 @@ async def open_social(storage: StorageWing) -> SocialWing:
 
 async def _write_founding_records(storage: StorageWing) -> None:
     env = storage.env
+    await _keep_shared_name(storage)
     name = storage.config.config.name
     try:
         await env.store.write(lambda db: write_founding_records(db, env, name))
@@ -43,8 +48,21 @@ async def _write_founding_records(storage: StorageWing) -> None:
         # The name was set while no daemon ran. It must not surface once the home has a new key.
         log.event("people.name_refused", LogLevel.WARNING, reason="this computer was removed")
         await env.store.write(lambda db: write_founding_records(db, env, None))
-        with suppress(OSError):  # Settings that cannot be written must not prevent the start.
+        # Settings that cannot be written must not prevent the start.
+        with suppress(OSError, ReadOnlySettings):
             await storage.config.unset("name")
+
+
+async def _keep_shared_name(storage: StorageWing) -> None:
+    """Keep a name such as that of `--name Server` from renaming the user on all their computers."""
+    me = storage.env.keys.author
+
+    def has_shared_name(db: sqlite3.Connection) -> bool:
+        has_other_devices = any(device != storage.env.keys.device for device in devices_of(db, me))
+        return has_other_devices and current_record(db, me, "profile") is not None
+
+    if await storage.env.store.read(has_shared_name):
+        storage.config.ignore_imposed_name()
 
 
 class SocialWing:

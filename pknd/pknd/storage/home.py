@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import os
+import shutil
+import tempfile
 from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pkn_system import system
-from pkn_system.home import is_in_app_package
+from pkn_system.home import has_temporary_folder, is_in_app_package
 from pknd.base.errors import DomainError
 from pknd.storage.store.engine.lock import LOCK_NAME
 
@@ -14,7 +17,9 @@ _FOLDER_MODE = 0o700
 # A folder with any of these names in it is a home, so its permissions may be tightened.
 _HOME_MARKER_FILE_NAMES = frozenset({LOCK_NAME, "keys", "config.toml", "pkn.db"})
 _VOLUME_SYSTEM_FILES = frozenset(
-    {"lost+found", ".zfs", ".snapshot", ".DS_Store", ".fseventsd", ".Spotlight-V100"}
+    {"lost+found", ".zfs", ".snapshot", ".snapshots", ".DS_Store", ".fseventsd", ".Spotlight-V100"}
+    # Synology and QNAP
+    | {"@eaDir", "#recycle", "#snapshot", "@Recycle", "@Recently-Snapshot", ".@__thumb"}
 )
 
 
@@ -62,6 +67,11 @@ class Home:
         return self.folder / "last-start.json"
 
     @property
+    def temporary(self) -> Path:
+        """Folder for temporary files, if the system has none."""
+        return self.folder / "temporary-files"
+
+    @property
     def socket(self) -> Path:
         """File by which commands find the daemon."""
         return system.control_path(self.folder)
@@ -89,8 +99,7 @@ def open_home(folder: Path) -> Home:
             "check its owner, or name another with --home",
         ) from error
     if not is_owned_by_user:
-        advice = "name a folder of your own with --home" + ("" if names else ", or become this one's owner")
-        raise HomeUnusable(f"{folder} belongs to another user", advice)
+        raise HomeUnusable(f"{folder} belongs to another user", _advise_on_foreign_folder(folder, names))
     if not names & _HOME_MARKER_FILE_NAMES and is_in_app_package(folder):
         raise HomeUnusable(
             "this Python is from the Microsoft Store, and Windows would delete your home together with it",
@@ -100,9 +109,32 @@ def open_home(folder: Path) -> Home:
         if names and not names & _HOME_MARKER_FILE_NAMES:
             raise HomeUnusable(
                 f"{folder} has other files in it, and other users can read it",
-                "name a new folder with --home",
+                _advise_inner_folder(folder),
             )
         system.make_private(folder)
     # Do this at each start, since a copy of a home may be private and still be open to sandboxed processes.
     system.close_to_sandbox(folder)
     return Home(folder)
+
+
+def provide_temporary_folder(home: Home) -> None:
+    """Put this process's temporary files into the home if the system has no place for them.
+
+    Call this with the home's lock, since it deletes those of the last run.
+    """
+    shutil.rmtree(home.temporary, ignore_errors=True)
+    if not has_temporary_folder():
+        home.temporary.mkdir(exist_ok=True)
+        tempfile.tempdir = str(home.temporary)
+
+
+def _advise_on_foreign_folder(folder: Path, names: set[str]) -> str:
+    if names & _HOME_MARKER_FILE_NAMES:
+        return "run pkn as that user, or name a folder of your own with --home"
+    if os.access(folder, os.W_OK):
+        return _advise_inner_folder(folder)
+    return "name a folder of your own with --home, or become this one's owner"
+
+
+def _advise_inner_folder(folder: Path) -> str:
+    return f"name a new folder, such as {folder / 'pkn'}, with --home or in the variable PKN_HOME"

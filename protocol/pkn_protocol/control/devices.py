@@ -44,11 +44,15 @@ class InviteDeviceRequest:
     The invitation expires after `minutes`, by default an hour. `addresses` go into the invitation beside this
     computer's own addresses, each as HOST[:PORT]. `words` are the 24 recovery words, to be sent after the
     error `words-needed`.
+
+    `server` is the new computer's HOST[:PORT], if that computer cannot reach this one. The invitation then
+    has no addresses, and this computer dials the new one.
     """
 
     minutes: int | None = None
     addresses: tuple[str, ...] = ()
     words: str | None = None
+    server: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -98,6 +98,8 @@ class Invitation:
     """The places from which a guest can use it."""
     onion: str | None = None
     """The name at which a guest who has Tor reaches this computer, if the invitation carries it."""
+    for_server: bool = False
+    """Whether the new computer waits until this one dials it."""
 
 
 @dataclass(frozen=True, slots=True)

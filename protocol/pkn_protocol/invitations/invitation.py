@@ -109,6 +109,11 @@ class Invitation:
     onion: bytes = b""
     """The key of the inviter's onion service in the Tor network, if the invitation has one."""
 
+    @property
+    def is_for_server(self) -> bool:
+        """Whether the invitation names no way to the inviter, who dials the new computer instead."""
+        return self.kind is Kind.DEVICE and not (self.addresses or self.introducers or self.onion)
+
     def is_by(self, author: AuthorId) -> bool:
         """Tell whether an author made this invitation."""
         return self.key_hash == hash_key(author)

@@ -9,6 +9,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 from pathlib import Path
 
 import aiohttp
@@ -21,9 +22,15 @@ from pkn_cli.service import manager
 from pkn_cli.service.systemd import build_system_unit
 from pkn_client.process import find_daemon_pid
 from pkn_system import system
+from pknd.base.errors import DomainError
+from pknd.network.channel import ports
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.config.settings import ListenAddress
+from pknd.storage.config.variables import read_variables
 from pknd.storage.home import Home
-from tests.support.harness import Node
+from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside
+from tests.support.servers import under_unit
 
 
 @pytest.mark.slow
@@ -165,3 +172,101 @@ async def test_a_tunnel_on_another_port_has_its_own_cookie_and_origin(tmp_path: 
         assert await status(site, Origin=f"http://{tunnel}") == 200
         # At the browser's end, the daemon's own port belongs to another program.
         assert await status(site, Origin=site) == 403
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(system.service_manager != "systemd", reason="this system has no systemd")
+def test_the_daemon_tells_systemd_that_it_is_ready_and_alive(tmp_path: Path) -> None:
+    node = Node("Server", tmp_path)
+    node.pkn("config", "set", "listen", "127.0.0.1:443")
+    written = node.run("service", "unit")
+    assert "\nAmbientCapabilities=CAP_NET_BIND_SERVICE\n" in written.stdout
+    assert ("runs pkn as root" in written.stderr) == (system.user_id() == 0)
+    variables = {"PKN_CONFIG_LISTEN": "127.0.0.1:0", "PKN_CONFIG_MDNS": "false", "WATCHDOG_USEC": "300000"}
+    with under_unit(node, written.stdout, **variables) as reports:
+        assert node.answers()
+        assert [reports.recv(100) for _ in range(3)] == [b"WATCHDOG=1"] * 3
+
+
+@pytest.mark.parametrize(
+    ("settings", "keeps_port"),
+    [
+        ({"helper": "true", "listen": "127.0.0.1:7867"}, True),
+        ({"helper": "true", "public_address": "pkn.example.org"}, True),
+        ({"helper": "true"}, False),
+        ({"listen": "127.0.0.1:7867"}, False),
+    ],
+)
+def test_a_helper_with_an_address_never_moves_from_the_default_port(
+    tmp_path, monkeypatch, settings, keeps_port
+):
+    config = ConfigFile(tmp_path / "config.toml", settings)
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        listen = ListenAddress(*taken.getsockname())
+        monkeypatch.setattr(ports, "DEFAULT_PORT", listen.port)
+        if keeps_port:
+            with pytest.raises(ports.PortInUse, match=str(listen.port)):
+                ports.open_listening_sockets(listen, keeps_port=config.keeps_port)
+        else:
+            with ports.open_listening_sockets(listen, keeps_port=config.keeps_port)[0] as moved:
+                assert moved.getsockname()[1] > listen.port
+
+
+@pytest.mark.slow
+@pytest.mark.needs("namespaces")
+@pytest.mark.parametrize(("port", "reason"), [(7867, "already in use"), (443, "needs a privilege")])
+def test_a_helper_says_why_it_cannot_have_its_port(tmp_path: Path, port: int, reason: str) -> None:
+    taking = (
+        "import socket, subprocess, sys; held = socket.create_server(('', 7867));"
+        "sys.exit(subprocess.run(sys.argv[1:], timeout=60).returncode)"
+    )
+    unprivileged = [
+        "setpriv",
+        "--bounding-set",
+        "-net_bind_service",
+        sys.executable,
+        "-m",
+        "pknd",
+        "--no-mdns",
+    ]
+    variables = {"PKN_CONFIG_HELPER": "true", "PKN_CONFIG_LISTEN": f"*:{port}"}
+    done = subprocess.run(
+        ["unshare", "--net", sys.executable, "-c", taking, *unprivileged],
+        env=Node("Server", tmp_path).environment | variables,
+        capture_output=True,
+        text=True,
+    )
+    assert done.returncode == 1 and f"*:{port}" in done.stderr and reason in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("variable", "problem"), [("HELPR", "did you mean helper"), ("HELPER", "true or false")]
+)
+def test_a_wrong_variable_is_named(variable: str, problem: str) -> None:
+    with pytest.raises(DomainError, match=f"PKN_CONFIG_{variable}") as refusal:
+        read_variables({f"PKN_CONFIG_{variable}": "perhaps", "PKN_CONFIG_NAME": ""})
+    assert problem in refusal.value.line()
+
+
+@pytest.mark.slow
+def test_a_servers_name_renames_nobody_and_a_used_identity_stays(tmp_path: Path) -> None:
+    laptop, server, other = (Node(name, tmp_path) for name in ("Anna", "Server", "Other"))
+    here = ("--listen", "127.0.0.1:0", "--no-mdns")
+    other.asks_name = True
+    with running(laptop, other):
+        invitation = laptop.pkn("device", "invite")["invitation"]
+        other.trust(laptop)
+        assert "already" in other.run("up", "--join", invitation, *here).stderr
+        assert not list(other.home.glob("*earlier*"))
+        server.pkn("config", "set", "name", "Server")
+        try:
+            assert server.pkn("up", "--join", invitation, *here)["name"] == "Anna"
+            server.pkn("down")
+            assert "--name had no effect" in server.run("up", "--name", "Server", *here).stderr
+            server.publish("# Quince\n\nMine.", "--to", "private")
+            wait_for("the note", lambda: bool(laptop.titles("quince", "--local")))
+            assert laptop.pkn("id")["name"] == "Anna"
+            assert "on all your computers" in server.run("config", "set", "name", "Anna B").stderr
+            wait_for("the chosen name", lambda: laptop.pkn("id")["name"] == "Anna B")
+        finally:
+            server.run("down")

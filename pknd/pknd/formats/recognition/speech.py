@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import tempfile
 from collections.abc import Iterator
 from importlib.util import find_spec
 from pathlib import Path
@@ -91,7 +92,7 @@ class Whisper:
             str(folder),
             seconds=_WINDOW_TIMEOUT_SECONDS,
             idle_seconds=_WORKER_IDLE_TIMEOUT_SECONDS,
-            environment=ONE_THREAD_ENVIRONMENT,
+            environment={**ONE_THREAD_ENVIRONMENT, "TMPDIR": tempfile.gettempdir()},
         )
 
     def recognise(

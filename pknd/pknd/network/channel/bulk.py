@@ -20,7 +20,7 @@ from pkn_protocol.records.walk import BadBlock
 from pknd.base import log
 from pknd.network.channel.block_sink import BlockSink, MemorySink
 from pknd.network.channel.blocks import encode_token
-from pknd.network.channel.errors import ConnectionClosed, SourceBusy
+from pknd.network.channel.errors import ConnectionClosed, NotAtAddress, SourceBusy
 from pknd.network.channel.limits import PIECE_BYTES, Limits
 from pknd.network.channel.pinned import BlockSource, IdleConnections, PinnedConnection, WrongCertificate
 from pknd.network.channel.tls import client_context
@@ -284,11 +284,11 @@ def _translate_errors(*, reused: bool = False) -> Iterator[None]:
     try:
         yield
     except WrongCertificate as error:
-        raise ConnectionClosed("another certificate is shown where blocks were promised") from error
+        raise NotAtAddress("another certificate is shown where blocks were promised") from error
     except TimeoutError as error:
         raise _TransferInterrupted("nothing came for too long") from error
     except ConnectionRefusedError as error:
-        raise ConnectionClosed("blocks cannot be had: connection refused") from error
+        raise NotAtAddress("blocks cannot be had: connection refused") from error
     except (ConnectionError, ssl.SSLError) as error:
         if reused:
             raise _StaleConnection from error

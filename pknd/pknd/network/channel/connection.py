@@ -130,6 +130,8 @@ class Connection:
         self.ended: ConnectionEnd | None = None
         self.active_uploads = 0
         self.blocks_refused = 0
+        self.is_proxied = False
+        """Whether `address` has proved to be that of a proxy in front of this daemon, and not the peer's."""
 
         self._socket = socket
         self._fetch_block = fetch

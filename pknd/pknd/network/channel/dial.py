@@ -29,7 +29,7 @@ from pknd.network.channel.frames import MAX_FRAME_BYTES, FrameSocket, SocketEnde
 from pknd.network.channel.handshake_io import close_failed_handshake, run_client_handshake
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.listener import CHANNEL_PATH
-from pknd.network.channel.tls import certificate_key, client_context
+from pknd.network.channel.tls import certificate_key, client_context, server_name_of
 from pknd.network.channel.tunnels import Tunnel
 
 _RESET_NOTICE = Notice("connection reset by peer", code=NoticeCode.CROWDED)
@@ -96,17 +96,17 @@ class _Connector(aiohttp.TCPConnector):
         super().__init__(limit=0, use_dns_cache=False)
         self._tls_context = context
         self._numbers = itertools.count()
-        self._sockets_by_name: dict[str | None, list[socket.socket]] = {}
+        self._sockets_by_name: dict[str | None, list[tuple[socket.socket, str | None]]] = {}
 
     @contextlib.contextmanager
-    def register_socket(self, connection: socket.socket) -> Iterator[str]:
+    def register_socket(self, connection: socket.socket, server_name: str | None) -> Iterator[str]:
         """Register a connected socket and yield its made-up host name. Close it if it stays unused."""
         name = f"{next(self._numbers)}.invalid"
-        self._sockets_by_name[name] = [connection]
+        self._sockets_by_name[name] = [(connection, server_name)]
         try:
             yield name
         finally:
-            for unused_socket in self._sockets_by_name.pop(name):
+            for unused_socket, _ in self._sockets_by_name.pop(name):
                 unused_socket.close()
 
     async def _create_connection(
@@ -121,9 +121,13 @@ class _Connector(aiohttp.TCPConnector):
         if not sockets:
             # The library tries again when a connection ends without an answer.
             raise ConnectionResetError
+        connection, server_name = sockets.pop()
         loop = asyncio.get_running_loop()
         _, protocol = await loop.create_connection(
-            lambda: ResponseHandler(loop), sock=sockets.pop(), ssl=self._tls_context, server_hostname=""
+            lambda: ResponseHandler(loop),
+            sock=connection,
+            ssl=self._tls_context,
+            server_hostname=server_name or "",
         )
         return protocol
 
@@ -268,15 +272,17 @@ class DialClient:
     async def _open_via_proxy(self, tunnel: Tunnel) -> aiohttp.ClientWebSocketResponse:
         connection = await tunnel.open()
         with contextlib.suppress(OSError):
-            websocket = await self._open_on_socket(connection, tunnel.port)
+            websocket = await self._open_on_socket(connection, tunnel.port, server_name_of(tunnel.host))
             with contextlib.suppress(ChannelError):
                 _require_device_key(_peer_certificate(websocket))
                 return websocket
             _abort(websocket)
         raise tunnel.make_error("connected, but no pkn answered; a proxy that inspects TLS cannot be used")
 
-    async def _open_on_socket(self, connection: socket.socket, port: int) -> aiohttp.ClientWebSocketResponse:
-        with self._connector.register_socket(connection) as name:
+    async def _open_on_socket(
+        self, connection: socket.socket, port: int, server_name: str | None = None
+    ) -> aiohttp.ClientWebSocketResponse:
+        with self._connector.register_socket(connection, server_name) as name:
             try:
                 return await self._open_websocket(name, port)
             except ConnectionError as error:

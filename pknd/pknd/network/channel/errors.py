@@ -7,3 +7,7 @@ class ConnectionClosed(Exception):
 
 class SourceBusy(ConnectionClosed):
     """The peer refuses to send another block at the moment."""
+
+
+class NotAtAddress(ConnectionClosed):
+    """No program, or another one than the peer, listens where the peer's blocks were expected."""

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import Future
 from dataclasses import replace
 from functools import partial
-from typing import Protocol
+from typing import Protocol, TypeVar
 
 from aiohttp import web
 
@@ -37,7 +37,7 @@ from pknd.network.channel.budgets import TokenBucket, TrafficMeter
 from pknd.network.channel.bulk import BulkClient
 from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.dial import DENIED_NOTICE, NONCE_BYTES, AwaitTurn, DialClient
-from pknd.network.channel.errors import ConnectionClosed
+from pknd.network.channel.errors import ConnectionClosed, NotAtAddress
 from pknd.network.channel.frames import MAX_FRAME_BYTES, FrameSocket, SocketEnded
 from pknd.network.channel.handshake_io import close_failed_handshake, run_server_handshake
 from pknd.network.channel.limits import Limits
@@ -48,9 +48,10 @@ from pknd.network.channel.ports import PortInUse as PortInUse
 from pknd.network.channel.registry import ConnectionRegistry
 from pknd.network.channel.route import DIALLED_ROUTE, TOR_ADDRESS, TOR_ROUTE, Route, RouteKind
 from pknd.network.channel.tickets import Tickets
-from pknd.network.channel.tls import make_certificate, server_context
+from pknd.network.channel.tls import make_certificate, server_context, server_name_of
 from pknd.storage.config.settings import ListenAddress
 
+_Result = TypeVar("_Result")
 _TOKEN_BYTES = 32
 _ADMISSION_TIMEOUT_SECONDS = 20.0
 """Time that a stranger has to present an invitation, while the setting `hidden` is on."""
@@ -170,6 +171,7 @@ class Network:
         None once the daemon is listening.
         """
         self.gate: StrangerGate | None = None
+        self._keeps_port = False
         self._waiting_stranger_count = 0
         self._listener = Listener(
             server_context(self._certificate, random_bytes=random_bytes),
@@ -195,17 +197,24 @@ class Network:
         return frozenset(connection.peer.author for connection in self.connections.values())
 
     async def start(
-        self, listen: ListenAddress, handlers: ChannelHandlers, *, may_wait: bool = False
+        self,
+        listen: ListenAddress,
+        handlers: ChannelHandlers,
+        *,
+        may_wait: bool = False,
+        keeps_port: bool = False,
     ) -> None:
         """Start listening, and pass the events of peers to `handlers`.
 
         With `may_wait`, it is no error if no network adapter has the listen address yet. The address is then
-        kept in `pending_address`, for a later call of `listen`.
+        kept in `pending_address`, for a later call of `listen`. With `keeps_port`, a taken default port is an
+        error like any other.
 
         Raises:
             PortInUse: the requested port is taken, or the address is not this machine's.
         """
         self._handlers = handlers
+        self._keeps_port = keeps_port
         try:
             await self.listen(listen)
         except AddressUnavailable:
@@ -222,7 +231,7 @@ class Network:
 
     async def listen(self, listen: ListenAddress) -> None:
         """Open the listener; raises PortInUse."""
-        sockets = open_listening_sockets(listen)
+        sockets = open_listening_sockets(listen, keeps_port=self._keeps_port)
         self.pending_address, self.port = None, sockets[0].getsockname()[1]
         self.addresses = tuple(_format_address(server_socket.getsockname()) for server_socket in sockets)
         self._local = replace(self._local, port=self.port)
@@ -542,33 +551,56 @@ class Network:
         )
 
     async def _fetch_block(self, connection: Connection, cid: Cid, max_bytes: int) -> bytes | None:
-        bulk_client, source = self._bulk_client_and_source(connection)
-        return await bulk_client.fetch(
-            source,
-            cid,
-            max_bytes=max_bytes,
-            is_alive=lambda: not connection.closed,
-            is_low_latency=connection.is_low_latency,
+        return await self._transfer(
+            connection,
+            lambda client, source: client.fetch(
+                source,
+                cid,
+                max_bytes=max_bytes,
+                is_alive=lambda: not connection.closed,
+                is_low_latency=connection.is_low_latency,
+            ),
         )
 
     async def _receive_block(self, connection: Connection, cid: Cid, sink: BlockSink) -> bool:
-        bulk_client, source = self._bulk_client_and_source(connection)
-        return await bulk_client.receive(
-            source,
-            cid,
-            sink,
-            is_alive=lambda: not connection.closed,
-            is_low_latency=connection.is_low_latency,
+        return await self._transfer(
+            connection,
+            lambda client, source: client.receive(
+                source,
+                cid,
+                sink,
+                is_alive=lambda: not connection.closed,
+                is_low_latency=connection.is_low_latency,
+            ),
         )
+
+    async def _transfer(
+        self, connection: Connection, run: Callable[[BulkClient, BlockSource], Awaitable[_Result]]
+    ) -> _Result:
+        """Run a transfer, and once more by another way if the peer's address turns out to be a proxy's."""
+        may_be_proxied = self.open_socket is not None and not (connection.outbound or connection.is_proxied)
+        try:
+            return await run(*self._bulk_client_and_source(connection))
+        except NotAtAddress:
+            if not may_be_proxied:
+                raise
+        connection.is_proxied = True
+        return await run(*self._bulk_client_and_source(connection))
 
     def _bulk_client_and_source(self, connection: Connection) -> tuple[BulkClient, BlockSource]:
         port = connection.remote[1] if connection.outbound else connection.peer.port
         if self._clients is None or port == 0:
             raise ConnectionClosed("blocks cannot be had there")
-        source = BlockSource(connection.address, port, connection.peer.certificate, connection.peer.token)
-        can_be_dialled = connection.route.kind is RouteKind.DIALLED and (
-            connection.outbound or is_loopback(connection.address)
+        is_dialled = connection.route.kind is RouteKind.DIALLED
+        source = BlockSource(
+            connection.address,
+            port,
+            connection.peer.certificate,
+            connection.peer.token,
+            server_name=server_name_of(connection.remote[0]) if is_dialled and connection.outbound else None,
         )
+        is_on_this_computer = is_loopback(connection.address) and not connection.is_proxied
+        can_be_dialled = is_dialled and (connection.outbound or is_on_this_computer)
         if self.open_socket is not None and (connection.route.tunnel or not can_be_dialled):
             opener = partial(
                 _open_socket_threadsafe, asyncio.get_running_loop(), partial(self.open_socket, connection)

@@ -45,6 +45,8 @@ class BlockSource:
     is_relayed: bool = False
     """Whether a friend relays the bytes. The friend has few relay slots, so only one connection is used."""
     is_tor: bool = False
+    server_name: str | None = None
+    """The name for TLS, by which a port that several sites share finds the peer."""
 
 
 class WrongCertificate(Exception):
@@ -136,7 +138,9 @@ class PinnedConnection:
         ):
             tcp_socket.settimeout(self._limits.bulk_connect_seconds)
             tcp_socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            tls = self._context.wrap_socket(tcp_socket, do_handshake_on_connect=False)
+            tls = self._context.wrap_socket(
+                tcp_socket, server_hostname=self.source.server_name, do_handshake_on_connect=False
+            )
         self._register_socket_for_abort(tls)
         try:
             tls.do_handshake()

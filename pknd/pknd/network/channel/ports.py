@@ -8,6 +8,7 @@ from collections.abc import Iterable
 
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_system import system
+from pkn_system.interface import FIRST_UNPRIVILEGED_PORT
 from pknd.base.errors import DomainError
 from pknd.storage.config.settings import DEFAULT_PORT, ListenAddress
 
@@ -22,6 +23,11 @@ _MAX_PORT_ATTEMPTS = 32
 The default port may be taken, since several people's daemons can run on one machine.
 """
 _BACKLOG = 128
+_TAKEN_PORT_ADVICE = "close any program that has this port, or choose another with --listen"
+_PRIVILEGED_PORT_ADVICE = (
+    f"a port below {FIRST_UNPRIVILEGED_PORT} needs a privilege, which a server's unit grants if you write "
+    "it after setting listen; or choose a higher port"
+)
 _UNSUPPORTED_IP_FAMILY_ERRNOS = frozenset({errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL, errno.EPROTONOSUPPORT})
 """Error numbers that mean that this machine lacks an address family (IPv4 or IPv6)."""
 
@@ -29,12 +35,12 @@ _UNSUPPORTED_IP_FAMILY_ERRNOS = frozenset({errno.EAFNOSUPPORT, errno.EADDRNOTAVA
 class PortInUse(DomainError):
     """The daemon cannot listen on the requested address and port."""
 
-    def __init__(self, listen: ListenAddress, problem: str) -> None:
+    def __init__(self, listen: ListenAddress, problem: str, advice: str = _TAKEN_PORT_ADVICE) -> None:
         super().__init__(
             "port-in-use",
             f"cannot listen on {listen}: {problem}",
             Notice(
-                "close any program that has this port, or choose another with --listen",
+                advice,
                 NextStep(Step.CHANGE_SETTING, {"setting": "listen", "value": "HOST:PORT"}),
             ),
         )
@@ -44,17 +50,17 @@ class AddressUnavailable(PortInUse):
     """No network adapter has the address, for example before a VPN is up."""
 
 
-def open_listening_sockets(listen: ListenAddress) -> list[socket.socket]:
+def open_listening_sockets(listen: ListenAddress, *, keeps_port: bool = False) -> list[socket.socket]:
     """Open listening sockets on one port, for one address or for all IPv4 and IPv6 addresses.
 
-    If the default port is taken, the next free one is used.
+    If the default port is taken, the next free one is used, except with `keeps_port`.
 
     Raises:
         PortInUse: the port that was asked for is taken, or the address is not this machine's.
     """
     # Port 0 is any free one; the one that IPv4 gets may be taken in IPv6.
     ports: Iterable[int] = [listen.port] * (1 if listen.port else _MAX_PORT_ATTEMPTS)
-    if listen.port == DEFAULT_PORT:
+    if listen.port == DEFAULT_PORT and not keeps_port:
         ports = range(DEFAULT_PORT, DEFAULT_PORT + _MAX_PORT_ATTEMPTS)
     problem = "no address"
     for port in ports:
@@ -64,6 +70,8 @@ def open_listening_sockets(listen: ListenAddress) -> list[socket.socket]:
             problem = (error.strerror or str(error)).lower()
             if error.errno == errno.EADDRNOTAVAIL:
                 raise AddressUnavailable(listen, problem) from error
+            if error.errno == errno.EACCES and 0 < port < FIRST_UNPRIVILEGED_PORT:
+                raise PortInUse(listen, problem, _PRIVILEGED_PORT_ADVICE) from error
             if error.errno not in PORT_TAKEN_ERRNOS:
                 break
     raise PortInUse(listen, problem)

@@ -7,6 +7,7 @@ that key. pkn's own handshake, which runs inside TLS, then shows which person th
 from __future__ import annotations
 
 import datetime
+import ipaddress
 import os
 import ssl
 import tempfile
@@ -98,6 +99,15 @@ def client_context() -> ssl.SSLContext:
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     return context
+
+
+def server_name_of(host: str) -> str | None:
+    """Return the name that TLS sends for a dialled host. An IP address has none."""
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return host.rstrip(".")
+    return None
 
 
 def certificate_key(der: bytes) -> bytes | None:

@@ -198,7 +198,7 @@ class StateExchange:
             topics, settings = await self._env.store.write(sign_and_find_changes)
             for key, text in settings.items():
                 try:
-                    await (self._config.unset(key) if text is None else self._config.set(key, text))
+                    await self._config.adopt(key, text)
                 except (DomainError, OSError) as error:
                     log.event("devices.bad_setting", LogLevel.WARNING, key=key, error=str(error))
         topics = topics | self._pending_topics

@@ -18,8 +18,10 @@ from pkn_protocol.records.recovery import MAX_READERS
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.errors import DomainError
 from pknd.network.devices.exchange import StateExchange
+from pknd.network.devices.servers import InvitedServers
 from pknd.network.invitations.admission import Guest, InvitationUnusable, MarkUsed
 from pknd.network.invitations.service import InvitationService
+from pknd.network.peers.service import parse_address
 from pknd.social.people.devices import name_if_unnamed
 from pknd.storage.environment import Environment
 from pknd.storage.keys.author_key import load_author_key
@@ -47,11 +49,13 @@ class DeviceInvitations:
         env: Environment,
         invitations: InvitationService,
         exchange: StateExchange,
+        servers: InvitedServers,
         on_admitted: Callable[[Sequence[Record]], Awaitable[None]],
     ) -> None:
         self._env = env
         self._invitations = invitations
         self._exchange = exchange
+        self.servers = servers
         self._on_admitted = on_admitted
         self._author_keys: dict[int, Ed25519Key] = {}
         """The user's identity key, kept for each open invitation under the invitation's number.
@@ -80,13 +84,27 @@ class DeviceInvitations:
                 "remove one of them",
             )
         key = await self._load_author_key(request.words)
-        invitation = await self._invitations.invite(
-            InviteRequest(minutes, None, request.addresses), Kind.DEVICE
-        )
+        invitation = await self._create_invitation(request, minutes)
         self._author_keys[invitation.number] = key
         asyncio.get_running_loop().call_later(
             (invitation.expires - env.now()) / 1000, self._author_keys.pop, invitation.number, None
         )
+        return invitation
+
+    async def _create_invitation(self, request: InviteDeviceRequest, minutes: int) -> Invitation:
+        if request.server is None:
+            return await self._invitations.invite(
+                InviteRequest(minutes, None, request.addresses), Kind.DEVICE
+            )
+        if request.addresses:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                "this computer dials the server, which needs no address of it",
+                "give only the server's address",
+            )
+        address = parse_address(request.server)
+        invitation = await self._invitations.invite_server(minutes)
+        self.servers.begin_dialling(invitation.number, address)
         return invitation
 
     async def __call__(self, guest: Guest, mark_used: MarkUsed) -> bytes:
@@ -106,6 +124,7 @@ class DeviceInvitations:
                 mark_used(db)
                 OwnRecords(db, self._env).store(record)
                 name_if_unnamed(db, device_consent.device, guest.name)
+                self.servers.save_address(db, guest.invitation_number, device_consent.device)
             return self._build_reply(db, device_consent.device)
 
         reply = await self._env.store.write(store_device)

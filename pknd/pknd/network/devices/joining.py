@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Mapping
+from dataclasses import field
 from functools import partial
 from hashlib import blake2b
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Found
@@ -20,6 +22,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
+from pknd.base.disk import set_aside
 from pknd.base.errors import DomainError
 from pknd.base.version import VERSION
 from pknd.formats.http_client.routes import RouteChooser
@@ -35,7 +38,7 @@ from pknd.network.peers.service import join_address
 from pknd.network.reach.memory import save_introducer
 from pknd.social.people.devices import host_name
 from pknd.storage.config.file import ConfigFile
-from pknd.storage.config.settings import ListenAddress
+from pknd.storage.config.settings import Config, ListenAddress
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import (
     SEED_BYTES,
@@ -45,12 +48,14 @@ from pknd.storage.keys.secrets import (
     read_joining_seed,
     save_joining_seed,
 )
-from pknd.storage.store.engine.database import read_database_owner
+from pknd.storage.store.engine.database import is_unused, read_database_owner, wal_path
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.social.peers import add_address, save_address_book
 from pknd.storage.store.social.recovery import begin_recovery, mark_state_restored
 from pknd.storage.store.store import Store
 
+_INVITER_WAIT_SECONDS = 45.0
+"""Time for which a server waits to be dialled. `pkn up` gives up after a minute."""
 _REFUSAL_MESSAGES = {
     m.JoinState.UNKNOWN: "the other computer no longer has this invitation",
     m.JoinState.EXPIRED: EXPIRED_MESSAGE,
@@ -76,12 +81,23 @@ def read_device_invitation(text: str, *, now: int) -> Invitation:
     return invitation
 
 
+def _set_unused_identity_aside(home: Home, invitation: Invitation) -> None:
+    """Make room in a home whose identity the installation has made, and the user has never used."""
+    owner = read_database_owner(home.database) if home.database.exists() else None
+    if owner is None or invitation.is_by(AuthorId(owner)) or not is_unused(home.database):
+        return
+    # The database goes last, since after an interruption it shows that this work is to be done.
+    for path in (home.keys, wal_path(home.database), home.database):
+        if path.exists():
+            set_aside(path)
+
+
 @value_class
 class DeviceJoin:
     """One attempt to join this machine to the inviter's identity, as a further device.
 
-    `home` is this machine's data folder. It must either be new or already belong to the inviter, for example
-    as a copy of another machine's home. An existing home keeps all its data, and gets a new device key.
+    `home` is this machine's data folder. It must be new or unused, or already belong to the inviter, for
+    example as a copy of another machine's home. Such a copy keeps all its data, and gets a new device key.
 
     `now` is in ms since 1970.
     """
@@ -91,6 +107,8 @@ class DeviceJoin:
     now: int
     monotonic: Callable[[], float]
     random_bytes: Callable[[int], bytes]
+    start_settings: Mapping[str, str] = field(default_factory=dict)
+    """The settings that options and variables give for this run."""
 
     async def run(self) -> None:
         """Join, and prepare the keys and the database for the daemon's first start.
@@ -100,6 +118,7 @@ class DeviceJoin:
                 refused.
         """
         home = self.home
+        _set_unused_identity_aside(home, self.invitation)
         is_new = not self.home.database.exists()
         owner = read_author_id(home.keys) or (None if is_new else read_database_owner(home.database) or b"")
         if owner is not None and not self.invitation.is_by(AuthorId(owner)):
@@ -108,33 +127,20 @@ class DeviceJoin:
                 f"{home.folder} already has another identity",
                 "name a new home with --home",
             )
+        settings = ConfigFile(home.config, self.start_settings)
         connection, records = await self._request_admission(
-            read_joining_seed(home.keys) or self.random_bytes(SEED_BYTES)
+            settings.config, read_joining_seed(home.keys) or self.random_bytes(SEED_BYTES)
         )
+        if settings.personal_settings()["name"] is not None and settings.is_writable:
+            # A name such as "Server" would rename the user on all computers.
+            await settings.unset("name")
         finish_joining(home.keys, connection.peer.author, records[0].block)
 
         def store_admission(db: sqlite3.Connection) -> None:
             for record in records:
                 ingest(db, record, now=max(self.now, record.time))
-            if connection.route.relay is not None:
-                save_introducer(db, connection.peer.author, connection.route.relay.author)
-            dialled_peer = connection.route.relay or connection.peer
-            add_address(
-                db, dialled_peer.device, dialled_peer.author, join_address(*connection.remote), Found.MANUAL
-            )
-            invitation_addresses = [
-                (address.host, address.port)
-                for address in self.invitation.addresses
-                if not connection.is_relayed
-            ]
-            save_address_book(
-                db,
-                dialled_peer.device,
-                {
-                    join_address(*address): (INVITATION, None)
-                    for address in invitation_addresses or [connection.remote]
-                },
-            )
+            if connection.outbound:
+                self._save_inviter_addresses(db, connection)
             if is_new:
                 # Else friends would get an empty state to keep, in place of the person's.
                 begin_recovery(db, self.now)
@@ -149,18 +155,55 @@ class DeviceJoin:
         finally:
             await store.close()
 
-    async def _request_admission(self, seed: bytes) -> tuple[Connection, list[Record]]:
-        network = self._create_guest_network(seed)
-        await network.start(ListenAddress("127.0.0.1", 0), _GuestHandlers())
+    def _save_inviter_addresses(self, db: sqlite3.Connection, connection: Connection) -> None:
+        if connection.route.relay is not None:
+            save_introducer(db, connection.peer.author, connection.route.relay.author)
+        dialled_peer = connection.route.relay or connection.peer
+        add_address(
+            db, dialled_peer.device, dialled_peer.author, join_address(*connection.remote), Found.MANUAL
+        )
+        invitation_addresses = [
+            (address.host, address.port) for address in self.invitation.addresses if not connection.is_relayed
+        ]
+        save_address_book(
+            db,
+            dialled_peer.device,
+            {
+                join_address(*address): (INVITATION, None)
+                for address in invitation_addresses or [connection.remote]
+            },
+        )
+
+    async def _await_inviter(self, handlers: _GuestHandlers, listen: ListenAddress) -> Connection:
         try:
-            connection = await dial_inviter(network, partial(dial_through, network), self.invitation)
+            return await asyncio.wait_for(handlers.inviter, _INVITER_WAIT_SECONDS)
+        except TimeoutError:
+            raise DomainError(
+                ErrorCode.UNREACHABLE,
+                f"your other computer has not dialled {listen} within {_INVITER_WAIT_SECONDS:.0f} s",
+                "allow this port in the firewall; if the address that you gave there is wrong, or pkn was "
+                "restarted there, make a new invitation",
+            ) from None
+
+    async def _request_admission(self, config: Config, seed: bytes) -> tuple[Connection, list[Record]]:
+        network = self._create_guest_network(config, seed)
+        handlers = _GuestHandlers(self.invitation)
+        is_for_server = self.invitation.is_for_server
+        listen = config.listen if is_for_server else ListenAddress("127.0.0.1", 0)
+        await network.start(listen, handlers, keeps_port=True)
+        try:
+            if is_for_server:
+                connection = await self._await_inviter(handlers, listen)
+            else:
+                connection = await dial_inviter(network, partial(dial_through, network), self.invitation)
             return connection, await self._send_join_request(connection, seed)
         except InviterNotReached as error:
             problems = "; ".join(f"{unreached.address}: {unreached.problem}" for unreached in error.problems)
             raise DomainError(
                 ErrorCode.UNREACHABLE,
                 f"the other computer was not reached ({problems})",
-                "check that pkn runs there, and try again",
+                "check that pkn runs there, and try again; if this computer is a server, let the other one "
+                "dial it, by an invitation for a server",
             ) from None
         except (ConnectionClosed, TimeoutError):
             raise DomainError(ErrorCode.UNREACHABLE, "the connection ended too early", "try again") from None
@@ -190,7 +233,7 @@ class DeviceJoin:
                 "check the clocks of both, and the log there",
             ) from None
 
-    def _create_guest_network(self, seed: bytes) -> Network:
+    def _create_guest_network(self, config: Config, seed: bytes) -> Network:
         """Create a `Network` with temporary keys, to be used only for the join request.
 
         The real device key cannot be used yet. Connecting needs a `device` record, and a device key belongs
@@ -201,7 +244,6 @@ class DeviceJoin:
             for personalisation in (b"pkn guest author", b"pkn guest device")
         )
         author = AuthorId(author_key.public)
-        config = ConfigFile(self.home.config, {}).config
         return Network(
             author=author,
             device_key=device_key,
@@ -215,10 +257,16 @@ class DeviceJoin:
 
 
 class _GuestHandlers:
-    """Connection handlers that do nothing, for a machine that has no data and makes only one request."""
+    """Connection handlers for a machine that has no data and makes only one request."""
+
+    def __init__(self, invitation: Invitation) -> None:
+        self._invitation = invitation
+        self.inviter: asyncio.Future[Connection] = asyncio.get_running_loop().create_future()
+        """The first connection, which is the inviter's if the invitation is for a server."""
 
     def check_peer(self, peer: PeerAuthenticated) -> None:
-        pass
+        if self._invitation.is_for_server and not self._invitation.is_by(peer.author):
+            raise ChannelError(CloseCode.GOING_AWAY, "pkn there is being set up")
 
     def on_removal_claimed(self, removal: bytes) -> None:
         pass
@@ -233,6 +281,8 @@ class _GuestHandlers:
         pass
 
     async def serve(self, connection: Connection) -> None:
+        if not self.inviter.done():
+            self.inviter.set_result(connection)
         await asyncio.Event().wait()
 
     async def on_message(self, connection: Connection, message: m.Message) -> None:

@@ -117,6 +117,21 @@ class InvitationService:
                 kind, minutes, petname, given_addresses, circle, reader=request.reader
             )
 
+    async def invite_server(self, minutes: int) -> shapes.Invitation:
+        """Make an invitation without addresses, for a computer of the user that waits to be dialled."""
+        return await self._store_invitation(
+            Invitation(
+                Kind.DEVICE,
+                hash_key(self._env.keys.author),
+                self._env.random_bytes(SECRET_BYTES),
+                self._expiry_after(minutes),
+                (),
+            )
+        )
+
+    def _expiry_after(self, minutes: int) -> int:
+        return (self._env.now() // MINUTE_MS + 1 + minutes) * MINUTE_MS
+
     async def _create_invitation(
         self,
         kind: Kind,
@@ -127,7 +142,6 @@ class InvitationService:
         *,
         reader: bool,
     ) -> shapes.Invitation:
-        now = self._env.now()
         secret = self._env.random_bytes(SECRET_BYTES)
         circle_pin = b"" if circle is None else pin_of(secret, circle)
         team = self._people.view.teams.get(circle or "")
@@ -159,7 +173,7 @@ class InvitationService:
             kind,
             hash_key(self._env.keys.author),
             secret,
-            (now // MINUTE_MS + 1 + minutes) * MINUTE_MS,
+            self._expiry_after(minutes),
             fitting_addresses(
                 (*preferred, *admins[:_MAX_PREFERRED_ADMINS], *local_addresses, *admins),
                 introducers,
@@ -180,7 +194,17 @@ class InvitationService:
                 f"there is no room for {join_address(missing[0].host, missing[0].port)} in an invitation",
                 "give fewer or shorter addresses",
             )
+        return await self._store_invitation(content, petname, circle, reader=reader)
 
+    async def _store_invitation(
+        self,
+        content: Invitation,
+        petname: str | None = None,
+        circle: str | None = None,
+        *,
+        reader: bool = False,
+    ) -> shapes.Invitation:
+        now = self._env.now()
         records: list[Record] = []
 
         def store_invitation(db: sqlite3.Connection) -> SavedInvitation:
@@ -260,7 +284,7 @@ class InvitationService:
         )
         if is_suspended:
             state = shapes.InvitationState.EXPIRED
-        return shapes.Invitation(
+        description = shapes.Invitation(
             number=saved.number,
             invitation=saved.text,
             kind=content.kind.name.lower(),
@@ -282,6 +306,15 @@ class InvitationService:
             range=range_of(content, self._introducers.configured_address()),
             onion=onion_name(content.onion) if content.onion else None,
         )
+        if content.is_for_server:
+            return replace(
+                description,
+                for_server=True,
+                local=False,
+                open_port=None,
+                range=shapes.InvitationRange.INTERNET,
+            )
+        return description
 
 
 def _refuse_onion_names(addresses: tuple[Address, ...]) -> None:

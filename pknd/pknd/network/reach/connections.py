@@ -129,7 +129,7 @@ class SocketOpener:
             # The connection went directly, and `proxy_only` would have closed it.
             return await connect((connection.address, connection.remote[1]))
         listener = (connection.address, connection.peer.port)
-        if not is_public(connection.address):
+        if not (is_public(connection.address) or connection.is_proxied):
             with contextlib.suppress(OSError):
                 return await connect(listener, seconds=_LAN_CONNECT_TIMEOUT_SECONDS)
         # A peer that dialled from the internet is most likely behind a router, so it has to dial again.

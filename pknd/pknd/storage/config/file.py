@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.alerts import AlertKind
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.reach import TOR_WARNING
 from pkn_protocol.control.status import Alert, Setting, Settings, SettingSource
-from pknd.base.disk import (
-    replace_file,
-)
+from pkn_system import system
+from pknd.base.disk import replace_file
+from pknd.base.errors import DomainError
 from pknd.storage.config.settings import (
     PERSONAL_SETTINGS,
     SETTINGS,
@@ -25,10 +27,22 @@ from pknd.storage.config.settings import (
     require_setting_rule,
 )
 from pknd.storage.config.tor_consent import record_consent
+from pknd.storage.config.variables import variable_of
 from pknd.storage.home import Home
 from pknd.storage.keys.words import locked_backup_alerts
 
 OnChange = Callable[[Config], Awaitable[None]]
+
+
+class ReadOnlySettings(DomainError):
+    """`config.toml` cannot be changed, as when a container mounts it read-only."""
+
+    def __init__(self, path: Path, key: str) -> None:
+        super().__init__(
+            ErrorCode.CONFLICT,
+            f"{path} is read-only",
+            f"change {key} at the file's source, or set the variable {variable_of(key)}; then restart pkn",
+        )
 
 
 class ConfigFile:
@@ -38,7 +52,7 @@ class ConfigFile:
     """
 
     def __init__(self, path: Path, command_line: Mapping[str, str]) -> None:
-        """Read the settings file at `path`, and apply the values from the command line.
+        """Read the settings file at `path`, and apply the values from the command line or the environment.
 
         Raises:
             DomainError: the file or the command line has an unknown setting or an invalid value.
@@ -46,6 +60,8 @@ class ConfigFile:
         self._path = path
         self._command_line = dict(command_line)
         self._file_values = read_config_file(path)
+        self._unsaved: dict[str, str | None] = {}
+        """Personal settings that a read-only file cannot take. None stands for the default."""
         self._lock = asyncio.Lock()
         self.config = self._build_config()
         self.on_change: OnChange | None = None
@@ -87,6 +103,32 @@ class ConfigFile:
         require_setting_rule(key)
         return await self._change(key, None)
 
+    async def adopt(self, key: str, text: str | None) -> None:
+        """Take a personal setting from another computer. With a read-only file it applies for this run."""
+        try:
+            await (self.unset(key) if text is None else self.set(key, text))
+        except ReadOnlySettings:
+            if key not in self._unsaved or self._unsaved[key] != text:
+                self._unsaved[key] = text
+                self.config = self._build_config()
+                await self._apply()
+
+    def ignore_imposed_name(self) -> None:
+        """Leave out a name that comes with each start, from an option, a variable or a read-only file."""
+        self._command_line.pop("name", None)
+        if not self.is_writable:
+            self._file_values.pop("name", None)
+        self.config = self._build_config()
+
+    @property
+    def is_writable(self) -> bool:
+        return _is_writable(self._path)
+
+    @property
+    def keeps_port(self) -> bool:
+        """Whether others rely on this computer's port, so that the next free one would not do."""
+        return self.config.helper and (self.is_set("listen") or self.is_set("public_address"))
+
     def is_set(self, key: str) -> bool:
         """Tell whether the user has given a setting a value, even if that is the default."""
         return key in self._file_values or key in self._command_line
@@ -108,18 +150,17 @@ class ConfigFile:
         return replace(changed, alerts=(AlertKind.TOR_WARNING.fault(TOR_WARNING),))
 
     def _build_config(self) -> Config:
-        return build_config(self._file_values | self._command_line)
+        texts = {**self._file_values, **self._command_line, **self._unsaved}
+        return build_config({key: text for key, text in texts.items() if text is not None})
 
     def _describe_setting(self, key: str) -> Setting:
         rule = SETTINGS[key]
         value = getattr(self.config, key)
-        source = (
-            SettingSource.COMMAND_LINE
-            if key in self._command_line
-            else SettingSource.FILE
-            if key in self._file_values
-            else SettingSource.DEFAULT
-        )
+        source = SettingSource.DEFAULT
+        if key in self._command_line or self._unsaved.get(key) is not None:
+            source = SettingSource.COMMAND_LINE
+        elif key in self._file_values:
+            source = SettingSource.FILE
         value_text = (self.computed_default(key) or rule.default) if value is None else format_value(value)
         return Setting(key, value_text, rule.default, source, rule.description, rule.needs_restart)
 
@@ -141,11 +182,16 @@ class ConfigFile:
     async def _save(self, key: str, value: object, command_line: dict[str, str]) -> None:
         self._file_values = await asyncio.to_thread(_write_setting, self._path, key, value)
         self._command_line = command_line
+        self._unsaved.pop(key, None)
         self.config = self._build_config()
 
     async def _apply(self) -> None:
         if self.on_change is not None:
             await self.on_change(self.config)
+
+
+def _is_writable(path: Path) -> bool:
+    return os.access(path, os.W_OK) or not path.exists()
 
 
 def _write_setting(path: Path, key: str, value: object) -> dict[str, str]:
@@ -155,6 +201,8 @@ def _write_setting(path: Path, key: str, value: object) -> dict[str, str]:
     """
     import tomlkit
 
+    if not _is_writable(path):
+        raise ReadOnlySettings(path, key)
     read_config_file(path)  # Refuses a file that was edited into something else, rather than writing over it.
     document = tomlkit.parse(path.read_text("utf-8")) if path.exists() else tomlkit.document()
     if value is None:
@@ -162,5 +210,18 @@ def _write_setting(path: Path, key: str, value: object) -> dict[str, str]:
     else:
         document[key] = value if isinstance(value, bool | float) else format_value(value)
     # Write to a symbolic link's target, since people keep their settings in a folder of their own.
-    replace_file(Path(os.path.realpath(path)), tomlkit.dumps(document).encode("utf-8"), private=True)
+    _store_file(Path(os.path.realpath(path)), tomlkit.dumps(document).encode("utf-8"))
     return read_config_file(path)
+
+
+def _store_file(path: Path, data: bytes) -> None:
+    try:
+        replace_file(path, data, private=True)
+    except OSError as error:
+        # A container mounts the file alone, or its folder is read-only. It can then only be overwritten.
+        if error.errno not in (errno.EBUSY, errno.EROFS, errno.EACCES) or not path.exists():
+            raise
+        with path.open("r+b") as file:
+            file.write(data)
+            file.truncate()
+            system.sync_file(file.fileno())

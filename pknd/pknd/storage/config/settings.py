@@ -311,7 +311,8 @@ SETTINGS: dict[str, SettingRule] = {
         "HOST:PORT; HOST is an IP address, localhost, or * for all interfaces",
         'listen = "127.0.0.1:7867"',
         "Address where other people's daemons reach this one. "
-        "If the default port is taken, the next free one is used.",
+        "If the default port is taken, the next free one is used, "
+        "but a helper with listen or public_address set does not start.",
         needs_restart=True,
     ),
     "public_address": SettingRule(

@@ -15,14 +15,20 @@ _MIN_EVENT_INTERVAL_SECONDS = 1.0
 """The least time between two events. An import commits many times a second, too often to show each change."""
 
 
+async def begin_events(request: web.Request) -> web.StreamResponse:
+    """Send the head of a stream of events. nginx would hold the events back without its own header."""
+    response = web.StreamResponse(headers={"Content-Type": "text/event-stream", "X-Accel-Buffering": "no"})
+    await response.prepare(request)
+    return response
+
+
 async def send_changes(request: web.Request, read_digest: Callable[[], Awaitable[str]]) -> web.StreamResponse:
     """Stream a hash of a view's data as server-sent events: once at the start, and then at each change."""
     wakeup = request.app[FACE].changes.wakeup(*VIEW_TOPICS)
     # An item that is gone gets an error status here, and the browser stops asking.
     digest = await read_digest()
     sent_digest = None
-    response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
-    await response.prepare(request)
+    response = await begin_events(request)
     with contextlib.suppress(ConnectionResetError, DomainError):
         while True:
             if digest != sent_digest:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from aiohttp import web
 
+from pknd.faces.web.common.events import begin_events
 from pknd.faces.web.face import COOKIE, FACE, ON_PHONE, digest, form_field, redirect_to
 from pknd.faces.web.routing import WebRoute, get, post
 
@@ -43,8 +44,7 @@ async def _report_system_problem(request: web.Request) -> web.StreamResponse:
 
 async def _stream_notifications(request: web.Request) -> web.StreamResponse:
     notifications = request.app[FACE].services.notifications
-    response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
-    await response.prepare(request)
+    response = await begin_events(request)
 
     async def show(notification: Notification) -> bool:
         data = {"title": notification.title, "body": notification.body, "address": notification.address}

@@ -79,10 +79,12 @@ async def _show_devices(
 
 async def _invite_device(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    recovery_words = form_field(await face.read_form(request), "words")
+    fields = await face.read_form(request)
+    recovery_words = form_field(fields, "words")
+    server = form_field(fields, "server").strip()
     try:
         invitation = await face.network.device_invitations.invite_device(
-            InviteDeviceRequest(words=recovery_words or None)
+            InviteDeviceRequest(words=recovery_words or None, server=server or None)
         )
     except DomainError as error:
         return await _show_devices(request, failure=error, recovery_words=recovery_words)

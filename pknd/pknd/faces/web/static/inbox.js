@@ -1,5 +1,6 @@
 // The counts in menu and tab, and the event that a view may be out of date.
 // Browsers open six connections to a host. So one tab listens to the daemon, and tells the others.
+import { follow } from "./events.js";
 import "./notifications.js";
 
 const tabs = new BroadcastChannel("changes");
@@ -26,14 +27,13 @@ function show(state) {
   document.dispatchEvent(new CustomEvent("pkn:changed", { detail: run === shownRun ? state.stamp : null }));
 }
 
-function listen() {
-  const events = new EventSource("/inbox/unread");
-  events.onmessage = ({ data }) => {
+function listen(signal) {
+  const share = (data) => {
     const state = JSON.parse(data);
     tabs.postMessage(state);
     show(state);
   };
-  return events;
+  return follow("/inbox/unread", share, signal);
 }
 
 // All scripts of the view must hear of a change that came while it was on its way.
@@ -45,15 +45,13 @@ document.addEventListener("DOMContentLoaded", () => {
   tabs.postMessage(null);
   if (navigator.locks) {
     // The next tab takes over when this one closes, or when the daemon refuses it.
-    navigator.locks.request("changes", () => {
-      const events = listen();
-      return new Promise((release) => (events.onerror = () => events.readyState === EventSource.CLOSED && release()));
-    });
+    navigator.locks.request("changes", () => listen());
   } else {
-    let events = null;
+    let listening = new AbortController();
     const whileShown = () => {
-      events?.close();
-      events = document.hidden ? null : listen();
+      listening.abort();
+      listening = new AbortController();
+      if (!document.hidden) listen(listening.signal);
     };
     document.addEventListener("visibilitychange", whileShown);
     whileShown();

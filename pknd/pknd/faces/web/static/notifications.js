@@ -1,4 +1,5 @@
 // The browser's notifications, for a phone and for a computer whose system shows none. The daemon decides what and when.
+import { follow } from "./events.js";
 import { onView } from "./workplace/view.js";
 
 const isAllowed = () =>
@@ -29,16 +30,9 @@ function listen() {
   listening = new AbortController();
   const { signal } = listening;
   if (!isAllowed()) return;
-  navigator.locks?.request("notifications", async () => {
-    if (signal.aborted) return;
-    const events = new EventSource("/notifications/events");
-    events.onmessage = ({ data }) => show(JSON.parse(data));
-    await new Promise((release) => {
-      signal.onabort = release;
-      events.onerror = () => events.readyState === EventSource.CLOSED && release(null);
-    });
-    events.close();
-  });
+  navigator.locks?.request("notifications", () =>
+    follow("/notifications/events", (data) => show(JSON.parse(data)), signal),
+  );
 }
 
 /** @param {"on" | "off" | "failed"} choice */

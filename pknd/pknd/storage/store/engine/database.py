@@ -29,7 +29,7 @@ from pknd.storage.store.errors import (
     StoreTooNew,
     translate_error,
 )
-from pknd.storage.store.settings import OWNER
+from pknd.storage.store.settings import OWNER, STARTED_WITHOUT_NAME
 
 DATABASE_NAME = "pkn.db"
 APPLICATION_ID = 0x706B6E31
@@ -139,6 +139,18 @@ def read_database_owner(path: Path) -> bytes | None:
     with contextlib.suppress(sqlite3.Error), _open_for_inspection(path) as connection:
         return OWNER.get(connection)
     return None
+
+
+def is_unused(path: Path) -> bool:
+    """Tell whether a database has only what a first start writes: no name, item, friend, team or draft."""
+    with contextlib.suppress(sqlite3.Error), _open_for_inspection(path) as connection:
+        statement = (
+            "SELECT 1 FROM record WHERE kind NOT IN ('device', 'recovery')"
+            " UNION ALL SELECT 1 FROM person UNION ALL SELECT 1 FROM private_draft"
+        )
+        is_empty = connection.execute(statement).fetchone() is None
+        return is_empty and STARTED_WITHOUT_NAME.get(connection) is not None
+    return False
 
 
 def find_wal_problem(path: Path) -> str | None:
