@@ -1,4 +1,4 @@
-"""Which changes of the protocol its tests notice: `make mutants`.
+"""Which changes of the protocol, and of the rules on readers, their tests notice: `make mutants`.
 
 One comparison, `and` or `or` at a time is changed (`<` to `<=`, `==` to `!=`, `and` to `or`), and the tests
 of that part run against it. Where they pass, no test says why the line is as it is. Each change is made in
@@ -31,7 +31,7 @@ from tempfile import NamedTemporaryFile
 from types import CodeType, ModuleType
 from typing import Any, cast
 
-# Imported once here, so that no process pays for it again; the protocol itself must not be among them.
+# Imported once here, so that no process pays for it again; pkn itself must not be among them.
 import hypothesis
 import libcst as cst
 import nacl.bindings  # noqa: F401
@@ -40,8 +40,23 @@ import pytest
 from mutmut.mutation.mutators import operator_keywords, operator_swap_op
 
 REPOSITORY = Path(__file__).resolve().parent.parent
-SOURCE = REPOSITORY / "protocol"
-PARTS = ("records", "trust", "channel", "sync", "reconciliation", "invitations", "teams")
+PROTOCOL_PARTS = ("records", "trust", "channel", "sync", "reconciliation", "invitations", "teams")
+PARTS = (*PROTOCOL_PARTS, "readers")
+RULES_ON_READERS = {
+    "social/trust/audiences.py": (),
+    "formats/capture/fields/audience.py": (),
+    "formats/capture/fields/audience_lines.py": (),
+    "library/publishing/stated_circles.py": (),
+    "library/publishing/guessed_lines.py": ("list_unagreed",),
+    "library/publishing/attachments.py": ("_narrow_audience",),
+    "library/contents/saved_files.py": ("widest_copy_audience",),
+    "library/sources/planning.py": ("decide", "desired_audience"),
+    "transfer/importing/limits.py": (),
+    "transfer/importing/folder_choices.py": (),
+    "transfer/importing/scan.py": ("chosen_audience", "usual_audience"),
+    "transfer/importing/kept_back/item_limits.py": ("_stated_limit",),
+}
+"""The daemon's files that tests/readers covers. Each has the functions that count, unless all do."""
 TOO_SLOW = ("tests/protocol/reconciliation/test_compare.py::test_every_difference_of_larger_sets_is_found",)
 """Left out: it would take most of the time, and says at full size what its neighbours say of small sets."""
 SECONDS = 60
@@ -54,7 +69,7 @@ EQUIVALENT = REPOSITORY / "tests" / "mutants-equivalent.txt"
 
 @dataclass(frozen=True, slots=True)
 class Mutant:
-    """A changed module: its part, its file below protocol/, the line as it was and as it became."""
+    """A changed module: its part, its file from the package on, the line as it was and as it became."""
 
     part: str
     file: str
@@ -79,9 +94,18 @@ class _Change(cst.CSTTransformer):
         super().__init__()
         self._number = number
         self.count = 0
+        self._first_numbers: list[int] = []
+        self.numbers_by_function: dict[str, range] = {}
+
+    def on_visit(self, node: Any) -> bool:
+        if isinstance(node, cst.FunctionDef):
+            self._first_numbers.append(self.count)
+        return True
 
     def on_leave(self, original_node: Any, updated_node: Any) -> Any:
         left = updated_node
+        if isinstance(original_node, cst.FunctionDef):
+            self.numbers_by_function[original_node.name.value] = range(self._first_numbers.pop(), self.count)
         if isinstance(original_node, OPERATIONS):
             for changed in chain(operator_swap_op(updated_node), operator_keywords(updated_node)):
                 if self.count == self._number:
@@ -90,32 +114,43 @@ class _Change(cst.CSTTransformer):
         return left
 
 
-def places_of(part: str, only: str) -> list[tuple[Path, int]]:
+def _path_of(file: str) -> Path:
+    return REPOSITORY / ("pknd" if file.startswith("pknd/") else "protocol") / file
+
+
+def _files_of(part: str) -> dict[str, tuple[str, ...]]:
+    if part not in PROTOCOL_PARTS:
+        return {f"pknd/{file}": functions for file, functions in RULES_ON_READERS.items()}
+    protocol = REPOSITORY / "protocol"
+    paths = sorted((protocol / "pkn_protocol" / part).rglob("*.py"))
+    return {path.relative_to(protocol).as_posix(): () for path in paths}
+
+
+def places_of(part: str, only: str) -> list[tuple[str, int]]:
     """Every change that can be made in the files of a part whose path has `only` in it."""
     found = []
-    for path in sorted((SOURCE / "pkn_protocol" / part).rglob("*.py")):
-        if only in str(path.relative_to(SOURCE)):
+    for file, functions in _files_of(part).items():
+        if only in file:
             counting = _Change(-1)
-            cst.parse_module(path.read_text("utf-8")).visit(counting)
-            found += [(path, number) for number in range(counting.count)]
+            cst.parse_module(_path_of(file).read_text("utf-8")).visit(counting)
+            ranges = [counting.numbers_by_function[name] for name in functions] or [range(counting.count)]
+            found += [(file, number) for number in chain(*ranges)]
     return found
 
 
-def mutant_at(part: str, path: Path, number: int) -> Mutant:
-    source = path.read_text("utf-8")
+def mutant_at(part: str, file: str, number: int) -> Mutant:
+    source = _path_of(file).read_text("utf-8")
     changed = cst.parse_module(source).visit(_Change(number)).code
     old, new = source.splitlines(), changed.splitlines()
     line = next(n for n, (a, b) in enumerate(zip(old, new, strict=True)) if a != b)
-    return Mutant(
-        part, str(path.relative_to(SOURCE)), line + 1, old[line].strip(), new[line].strip(), changed
-    )
+    return Mutant(part, file, line + 1, old[line].strip(), new[line].strip(), changed)
 
 
 class _Changed(MetaPathFinder, Loader):
     """Gives one module from changed source, in place of its file."""
 
     def __init__(self, mutant: Mutant) -> None:
-        self._path = SOURCE / mutant.file
+        self._path = _path_of(mutant.file)
         self._name = mutant.file.removesuffix(".py").replace("/", ".")
         self._code: CodeType = compile(mutant.source, str(self._path), "exec")
 
@@ -217,7 +252,7 @@ def main() -> int:
     os.chdir(REPOSITORY)
     equivalent = _equivalent()
     for part in asked.parts or PARTS:
-        tests = asked.tests or [f"tests/protocol/{part}"]
+        tests = asked.tests or [f"tests/protocol/{part}" if part in PROTOCOL_PARTS else f"tests/{part}"]
         places = places_of(part, asked.only)
         random.Random(asked.seed).shuffle(places)
         made = (mutant_at(part, *place) for place in places)

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pkn_protocol.control.work import ImportRequest
-from pknd.social.trust.audiences import widens_audience
+from pknd.social.trust.audiences import choose_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.settings import FOLDER_READERS
 from pknd.storage.store.sources.folders import followed_folders
@@ -33,6 +33,15 @@ def remember_choice(db: sqlite3.Connection, choice: FolderChoice) -> None:
 def _hash_inode(folder: Path) -> bytes | None:
     hashes = hash_file(folder)
     return None if hashes is None else hashes.identity
+
+
+def _combine_choices(outer: FolderChoice | None, inner: FolderChoice | None) -> FolderChoice | None:
+    if outer is None or inner is None or outer.time <= inner.time:
+        return inner or outer
+    audience = choose_audience(outer.audience, inner.audience, PRIVATE)
+    if audience == outer.audience != inner.audience:
+        return outer
+    return inner._replace(audience=audience)
 
 
 class FolderChoices:
@@ -81,19 +90,13 @@ class FolderChoices:
     def find(self, folder: Path) -> FolderChoice | None:
         """Find the choice that applies to the files in a folder.
 
-        The innermost choice counts, unless the user has since chosen fewer readers for a folder around it.
+        The innermost choice counts. A later choice for a folder around it can only take readers away.
         """
         if not self._stored:
             return None
         if folder not in self._found:
-            choice = None if folder == folder.parent else self.find(folder.parent)
-            if (inner := self.find_at(folder)) and (
-                choice is None
-                or choice.time <= inner.time
-                or not widens_audience(choice.audience, inner.audience)
-            ):
-                choice = inner
-            self._found[folder] = choice
+            outer = None if folder == folder.parent else self.find(folder.parent)
+            self._found[folder] = _combine_choices(outer, self.find_at(folder))
         return self._found[folder]
 
     def _may_outlast_import(self, request: ImportRequest, folder: Path, audience: str) -> bool:

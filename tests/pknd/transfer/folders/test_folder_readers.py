@@ -16,6 +16,7 @@ from pknd.storage.store.errors import DiskFull
 from tests.support.folders import imported, items, write
 from tests.support.following import Garden, following
 from tests.support.inside import Inside
+from tests.support.machines import befriend
 
 pytestmark = pytest.mark.slow
 
@@ -238,6 +239,21 @@ async def test_a_followed_subfolder_gets_no_more_readers_with_the_folder_around_
         write(garden.folder, {"friday.md": "# Friday\n"})
         await garden.becomes("Friday", "Leek", "Monday")
         assert await titles_for(ann, "public") == {"Leek"}
+
+
+async def test_later_files_of_a_subfolder_for_one_friend_do_not_go_to_all_friends(tmp_path: Path) -> None:
+    ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
+    files = {"leek.md": "# Leek\n", "kale.md": "# Kale\n", "letters/monday.md": "# Monday\n"}
+    notes = write(tmp_path / "notes", files)
+    async with ann.running(), ben.running():
+        await befriend(ann, ben)
+        await imported(ann, notes, choice="private")
+        await move(ann, "Ben", None, path=str(notes / "letters"))
+        assert staying(await move(ann, "trusted", None, path=str(notes))) == {"Monday"}
+        write(notes, {"letters/friday.md": "# Friday\n"})
+        await imported(ann, notes)
+        assert await titles_for(ann, "trusted") == {"Leek", "Kale"}
+        assert await titles_for(ann, "Ben") == {"Monday", "Friday"}
 
 
 async def test_a_plan_is_outdated_once_a_further_attachment_would_come_along(tmp_path: Path) -> None:

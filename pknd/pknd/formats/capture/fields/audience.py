@@ -116,10 +116,15 @@ class StatedAudience:
     circle: str | None = None  # A circle or person named instead. It is private until they are found.
     guess: Guess | None = None  # Set if only a guess makes the text private.
 
+    @property
+    def stays_private(self) -> bool:
+        """Whether the text is private even after a circle or person that it names has been found."""
+        return self.audience == PRIVATE and self.circle is None
+
 
 def with_guess(readers: StatedAudience, lines: tuple[GuessedLine, ...]) -> StatedAudience:
     """Let guessed lines make a text private, unless a binding mark does that already."""
-    if readers.audience == PRIVATE and readers.circle is None:
+    if readers.stays_private:
         return readers
     return StatedAudience(PRIVATE, describe_guess(list(map(str, lines))), guess=Guess(lines, readers))
 
@@ -153,7 +158,7 @@ def determine_audience(
         return StatedAudience(PRIVATE, parse_error, f"{parse_error}; it is kept private")
     audience_fields = [entry for entry in entries if entry.name == AUDIENCE_FIELD]
     stated_audience = _parse_audience_field(audience_fields) if audience_fields else StatedAudience()
-    if stated_audience.audience != PRIVATE or stated_audience.circle is not None:
+    if not stated_audience.stays_private:
         for entry in entries:
             if (reason := _private_reason(entry.name, entry.value)) is not None:
                 return StatedAudience(PRIVATE, reason)

@@ -10,7 +10,6 @@ from itertools import islice, takewhile
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.fields.audience import (
     AUDIENCE_FIELD,
-    PRIVATE,
     determine_audience,
     has_privacy_marker,
     is_privacy_marker,
@@ -95,7 +94,7 @@ def _check_stray_marker(entries: Sequence[Field], head: str, end: int) -> str:
     if line is None and has_conflict:
         line = _find_conflicted_privacy_line(lines)
     # A marker that was parsed as a field already gives its own reason.
-    if line is None or determine_audience(entries).audience == PRIVATE:
+    if line is None or determine_audience(entries).stays_private:
         return ""
     return f"line {line}: this seems to keep the text private, but is not in the front matter"
 
