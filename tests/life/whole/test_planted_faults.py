@@ -19,7 +19,7 @@ from tests.life.whole.acts.repeating import (
     publish_twice_for_everybody,
     retract_twin,
 )
-from tests.life.whole.acts.writing import publish_for
+from tests.life.whole.acts.writing import publish_for, publish_with_other_team_in_front_matter
 from tests.life.whole.checks import meet
 from tests.life.whole.computer import PATIENT_QUERY
 from tests.life.whole.ledger import Role, team
@@ -116,6 +116,20 @@ def test_a_note_for_an_earlier_group_is_a_leak(tmp_path: Path, monkeypatch: pyte
     monkeypatch.setattr(audiences, "_find_people", reuse_larger_set)
     with living(tmp_path, seed=1, world=FriendsWorld) as life:
         publish_for_fewer_people.take(life, life.world.computers["Carla"])
+    assert life.story.findings
+    assert all(finding.startswith("leak") for finding in life.story.findings)
+
+
+def test_a_request_that_outweighs_the_team_in_a_text_is_a_leak(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for module in ("publish", "planning"):
+        monkeypatch.setattr(
+            f"pknd.library.sources.{module}.choose_audience",
+            lambda requested, in_text, default: requested or in_text or default,
+        )
+    with living(tmp_path, seed=1) as life:
+        publish_with_other_team_in_front_matter.take(life, life.world.computers["Carla"])
     assert life.story.findings
     assert all(finding.startswith("leak") for finding in life.story.findings)
 

@@ -9,6 +9,7 @@ from tests.life.whole.computer import Computer
 from tests.life.whole.ledger import Role, Word
 from tests.life.whole.life import Audience, Life
 from tests.life.whole.view import audience_of
+from tests.life.whole.world import GO_BETWEEN, SECTION
 from tests.support.inside_node import settle
 
 FOLDERS = ("shop", "yard", "shop/old")
@@ -44,6 +45,22 @@ def publish_for_named_people(life: Life, at: Computer) -> None:
     contacts = life.contacts(at)
     need(len(contacts) > 1)
     publish_for(life, at, life.audience(at, ", ".join(life.chance.sample(contacts, 2))))
+
+
+@act(1.5, GO_BETWEEN)
+def publish_with_other_team_in_front_matter(life: Life, at: Computer) -> None:
+    """The text names one team and the request another, so neither may get it."""
+    teams = sorted(life.world.teams_at(at))
+    stated = life.pick(name for name in teams if name != SECTION)
+    requested = life.audience(at, life.pick(name for name in teams if name != stated))
+    text = f"---\naudience: {stated}\n---\n{life.text(at)}"
+    reply = life.send(at, "POST", "items", text=text, audience=requested.name)
+    life.made(at, reply, life.audience(at, "private").group)
+    settle()
+    # A later move could excuse a leak before the next meeting.
+    for computer in life.world.computers.values():
+        if computer.is_on:
+            life.check_reply(computer, computer.get(f"items/{reply['item']}?fetch=0"), "another team's note")
 
 
 @act(2)
