@@ -147,6 +147,7 @@ def test_spoken_words_keep_marks_of_direction_and_their_speaker_does_not() -> No
     assert any(line.endswith(f"Ann{REPLACEMENT}: words\u200f") for line in detail_lines(recording))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", ["`pkn up` ", "`pkn \\"])
 def test_a_long_line_full_of_commands_does_not_stall_the_wrapping(part: str) -> None:
     text = part * 50_000

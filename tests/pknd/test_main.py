@@ -82,6 +82,7 @@ def test_a_signal_ends_it_in_order_within_two_seconds(
     assert errors.splitlines()[-1].endswith("event=daemon.stopped")
 
 
+@pytest.mark.slow
 def test_a_daemon_that_does_not_close_is_cancelled(tmp_path: Path) -> None:
     with started("never_ends", "--home", str(tmp_path / "home")) as process:
         process.terminate()

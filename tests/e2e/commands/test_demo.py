@@ -101,6 +101,7 @@ def short_demo(temporary: Path, *words: str, **streams):
     assert_nothing_is_left(temporary)
 
 
+@pytest.mark.slow
 def test_pkn_demo_shows_peers_a_note_and_a_far_answer_on_one_screen(tmp_path: Path) -> None:
     with short_demo(tmp_path, stdout=PIPE) as demo:
         shown = demo.communicate(timeout=MAX_SECONDS)[0]

@@ -51,6 +51,7 @@ def test_a_bare_pknd_starts_and_a_terminal_asks_for_the_name(home, on_terminal, 
         pkn(home, "down")
 
 
+@pytest.mark.slow
 def test_beside_a_stranger_trust_is_the_next_step_and_takes_the_device_too(tmp_path):
     anna, bea = InsideNode("Anna", tmp_path), InsideNode("Bea", tmp_path)
     with running(anna, bea):

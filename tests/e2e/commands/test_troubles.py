@@ -50,6 +50,7 @@ def told(node: InsideNode, code: str, *, is_fault: bool = True) -> dict[str, Any
     return dict(alert)
 
 
+@pytest.mark.slow
 def test_a_full_disk_keeps_its_time_while_its_number_changes(anna, monkeypatch):
     assert anna.run("doctor").returncode == 0
     with monkeypatch.context() as patch:

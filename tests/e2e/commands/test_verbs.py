@@ -27,6 +27,7 @@ def team(tmp_path):
         yield ann, ben
 
 
+@pytest.mark.slow
 def test_a_page_is_moved_signed_and_erased(team):
     ann, ben = team
     ann.publish("# Safety\n\nThe code is qqsesame.\n", "--to", "private")

@@ -294,6 +294,7 @@ async def test_the_users_other_machine_keeps_only_what_the_retraction_has_not_se
     assert await traces(laptop, b"Zanzibar") == []
 
 
+@pytest.mark.slow
 async def test_a_comment_after_the_users_own_retraction_is_kept(office: Office) -> None:
     anna = office.people[0]
     laptop = await laptop_of(office, anna)

@@ -268,6 +268,7 @@ async def test_a_removal_waits_for_the_circles_that_are_not_back(tmp_path: Path)
                 )
 
 
+@pytest.mark.slow
 async def test_a_machine_reports_its_own_removal(tmp_path: Path) -> None:
     desk = Inside("Anna", tmp_path)
     laptop = another_machine(desk)

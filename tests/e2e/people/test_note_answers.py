@@ -103,6 +103,7 @@ def teams(node):
     return {team["name"]: team for team in node.pkn("team")["circles"]}
 
 
+@pytest.mark.slow
 def test_a_private_note_answers_and_the_conversation_goes_on(three, tmp_path):
     anna, carla, bea = three
     question, referral = pass_on(three)

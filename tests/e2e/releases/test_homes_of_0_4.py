@@ -41,6 +41,7 @@ def test_old_pages_do_not_count_as_undelivered(tmp_path, schema):
             assert node.pkn("status")["undelivered"] == []
 
 
+@pytest.mark.slow
 def test_the_section_the_trash_the_erasures_and_the_signatures_last(team, tmp_path):
     anna, bruno = team
     for member in team:

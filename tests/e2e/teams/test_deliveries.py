@@ -50,6 +50,7 @@ def test_an_import_names_what_no_colleague_has(apart, tmp_path):
         assert ("1 page for aero: on this computer only" in said) == (audience == "aero")
 
 
+@pytest.mark.slow
 def test_commands_name_what_no_colleague_has(apart):
     anna, bruno, page = apart
     assert waiting(anna) == []
@@ -92,6 +93,7 @@ def test_a_public_retraction_waits_for_a_receipt(apart, chromium):
     assert waiting(anna) == []
 
 
+@pytest.mark.slow
 async def test_a_file_waits_until_a_friend_has_fetched_it(tmp_path):
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     (film := tmp_path / "film.bin").write_bytes(random.Random(1).randbytes(1_200_000))

@@ -201,6 +201,7 @@ async def test_a_refused_removal_is_forgotten_in_the_section_too(team: list[Memb
     assert not section.log.removals(brunos_key)
 
 
+@pytest.mark.slow
 def test_an_admin_who_becomes_a_reader_writes_in_his_section_no_more(tmp_path: Path) -> None:
     anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):

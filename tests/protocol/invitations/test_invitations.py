@@ -134,6 +134,7 @@ def test_every_invitation_fits_and_comes_out_as_it_went_in(invitation: Invitatio
     assert read_invitation(text) == invitation
 
 
+@pytest.mark.slow
 @given(st.one_of(st.text(), st.text("PKN0123456789ABCDEFGHJKMNPQRSTVWXYZ ").map("PKN2".__add__)))
 def test_any_text_is_an_invitation_or_has_a_flaw(text: str) -> None:
     assert flaw_of(text) in (None, *Flaw)

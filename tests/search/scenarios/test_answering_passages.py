@@ -168,6 +168,7 @@ def test_texts_of_one_template_are_duplicates_only_where_they_say_the_same(anna)
     assert len(anna.query("fire extinguisher")) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "sentences",
     [

@@ -78,6 +78,7 @@ def import_pages(node: InsideNode, folder: Path, pages: dict[str, str]) -> None:
     settle()
 
 
+@pytest.mark.slow
 def test_titles_names_pasted_text_and_parts_find_their_pages(tmp_path: Path) -> None:
     anna = InsideNode("Anna", tmp_path)
     with running(anna):

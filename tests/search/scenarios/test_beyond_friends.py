@@ -52,6 +52,7 @@ def fetched(asker, holder, item, payload):
     return [*given, bool(run(connection.fetch_block(parse_cid(payload), max_bytes=2**20)))]
 
 
+@pytest.mark.slow
 def test_a_long_text_and_its_picture_come_through_two_friends(chain, tmp_path):
     anna, carla, _, dora = chain
     carla.pkn("watch", "autoclave", "--save", "machines")

@@ -41,6 +41,7 @@ def people(tmp_path):
         yield nodes
 
 
+@pytest.mark.slow
 def test_a_colleague_is_a_step_and_gets_nothing_for_friends(people):
     arne, carla, bea, dora = people
     assert search(arne, "paper")["asked"] == [], "a closed team sends no queries"

@@ -95,6 +95,7 @@ def titles(found):
     return {title for title, *_ in found.hits}
 
 
+@pytest.mark.slow
 def test_a_friend_searches_only_the_contents_that_are_not_fetched_unasked(
     friends, search, tmp_path, monkeypatch
 ):

@@ -119,6 +119,7 @@ async def test_what_was_taken_back_or_replaced_or_lies_ahead_does_not_return_wit
         assert sorted(found) == ["Turbulence, said", "Turbulence, soon", "Turbulence, tomorrow"]
 
 
+@pytest.mark.slow
 async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone(tmp_path: Path) -> None:
     ann, liar = Inside("Ann", tmp_path), Liar("liar")
     when = ann.now() - 1000

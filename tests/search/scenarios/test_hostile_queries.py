@@ -83,12 +83,14 @@ def ask(node: Node, text: str, seconds: float, /, **more: object) -> JsonObject:
         assert time.monotonic() - began < seconds
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ANSWERED)
 @promised(5)
 def test_what_is_no_word_is_no_obstacle(anna: Node, name: str, seconds: float) -> None:
     assert [hit["title"] for hit in ask(anna, ANSWERED[name], seconds)["hits"]] == ["Keels"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NOTHING_FOUND)
 @promised(5)
 def test_what_nobody_wrote_is_not_found(anna: Node, name: str, seconds: float) -> None:

@@ -25,6 +25,7 @@ async def test_a_query_right_after_connecting_is_answered_in_full(tmp_path, monk
         assert await found == ["Boiler"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("slow_side", ["owner", "friend"])
 async def test_a_friend_gets_a_sealed_text_right_after_connecting(tmp_path, monkeypatch, slow_side):
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)

@@ -101,6 +101,7 @@ async def saved_matches(person):
     return found
 
 
+@pytest.mark.slow
 async def test_one_table_of_queries_holds_for_all_four_uses(chain):
     anna, carla, bea, dora = chain
     for words in TABLE:

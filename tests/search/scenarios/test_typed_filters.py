@@ -175,6 +175,7 @@ async def test_feeds_differ_by_their_filters_and_show_no_names(anna, tmp_path):
     assert b"secretteam" not in (await feeds.read(served.address.split("/")[-2], None))[1]
 
 
+@pytest.mark.slow
 async def test_the_browser_sorts_advises_and_offers_a_friend_s_folders(anna, tmp_path):
     ben = Inside("Ben", tmp_path)
     async with ben.running(), browser_of(anna.daemon) as browser:

@@ -33,6 +33,7 @@ async def ranked(person, words, limit=10):
     return [hit.title for hit in (await final_result(person.daemon.finding.queries.query(request))).hits]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("word", "typed", "other"),
     [

@@ -62,6 +62,7 @@ def titles_in(page):
     return {link.text_content() for link in part_of(page, "outcome").xpath(".//article//h2/a")}
 
 
+@pytest.mark.slow
 async def test_the_second_request_resumes_the_first_once_and_soon(anna, local_searches):
     async with browser_of(anna.daemon) as browser:
         assert await first_titles(browser) == await later_titles(browser) == {"Soup"}
@@ -74,6 +75,7 @@ async def test_the_second_request_resumes_the_first_once_and_soon(anna, local_se
         assert len(local_searches) == 4
 
 
+@pytest.mark.slow
 async def test_an_answer_leaves_the_hits_that_it_does_not_change_as_they_were_built(anna, tmp_path):
     carla = Inside("Carla", tmp_path)
     async with carla.running():
@@ -86,6 +88,7 @@ async def test_an_answer_leaves_the_hits_that_it_does_not_change_as_they_were_bu
     assert last[0] is first[0]
 
 
+@pytest.mark.slow
 async def test_the_second_request_shows_what_has_changed_since_the_first(anna, ben):
     async with browser_of(anna.daemon) as browser:
         assert await first_titles(browser) == {"Soup"}

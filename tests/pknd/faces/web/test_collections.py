@@ -20,6 +20,7 @@ FILES = {
 }
 
 
+@pytest.mark.slow
 async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, tmp_path):
     await browser.send("/circles/new", name="team")
     await imported(anna, write(tmp_path / "book", FILES), audience="team")

@@ -73,6 +73,7 @@ async def test_a_tick_finds_its_task_after_other_edits(anna: Inside, browser: Br
     assert 'class="task"' not in (await browser.get(f"/items/{item}@1"))[1]
 
 
+@pytest.mark.slow
 async def test_an_edit_outlasts_a_conflict_its_version_and_its_item(anna: Inside, browser: Browser) -> None:
     library, item = anna.daemon.library, await published(anna, "# Rye")
     await library.items.edit(item, EditRequest(text=TEXT))

@@ -119,6 +119,7 @@ async def test_a_wording_is_chosen_with_one_tap(anna):
         assert status == 200 and "Weekly." in chosen and "Daily." not in chosen
 
 
+@pytest.mark.slow
 async def test_no_page_offers_what_is_closed_or_shows_a_path_or_link(anna, tmp_path):
     bruno, invitations = Inside("Bruno", tmp_path), anna.daemon.network.invitations
     forms = [

@@ -116,6 +116,7 @@ async def test_comments_come_in_pages_with_whole_threads(tmp_path: Path, many: i
         assert {one for found in pages for one in found.comments} == set(everything.comments)
 
 
+@pytest.mark.slow
 async def test_backlinks_are_counted_and_come_in_pages(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
         items = ann.daemon.library.items

@@ -75,6 +75,7 @@ async def test_the_link_is_optional(tmp_path):
         assert "Hello, Zoë." in (await browser.get("/"))[1]
 
 
+@pytest.mark.slow
 async def test_a_founder_mails_a_file_and_only_the_click_joins(tmp_path):
     anna, new = Inside("anna", tmp_path), Inside("new", tmp_path)
     anna.settings = new.settings = {"web": "true"}

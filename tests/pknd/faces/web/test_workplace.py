@@ -137,6 +137,7 @@ async def test_a_folder_is_typed_as_the_tree_shows_it(tmp_path: Path) -> None:
         assert {one.path: one.items for one in tree.folders} == {"/hr": 4, "/hr/us": 2, "/hr/us/New": 1}
 
 
+@pytest.mark.slow
 async def test_the_sidebar_has_the_open_folders_and_results_are_filtered(anna, browser, tmp_path) -> None:
     files = {"hr/index.md": "# People", "hr/us/tax.md": "# Tax\n\nLogo", "hrx/vpn.md": "# VPN\n\nLogo"}
     files |= {f"art/logo-{n}.svg": f'<svg xmlns="http://www.w3.org/2000/svg" id="{n}"/>' for n in range(22)}

@@ -54,6 +54,7 @@ def rows(markup: str | None) -> list[list[str]]:
     return [[cell.text_content() for cell in row] for row in html.fromstring(markup or "").iter("tr")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("suffix", "data"),
     [(".docx", handbook("End", b"PNG")), (".odt", odf("", {"a.png": "PNG"}, ODT)), (".rtf", RTF)],

@@ -58,6 +58,7 @@ def screenshot(kind: str) -> bytes:
     return written.getvalue()
 
 
+@pytest.mark.slow
 def test_the_words_of_fields_ruby_and_shapes_stay(convert: Convert) -> None:
     entries = '<w:result w:val="1"/><w:listEntry w:val="No"/><w:listEntry w:val="Yes"/>'
     choice = f"<w:ffData><w:ddList>{entries}</w:ddList></w:ffData>"
@@ -153,6 +154,7 @@ def slide_warnings(media_type: str, data: bytes) -> str:
     return " ".join(facts.warnings)
 
 
+@pytest.mark.slow
 def test_a_picture_under_a_shape_on_a_powerpoint_slide_is_named() -> None:
     def frame(x: float, width: float, more: str = "", rotation: int = 0) -> str:
         size = f'<off x="{x * 914400:.0f}" y="0"/><ext cx="{width * 914400:.0f}" cy="914400"/>'
@@ -188,6 +190,7 @@ def test_a_picture_under_a_shape_on_a_powerpoint_slide_is_named() -> None:
     )
 
 
+@pytest.mark.slow
 def test_a_picture_under_a_shape_on_an_open_document_slide_is_named() -> None:
     styles = (
         '<style family="graphic" name="open"><graphic-properties fill="none"/></style>'

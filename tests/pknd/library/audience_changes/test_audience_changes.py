@@ -245,6 +245,7 @@ async def test_an_older_backup_keeps_what_was_made_private_but_not_what_was_retr
             ]
 
 
+@pytest.mark.slow
 async def test_the_page_shares_only_by_the_plan_that_it_showed(anna: Inside, browser: Browser) -> None:
     anna.offset = 365 * 86_400_000
     note = await write(anna.daemon, "# Plan\n\nSoon.", "private")

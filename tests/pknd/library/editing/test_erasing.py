@@ -167,6 +167,7 @@ async def test_one_version_or_comment_goes_with_what_only_it_shows(tmp_path: Pat
         assert (await seen(ben.daemon, picture)).title == "Erased"
 
 
+@pytest.mark.slow
 async def test_dropping_old_versions_takes_their_pictures_along(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         item = await page(ben, TEXT)

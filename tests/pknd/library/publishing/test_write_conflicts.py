@@ -214,6 +214,7 @@ _SEALED = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("writer", "overtaker"),
     [

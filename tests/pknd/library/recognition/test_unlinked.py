@@ -58,6 +58,7 @@ async def other_ways(person: Inside) -> set[str]:
     return {way for way, result in found.items() if result}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("audience", [CIRCLE, pytest.param("public", marks=pytest.mark.slow)])
 async def test_words_leave_with_the_last_link_and_return_with_another(tmp_path, audience):
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
@@ -128,6 +129,7 @@ async def test_an_imported_picture_follows_edits_here_and_in_its_folder(tmp_path
         assert not await finds(bruno)
 
 
+@pytest.mark.slow
 async def test_a_file_that_was_published_on_its_own_stays_findable(tmp_path):
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
         picture_of("Chat", (200, 100)).save(tmp_path / "whole.png")

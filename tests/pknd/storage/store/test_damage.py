@@ -30,6 +30,7 @@ def overwrite_middle(path: Path) -> None:
         file.write(os.urandom(8 * PAGE))
 
 
+@pytest.mark.slow
 async def test_damage_in_a_large_database_is_found_after_the_start_and_ends_writing(
     tmp_path: Path, anna: Person
 ) -> None:

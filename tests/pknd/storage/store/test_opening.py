@@ -315,6 +315,7 @@ def said_in_shell(words: str) -> bytes:
     return subprocess.run(["sh", "-c", f"printf %s {words}"], capture_output=True, check=True).stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", [b"a `b` $(c) 'd'", pytest.param(b"caf\xe9 100%", marks=pytest.mark.needs("raw names"))]
 )

@@ -86,6 +86,7 @@ def test_kills_in_both_parts_of_an_upgrade_change_nothing(tmp_path: Path, schema
     assert not (home / UPGRADE_FILE).exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "row",
     [

@@ -122,6 +122,7 @@ def test_a_podcast_of_many_years_is_read_in_either_order(reader: FeedReader) -> 
         assert facts is not None and facts.entries[0].title == "Entry 2999"
 
 
+@pytest.mark.slow
 def test_a_podcast_in_json_keeps_its_old_episodes(reader: FeedReader) -> None:
     episodes = ({"id": number, "attachments": [{"url": f"/{number}.mp3"}]} for number in range(1, 121))
     assert len(read(reader, json_feed(episodes)).entries) == 120

@@ -102,6 +102,7 @@ async def test_the_limit_of_one_reading_is_reported(
     assert await new_after(anna.daemon, site, map(entry, range(20))) == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_upgraded", [False, True])
 async def test_an_expired_entry_does_not_come_back(anna: Inside, site: Site, is_upgraded: bool) -> None:
     await follow(anna.daemon, site, [entry(1), entry(2)])

@@ -179,6 +179,7 @@ async def test_the_markup_of_other_wikis_becomes_linked_pages(tmp_path: Path) ->
             assert all(part in (one.text or "") for part in parts) and "qq" not in (one.text or ""), one.text
 
 
+@pytest.mark.slow
 async def test_without_pandoc_markup_stays_source_and_restricted_pages_stay_private(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

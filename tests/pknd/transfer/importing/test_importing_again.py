@@ -17,6 +17,7 @@ from tests.support.inside import Inside
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
 
 
+@pytest.mark.slow
 @pytest.mark.needs("posix")
 async def test_a_home_of_the_released_program_is_mended_and_not_doubled(tmp_path: Path) -> None:
     unpack("schema-5", tmp_path)

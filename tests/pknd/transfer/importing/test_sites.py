@@ -156,6 +156,7 @@ const sidebars: Config = {main: ['b', {type: 'category', label: "More", items: [
 export default sidebars;"""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "files",
     [

@@ -111,6 +111,7 @@ def test_homes_that_differ_only_in_unreadable_notes_answer_alike(few, drawn):
         assert answers(Path(folder, "mixed.db"), written) == alone
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_the_lacked_notes_get_the_scores_and_corrections_of_a_whole_answer(seed, tmp_path):
     random = Random(seed)

@@ -215,6 +215,7 @@ def test_a_match_late_in_an_endless_sentence_is_shown() -> None:
     assert line.startswith("… ") and line.endswith("…") and "the tunnel" in line
 
 
+@pytest.mark.slow
 def test_any_text_gives_a_passage_that_peers_accept() -> None:
     signs = ["tunnel", "Word", "界" * 90, "x" * 150, "\n", "\n\n", "\r\n", "\f", "\t", " ", " ", ". ", "    "]
     signs += ["```", "~~~", "- ", "1. ", "> ", "# ", "|", "---", "[", "](", ")", "`", "**", "<b>", "。"]

@@ -123,6 +123,7 @@ def check(db: sqlite3.Connection, held: Held, chance: random.Random) -> None:
     assert index.index_totals(db, public_only=True).documents == sum(public for _, public in held.values())
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("small")
 def test_an_import_ends_as_one_run_which_a_small_addition_leaves_alone(db, monkeypatch):
     monkeypatch.setattr(recent, "_MAX_IDLE_POSTINGS", 1)
