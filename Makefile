@@ -33,7 +33,7 @@ INSTALLS := tests/packaging tests/docs/test_readme.py
 STARTS := $(call scenarios,demo denied joining_devices kills older_homes recovery refusals repair)
 STARTS += tests/cli/test_terminal.py tests/cli/test_up_down.py tests/pknd/test_main.py
 
-.PHONY: always editor bytecode demo test test-slow test-all test-long $(LONG_STAGES) test-windows dist installer mutants check bench lock docs site clean
+.PHONY: always editor bytecode demo test test-chosen test-slow test-all costs costs-add test-long $(LONG_STAGES) test-windows dist installer mutants check check-here check-other-systems bench lock docs site clean
 
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 install = $(1) --require-hashes -r requirements/dev.txt && $(1) --no-deps --no-build-isolation --editable .
@@ -70,10 +70,24 @@ test: bytecode
 	$(PYTEST) $(IN_PARALLEL) -m "not slow and not long" $(ARGS)
 
 test-slow: bytecode $(SITE_STAMP)
-	$(PYTEST) $(IN_PARALLEL) -m "slow and not long" $(CPU_TIMES)
+	$(PYTEST) $(IN_PARALLEL) -m "slow and not long" $(CPU_TIMES) $(ARGS)
 
+test-chosen: bytecode $(SITE_STAMP)
+	$(PYTEST) $(IN_PARALLEL) -m "slow and not long" --choose=ci $(CPU_TIMES) $(ARGS)
+
+# From Python 3.12 on, it also measures the tests for `make costs`.
 test-all:
-	$(MAKE) --keep-going --jobs=1 test test-slow
+	rm -rf build/measured/all
+	$(MAKE) --keep-going --jobs=1 test test-slow ARGS='--measure=build/measured/all $$(CPU_TIMES)'
+
+costs: $(STAMP)
+	$(BIN)/python -m tests.budget renew build/measured/all
+
+costs-add: bytecode $(SITE_STAMP)
+	@$(BIN)/python -c 'import sys; sys.exit(sys.version_info < (3, 12) and "Measuring needs Python 3.12 or newer: add PYTHON=python3.13")'
+	rm -rf build/measured/new
+	$(PYTEST) $(IN_PARALLEL) -m "slow and not long" --choose=new --measure=build/measured/new $(CPU_TIMES) || [ $$? = 5 ]
+	$(BIN)/python -m tests.budget add build/measured/new
 
 # One stage at a time. A stage that fails does not stop the next.
 test-long:
@@ -114,12 +128,17 @@ installer: $(STAMP)
 mutants: $(STAMP)
 	$(BIN)/python -m tests.mutants --workers $(WORKERS) $(ARGS)
 
-check: $(SITE_STAMP) $(NPM_STAMP)
+# Two halves of about the same length, for `make --jobs=2 check`.
+check: check-here check-other-systems
+
+check-other-systems: $(SITE_STAMP)
+	$(BIN)/mypy --platform win32 --cache-dir .mypy_cache/win32 protocol pknd cli tools/installer/pkn_setup
+	$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin protocol pknd cli
+
+check-here: $(SITE_STAMP) $(NPM_STAMP)
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
-	$(BIN)/mypy --platform win32 --cache-dir .mypy_cache/win32 protocol pknd cli tools/installer/pkn_setup
-	$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin protocol pknd cli
 	$(BIN)/lint-imports
 	$(BIN)/python -m tools.names.check
 	npm run --silent check

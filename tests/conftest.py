@@ -19,7 +19,9 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from pkn_protocol.control.references import PAGE_PORT
-from tests.support import compiled_templates, one_core, seeds, settling, stand_in_tor, work
+from tests.budget.choosing import Choosing
+from tests.budget.record import RECORD
+from tests.support import compiled_templates, one_core, reach, seeds, settling, stand_in_tor, work
 from tests.support.cpu_times import CpuTimes
 from tests.support.forking import ForkingPopen, Forks
 from tests.support.leftovers import end_daemons
@@ -77,6 +79,7 @@ def pytest_configure(config: pytest.Config) -> None:
     _put_stand_in_tor_first(config)
     if file := config.getoption("--cpu-times"):
         config.pluginmanager.register(CpuTimes(Path(file)))
+    _register_budget_plugins(config)
     # As in the daemon.
     gc.set_threshold(10_000, 20, 20)
     work.count_work()
@@ -85,6 +88,18 @@ def pytest_configure(config: pytest.Config) -> None:
         import_module("tests.support.jitter").install()
     elif hasattr(config, "workerinput"):
         one_core.install()
+
+
+def _register_budget_plugins(config: pytest.Config) -> None:
+    if choice := config.getoption("--choose"):
+        record = Path(config.getoption("--record"))
+        config.pluginmanager.register(Choosing(config, record, only_new=choice == "new"))
+    folder = config.getoption("--measure")
+    if folder and reach.is_possible():
+        if not config.getoption("--cpu-times"):
+            raise pytest.UsageError("--measure needs --cpu-times")
+        # It loads the daemon, which most runs do only if a test needs it.
+        config.pluginmanager.register(import_module("tests.budget.measuring").Measuring(config, Path(folder)))
 
 
 def _put_stand_in_tor_first(config: pytest.Config) -> None:
@@ -184,6 +199,9 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--list-skipped", metavar="FILE", help="write the ids of the skipped tests to a file")
     parser.addoption("--cpu-times", metavar="FILE", help="write each test's CPU time to a file")
+    parser.addoption("--measure", metavar="FOLDER", help="write down the functions that each test runs")
+    parser.addoption("--choose", choices=("ci", "new"), help="run CI's choice, or the tests without a cost")
+    parser.addoption("--record", metavar="FILE", default=RECORD, help="the record of costs for --choose")
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:

@@ -10,6 +10,7 @@ permissions:
   contents: read
 
 jobs:
+  # The checks, the quick tests, and a choice of the slow ones that fits into 45 minutes.
   linux:
     strategy:
       fail-fast: false
@@ -20,9 +21,16 @@ jobs:
     with:
       python: ${{ matrix.python }}
 
+  # A release needs the full suite.
+  all-tests:
+    if: github.ref_type == 'tag'
+    uses: ./.github/workflows/linux.yml
+    with:
+      run: .ci/run test-all
+
   release:
     if: github.ref_type == 'tag'
-    needs: linux
+    needs: [linux, all-tests]
     uses: ./.github/workflows/linux.yml
     with:
       run: apt-get update -q && apt-get install -y -q nsis && make installer dist

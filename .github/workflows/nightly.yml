@@ -9,6 +9,11 @@ permissions:
   contents: read
 
 jobs:
+  # CI runs only a choice of the slow tests. This runs them all.
+  all:
+    uses: ./.github/workflows/linux.yml
+    with:
+      run: .ci/run test-all
   long:
     uses: ./.github/workflows/linux.yml
     with:

@@ -186,6 +186,7 @@ def main(served: str, asking: str, templates: str, _room: str, loaded: str) -> N
     # The thread that started this server may have been pinned to one core.
     os.sched_setaffinity(0, range(os.cpu_count() or 1))
     requests = socket.socket(fileno=int(served))
+    _beside("reach")["mark_in_forks"]()
     try:
         if formats:
             os.close(int(asking))
