@@ -583,6 +583,12 @@ CREATE TABLE kept_text (
     sample BLOB NOT NULL
 );
 
+CREATE TABLE key_receipt (
+    device BLOB NOT NULL,
+    tag BLOB NOT NULL,
+    PRIMARY KEY (device, tag)
+) WITHOUT ROWID;
+
 CREATE TABLE last_deleted_record (
     serial INTEGER NOT NULL
 );
@@ -621,6 +627,15 @@ CREATE TABLE lead_match (
     partner BLOB NOT NULL,
     time INTEGER NOT NULL
 ) WITHOUT ROWID;
+
+CREATE TABLE left_record (
+    helper BLOB NOT NULL,
+    device BLOB NOT NULL,
+    reader BLOB,
+    record INTEGER REFERENCES record(rowid) ON DELETE CASCADE,
+    expires INTEGER
+);
+CREATE INDEX left_record_record ON left_record (record);
 
 CREATE TABLE link (
     target BLOB NOT NULL,
@@ -796,6 +811,27 @@ CREATE TABLE own_setting (
     block BLOB NOT NULL,
     seen BLOB NOT NULL,
     received INTEGER
+) WITHOUT ROWID;
+
+CREATE TABLE parcel (
+    sender BLOB NOT NULL,
+    name BLOB NOT NULL,
+    device BLOB NOT NULL,
+    reader BLOB NOT NULL,
+    size INTEGER NOT NULL,
+    expires INTEGER NOT NULL,
+    label BLOB NOT NULL,
+    PRIMARY KEY (sender, name)
+);
+CREATE INDEX parcel_reader ON parcel (reader);
+
+CREATE TABLE parcel_receipt (
+    sender BLOB NOT NULL,
+    name BLOB NOT NULL,
+    device BLOB NOT NULL,
+    signature BLOB NOT NULL,
+    PRIMARY KEY (sender, name, device),
+    FOREIGN KEY (sender, name) REFERENCES parcel (sender, name) ON DELETE CASCADE
 ) WITHOUT ROWID;
 
 CREATE TABLE passage_index (
@@ -1112,6 +1148,12 @@ CREATE TRIGGER total_record_goes BEFORE DELETE ON record BEGIN
         bytes = bytes - length(old.block) WHERE author = old.author;
     DELETE FROM author_total WHERE author = old.author AND records = 0;
 END;
+
+CREATE TABLE record_receipt (
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    device BLOB NOT NULL,
+    PRIMARY KEY (record, device)
+) WITHOUT ROWID;
 
 CREATE TABLE recovery (
     one INTEGER PRIMARY KEY CHECK (one = 1),

@@ -55,6 +55,7 @@ class ReaderWords(NamedTuple):
             if in_full or len(unconfirmed) <= MAX_NAMED_READERS:
                 group = self._with_presence(unconfirmed)
             sentences.append(f"Not confirmed for {group}.")
+        sentences += self._describe_parcels(unconfirmed, in_full=in_full)
         if untrusting := [reader for reader in readers if reader.trusted_you is False]:
             sentences.append(f"{not_trusted_yet(self._names(untrusting))}.")
         if readership.public:
@@ -73,6 +74,17 @@ class ReaderWords(NamedTuple):
             subject = join_with_and([self._with_bracketed_presence(reader) for reader in readers])
         unknown_holders = ", and so may unknown readers of what was public" if holders.public else ""
         return f"{subject} may still have {items}{unknown_holders}"
+
+    def _describe_parcels(self, readers: Sequence[Reader], *, in_full: bool) -> list[str]:
+        """Say which helpers keep a version for these readers, as in "Left with Server for Ben."."""
+        sentences = []
+        for helpers in sorted({reader.left_with for reader in readers if reader.left_with}):
+            group = [reader for reader in readers if reader.left_with == helpers]
+            is_named = in_full or len(group) <= MAX_NAMED_READERS
+            subject = join_with_and(self._names(group)) if is_named else f"{len(group)} of them"
+            helper_names = [self.name(PersonName(helper)) for helper in helpers]
+            sentences.append(f"Left with {join_with_and(helper_names)} for {subject}.")
+        return sentences
 
     def _names(self, readers: Sequence[Reader]) -> list[str]:
         return [self.name(name_author(reader)) for reader in readers]

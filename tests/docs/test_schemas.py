@@ -90,6 +90,7 @@ def written(message: m.Message) -> bytes:
         m.Meet,
         m.Relay,
         m.Come,
+        m.ParcelRequest,
     )
     request = 3 if isinstance(message, requests) else None
     reply = (
@@ -104,7 +105,9 @@ def written(message: m.Message) -> bytes:
             | m.Unsupported
             | m.Joined
             | m.Changes
-            | m.Arranged,
+            | m.Arranged
+            | m.ParcelList
+            | m.Done,
         )
         else None
     )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import AuthorId, DeviceId, ShortId, dag_cbor_cid, raw_cid
-from tests.vectors import live, reach
+from tests.vectors import live, parcels, reach
 
 CID = dag_cbor_cid(b"x")
 KEY = b"k" * 32
@@ -85,6 +85,7 @@ OPEN: list[m.Message] = [
     m.Joined(m.JoinState.EXPIRED, "Anna", b"data"),
     *(envelope.message for envelope in reach.ENVELOPES),
     *live.MESSAGES,
+    *parcels.MESSAGES,
     m.Cancel(7),
     m.Unsupported("novelty"),
 ]

@@ -64,6 +64,7 @@ from tests.vectors import (
     live,
     mailbox,
     pages,
+    parcels,
     questions,
     reach,
     reader_sets,
@@ -610,6 +611,7 @@ def files() -> dict[str, Any]:
         "invitations.json": invitations.files(),
         "live.json": live.files(),
         "mailbox.json": mailbox.files(),
+        "parcels.json": parcels.files(),
         "reach.json": reach.files(),
     }
 

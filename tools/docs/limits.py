@@ -6,6 +6,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.families.table import LARGEST_MESSAGE
 from pkn_protocol.gossip.limits import BroadcastLimits
 from pkn_protocol.gossip.spreading import FORGIVEN_A_SECOND, MAX_CHARGED
+from pkn_protocol.parcels import room
 from pkn_protocol.reconciliation.compare import MAX_LISTED_IDS
 from pkn_protocol.reconciliation.pace import FIRST_SYMBOLS, MAX_REQUESTS_PER_SET
 from pkn_protocol.reconciliation.rows import MAX_COMPARED_ROWS
@@ -98,9 +99,15 @@ _CONNECTION = (
     ("a record's `time` far ahead", f"{REFUSED_AHEAD_MS // HOUR_MS} h", "`refused`"),
 )
 
+_PARCELS = (
+    ("in all", f"{room.MAX_PARCELS:,}", f"1/{room.DISK_DIVISOR} of `max_disk`"),
+    ("of one sender", f"{room.MAX_PER_SENDER:,}", f"1/{room.SENDER_DIVISOR} of the bytes in all"),
+    ("of one sender for one reader", room.MAX_PER_PAIR, f"1/{room.PAIR_DIVISOR} of the bytes in all"),
+)
+
 
 def limits() -> str:
-    """Both tables."""
+    """All tables."""
     lines = ["## Format", "", "Beyond one of these the bytes are invalid, for everybody.", ""]
     lines += ["| At most | |", "|---|---|", *(f"| {what} | {value} |" for what, value in _FORMAT)]
     lines += [
@@ -112,4 +119,15 @@ def limits() -> str:
     ]
     lines += ["| At most | | Beyond it |", "|---|---|---|"]
     lines += [f"| {what} | {value} | {beyond} |" for what, value, beyond in _CONNECTION]
+    lines += [
+        "",
+        "## Parcels at a helper",
+        "",
+        f"pknd keeps a [parcel](parcels.md) for {room.LIFETIME_MS // (24 * HOUR_MS)} days."
+        f" Beyond one of these it refuses a `leave`. Labels count too, and 1/{room.RESERVE_DIVISOR}"
+        f" of each bound is kept for parcels of up to {room.SMALL_BYTES:,} bytes.",
+        "",
+    ]
+    lines += ["| At most | Parcels | Bytes |", "|---|---|---|"]
+    lines += [f"| {whose} | {number} | {size} |" for whose, number, size in _PARCELS]
     return "\n".join(lines)

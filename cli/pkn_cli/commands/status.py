@@ -32,6 +32,7 @@ from pkn_cli.output.recognition import failure_lines, recognition_line
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_cli.output.terminal import is_piped
+from pkn_cli.parcels import ask_to_leave_parcels, kept_parcels_line
 from pkn_cli.service.manager import installed_service, system_unit_of
 from pkn_protocol.alerts import urgency_of, without_problems
 from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, Alert, NightlyBackup, Recovered, Status
@@ -83,6 +84,7 @@ def status(app: App, review: bool, yes: bool) -> None:
         note_defaults(app, state)
         if state.leads and state.leads.gives is None:
             show_leads_notice(app, state, may_ask=not yes)
+        ask_to_leave_parcels(app, state.parcels, may_ask=not yes)
     _print_alerts(app, [alert for alert in alerts if alert not in dangers])
     if (
         state.author_secret_on_disk
@@ -129,6 +131,7 @@ def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:
             f"{size(state.held_bytes)} for others' items and the search index "
             f"(limit {size(state.max_disk_bytes)})",
         ),
+        ("keeps", kept_parcels_line(state.parcels)),
         ("search model", meaning_state_line(state.meaning)),
         ("scans, speech", recognition_line(state.recognition)),
         ("backup", _describe_backup(state.backup)),

@@ -8,14 +8,14 @@ from typing import Any
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.deliveries import DELIVER, MAILBOX, STAGE_WORDS, Undelivered, undelivered_words
+from pkn_protocol.control.deliveries import DELIVER, HELPER, Undelivered, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
 
 
 def note_undelivered(app: App, groups: Sequence[Undelivered], advice: str = "") -> None:
     for group in groups:
         app.note(undelivered_words(group))
-    if advice and any(group.stage != MAILBOX for group in groups):
+    if advice and not all(group.goes_on_alone for group in groups):
         app.note(advice)
 
 
@@ -25,8 +25,8 @@ def note_delivery_state(app: App, undelivered: Undelivered | None) -> None:
     Print nothing if a reader is connected and about to fetch the record.
     """
     if undelivered is not None and (undelivered.files or undelivered.needs_trust or not undelivered.online):
-        reason = undelivered.reason or "no other person has it yet"
-        app.note(f"{STAGE_WORDS.get(undelivered.stage, undelivered.stage)}; {reason}")
+        nobody = "no reader" if undelivered.stage == HELPER else "no other person"
+        app.note(f"{undelivered.mark}; {undelivered.reason or f'{nobody} has it yet'}")
 
 
 def note_deletions(app: App) -> None:

@@ -8,7 +8,8 @@ from pkn_cli.context import App
 from pkn_cli.output.amounts import ago
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import worded
-from pkn_protocol.control.deliveries import STAGE_WORDS
+from pkn_cli.output.safe_text import sanitized
+from pkn_protocol.control.deliveries import STAGE_WORDS, stage_mark
 from pkn_protocol.control.readership import Holders
 from pkn_protocol.readership_words import MAX_NAMED_READERS, ReaderWords, has_counted_group
 
@@ -24,7 +25,9 @@ def describe_readership(item: ItemDetail, *, show_all: bool) -> str:
     text = _WORDS.describe(
         item.readership, is_edited=item.versions > 1, is_file=item.kind == "file", in_full=show_all
     )
-    if stage := STAGE_WORDS.get(item.file_stage or ""):
+    if item.file_stage in STAGE_WORDS:
+        helpers = {helper for reader in item.readership.readers for helper in reader.left_with}
+        stage = stage_mark(item.file_stage, sorted(map(sanitized, helpers)))
         text += f" {'The file itself' if item.kind == 'file' else 'A file in it'} is {stage}."
     return f"{text} (--all names them)" if has_counted_group(item.readership) and not show_all else text
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import os
 from contextlib import suppress
+from dataclasses import replace
 
-from pkn_protocol.control.status import Alert, LeadsState, OpenDefault, SettingSource, Status
+from pkn_protocol.control.status import Alert, LeadsState, OpenDefault, ParcelsState, SettingSource, Status
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import did_key
 from pkn_system import system
@@ -116,6 +117,14 @@ class StatusReport(AlertList):
     async def dismiss_leads(self) -> None:
         await self._env.store.write(lambda db: LEADS_NOTICE_READ.put(db, b""))
 
+    async def _report_parcels(self) -> ParcelsState:
+        state = self._network.courier.state()
+        if not self._config.config.helper or self._env.store.is_damaged:
+            return state
+        keeper = self._network.keeper
+        usage = await keeper.usage()
+        return replace(state, kept=usage.parcels, kept_bytes=usage.bytes, max_bytes=keeper.room_bytes)
+
     async def _check_team_disputes(self) -> list[Alert]:
         view = self._people.view
         now = self._env.now()
@@ -171,6 +180,7 @@ class StatusReport(AlertList):
             alerts=alerts,
             defaults=await self.exposing_defaults(),
             leads=await self.leads(),
+            parcels=await self._report_parcels(),
             old_trust=self.stale_readers_warning(),
             meaning=await self._finding.meaning.state(),
             recognition=await self._library.recognition.state(),

@@ -90,6 +90,8 @@ class PeerHandlers:
             self.wing.changes.serving(connection),
             self.wing.receipts.serving(connection),
             self.wing.marks.serving(connection),
+            self.wing.keeper.serving(connection),
+            self.wing.courier.serving(connection),
         ):
             tasks.create_task(self._remember(connection))
             await self.wing.sync.serve(connection)
@@ -101,6 +103,10 @@ class PeerHandlers:
         self.wing.leads.on_connected(connection)
 
     async def on_message(self, connection: Connection, message: m.Message) -> None:
+        if isinstance(message, m.Keeps | m.Present):
+            self.wing.courier.receive(connection, message)
+        if isinstance(message, m.Keeps):
+            return
         if isinstance(message, m.Seek | m.Present):
             self.wing.reach.receive(connection, message)
             return
@@ -149,6 +155,9 @@ class PeerHandlers:
                 yield await self.wing.host.answer(connection.peer, message)
             case m.Introduce() | m.Meet() | m.Relay() | m.Come():
                 yield await self.wing.reach.answer(connection, message)
+            case m.ListParcels() | m.Leave() | m.Piece() | m.Collect() | m.Confirm() | m.Withdraw():
+                async for reply in self.wing.keeper.answer(connection, message):
+                    yield reply
             case _:
                 yield m.Unsupported(type(message).__name__.lower())
 

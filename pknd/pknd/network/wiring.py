@@ -47,6 +47,9 @@ from pknd.network.invitations.leaving import MembershipRequests
 from pknd.network.invitations.service import InvitationService
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailboxes import Mailboxes
+from pknd.network.parcels.courier import Courier
+from pknd.network.parcels.dependencies import ParcelDependencies
+from pknd.network.parcels.keeper import ParcelKeeper
 from pknd.network.peers.ban_list import BanList
 from pknd.network.peers.clocks import ClockMonitor
 from pknd.network.peers.dialer import Dialer
@@ -115,6 +118,7 @@ class NetworkWing:
         self._create_dialer()
         self._create_peer_discovery()
         self._create_content_services(storage)
+        self._create_parcel_services()
         self._create_record_writers()
         self._create_invitation_services()
         self._create_hidden_mode()
@@ -122,7 +126,9 @@ class NetworkWing:
         self._create_join_services()
         self._create_mailboxes(storage)
         self._create_social_services()
-        self.deliveries = Deliveries(self._env.store, self._people, channel, self.receipts, self.mailboxes)
+        self.deliveries = Deliveries(
+            self._env.store, self._people, channel, self.receipts, self.mailboxes, self.courier
+        )
         self.readership = ReadershipReports(self._env, self._people, channel)
         self._add_listeners(storage)
         self.loops = self._background_loops()
@@ -138,7 +144,8 @@ class NetworkWing:
         self.leads = LeadKeeper(env, people, self.sync)
         self.changes = ChangeExchange(env, people, self.channel)
         self.blocks = BlockProvider(env, self.sync.may_see)
-        self.receipts = Receipts(env, people, self.sync.may_see)
+        # The lambda uses a service that is created later, because that needs the disk's limits.
+        self.receipts = Receipts(env, people, self.sync.may_see, lambda peer: self.courier.is_helper(peer))
 
     def _create_dialer(self) -> None:
         """Create the services that make connections: the router's port for incoming ones, and the dialer."""
@@ -229,6 +236,13 @@ class NetworkWing:
         )
         self.mirror = ContentMirror(
             env, self._config, people, self.channel, self.fetcher, self.retention, self.sync.announce
+        )
+
+    def _create_parcel_services(self) -> None:
+        """Create the services that keep other people's parcels on a helper, and take the user's to one."""
+        self.keeper = ParcelKeeper(self._env, self._config, self._people)
+        self.courier: Courier = Courier(
+            ParcelDependencies(self._env, self._config, self._people, self.channel, self.sync, self.retention)
         )
 
     def _create_record_writers(self) -> None:
@@ -361,6 +375,8 @@ class NetworkWing:
             "join": writing_loop(self._people, self.joining.run),
             "changes": self.changes.run,
             "mailboxes": self.mailboxes.run,
+            "parcels": self.keeper.run,
+            "delivery marks": self.courier.run,
             "seats": writing_loop(self._people, self.seats.run),
             "own state": self.exchange.run,
             "reseal": writing_loop(self._people, self._stray_records.run),

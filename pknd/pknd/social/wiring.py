@@ -79,7 +79,7 @@ class SocialWing:
         self.people = People(env, max_disk=storage.max_disk, give_leads=lambda: config.config.give_leads)
         self.recovery = Recovery(env, storage.home.keys, self.people)
         self.settings = UserSettings(config, self.people)
-        # Upward: the defaults of two settings depend on the user's profile and trust.
+        # Upward: the defaults of some settings depend on the user's profile and trust.
         config.computed_default = self._computed_default
 
     def _computed_default(self, key: str) -> str | None:
@@ -87,6 +87,8 @@ class SocialWing:
         view = self.people.view
         if key == "give_leads":
             return "true" if view.leads_by_default else "false"
+        if key == "leave_parcels":
+            return "true" if view.parcels_by_default else "false"
         if key == "name":
             return view.names.get(view.me)
         return None

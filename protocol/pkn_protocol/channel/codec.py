@@ -9,6 +9,7 @@ from pkn_protocol.channel.families.gossip import GOSSIP
 from pkn_protocol.channel.families.handshake import HANDSHAKE
 from pkn_protocol.channel.families.invitations import INVITATIONS
 from pkn_protocol.channel.families.live import LIVE
+from pkn_protocol.channel.families.parcels import PARCELS
 from pkn_protocol.channel.families.reach import REACH
 from pkn_protocol.channel.families.records import RECORDS
 from pkn_protocol.channel.families.search import SEARCH
@@ -31,6 +32,7 @@ _ALL_MESSAGE_SPECS = (
     *TEAMS,
     *REACH,
     *LIVE,
+    *PARCELS,
 )
 _MESSAGE_SPEC_BY_NAME: dict[str, Row] = dict(_ALL_MESSAGE_SPECS)
 _MESSAGE_NAME_BY_CLASS: dict[type, str] = {row.kind: name for name, row in _ALL_MESSAGE_SPECS}

@@ -56,6 +56,13 @@ PASSAGE_BYTES = 1024
 REASON_BYTES = 256
 REMOVAL_BYTES = 640
 """Limit on the record in a `Close`. With the longest reason, the message still fits its 1,024 bytes."""
+PARCEL_NAME_BYTES = 16
+PARCEL_BYTES = 128 * 1024 * 1024
+"""Size limit of a parcel at a helper. It leaves room for a payload of 100 MiB."""
+LABEL_BYTES = 24 * 1024
+PIECE_BYTES = 224 * 1024
+MAX_LISTED_PARCELS = 1024
+"""The most parcels in one list of one message."""
 
 
 @value_class
@@ -992,6 +999,97 @@ LiveMessage: TypeAlias = Writing | Attend | Held | Begin | Steps | Submit | Curs
 
 
 @value_class
+class Keeps:
+    """A helper's notice that it keeps parcels for the receiver, or that her list there has changed."""
+
+
+@value_class
+class ListParcels:
+    """A request for the parcels that the sender's user has left, and for those that wait for her."""
+
+
+@value_class
+class OwnParcel:
+    """An entry of a `ParcelList`. `receipts` has each confirming device with its signature."""
+
+    name: bytes
+    size: int
+    label: bytes
+    receipts: tuple[tuple[DeviceId, bytes], ...] = ()
+
+
+@value_class
+class WaitingParcel:
+    """An entry of a `ParcelList`: a parcel for the asker that her device has not confirmed."""
+
+    name: bytes
+    size: int
+    sender: AuthorId
+
+
+@value_class
+class ParcelList:
+    """A reply to `ListParcels`. `serves` says that the helper keeps parcels for the asker."""
+
+    left: tuple[OwnParcel, ...] = ()
+    waiting: tuple[WaitingParcel, ...] = ()
+    serves: bool = False
+    more: bool = False
+
+
+@value_class
+class Leave:
+    """A request for room for a parcel, whose bytes then follow in `Piece` requests."""
+
+    name: bytes
+    reader: AuthorId
+    size: int
+    label: bytes
+
+
+@value_class
+class Piece:
+    """The next bytes of a parcel: a request after `Leave`, or the reply to `Collect`."""
+
+    data: bytes
+
+
+@value_class
+class Collect:
+    """A request for the bytes of a parcel from `offset` on."""
+
+    sender: AuthorId
+    name: bytes
+    offset: int
+
+
+@value_class
+class Confirm:
+    """A request to keep the reader's receipt for a parcel, until its sender asks."""
+
+    sender: AuthorId
+    name: bytes
+    signature: bytes
+
+
+@value_class
+class Withdraw:
+    """A request to delete parcels that the sender's user has left."""
+
+    names: tuple[bytes, ...]
+
+
+@value_class
+class Done:
+    """A helper's reply to `Leave`, `Piece`, `Confirm` and `Withdraw`. A refusal gives no reason."""
+
+    ok: bool
+
+
+ParcelRequest: TypeAlias = ListParcels | Leave | Piece | Collect | Confirm | Withdraw
+
+
+@value_class
 class Cancel:
     """A notice that the sender no longer waits for the reply to its request with this number."""
 
@@ -1054,6 +1152,10 @@ Message: TypeAlias = (
     | Come
     | Arranged
     | LiveMessage
+    | Keeps
+    | ParcelRequest
+    | ParcelList
+    | Done
     | Cancel
     | Unsupported
 )

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
-from pkn_protocol.amounts import count
+from collections.abc import Sequence
+from dataclasses import field
+
+from pkn_protocol.amounts import count, join_with_and
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.values import dataclass
 
 LOCAL = "local"
 OWN_DEVICES = "own-devices"
 MAILBOX = "mailbox"
+HELPER = "left-with-helper"
 STAGE_WORDS = {
     LOCAL: "on this computer only",
     OWN_DEVICES: "on your own computers only",
     MAILBOX: "put into the mailbox",
+    HELPER: "left with a helper",
 }
 """The phrase that front ends show for each `Undelivered.stage`."""
 
@@ -21,8 +26,8 @@ STAGE_WORDS = {
 class Undelivered:
     """Counts of the user's changes for one `audience` that no other person is known to have received.
 
-    `stage` says how far the changes have got: local, own-devices or mailbox. Later releases may add other
-    stages. `online` says that a reader is connected.
+    `stage` says how far the changes have got: local, own-devices, mailbox or left-with-helper. Later releases
+    may add other stages. `online` says that a reader is connected.
     """
 
     audience: str
@@ -39,6 +44,20 @@ class Undelivered:
     """The reason why the changes are in no mailbox, or why a connected reader has not received them."""
     needs_trust: bool = False
     """Whether the changes wait because no connected reader has trusted the user yet."""
+    helpers: tuple[str, ...] = field(default=(), kw_only=True)
+    """At the stage left-with-helper, the names of the helpers who have the changes."""
+    needs_meeting: bool = field(default=False, kw_only=True)
+    """Whether a reader can get the changes, or their key, only from the user, although a helper has them."""
+
+    @property
+    def mark(self) -> str:
+        """The delivery mark, such as "left with Server"."""
+        return stage_mark(self.stage, self.helpers)
+
+    @property
+    def goes_on_alone(self) -> bool:
+        """Whether the changes reach their readers even while this computer is off."""
+        return self.stage in (MAILBOX, HELPER) and not self.needs_meeting
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +79,13 @@ class LastHeard:
     time: int
 
 
+def stage_mark(stage: str, helpers: Sequence[str] = ()) -> str:
+    """Word a stage. `helpers` has the names of the helpers who have the changes, if these are known."""
+    if stage == HELPER and helpers:
+        return f"left with {join_with_and(helpers)}"
+    return STAGE_WORDS.get(stage, stage)
+
+
 def undelivered_words(group: Undelivered) -> str:
     """Describe undelivered changes, as in "2 pages and 1 comment for aero: on this computer only"."""
     text_noun, readers = (
@@ -71,7 +97,7 @@ def undelivered_words(group: Undelivered) -> str:
     *first, last = [count(number, noun) for noun, number in counts.items() if number] or ["writing"]
     listing = f"{', '.join(first)} and {last}" if first else last
     reason = f"; {group.reason}" if group.reason else ""
-    return f"{listing} for {readers}: {STAGE_WORDS.get(group.stage, group.stage)}{reason}"
+    return f"{listing} for {readers}: {group.mark}{reason}"
 
 
 DELIVER = Route(

@@ -14,7 +14,8 @@ class Reader:
 
     `confirmed` says that a computer of theirs had the version at its last comparison with this computer. A
     reader who is not confirmed may have got it in another way. `last_connected` is in ms since the epoch.
-    `trusted_you` is as in `Person`.
+    `trusted_you` is as in `Person`. A reader's receipt for a parcel confirms her too. Until then, `left_with`
+    names the helpers who keep the version for her.
     """
 
     author: str
@@ -24,6 +25,7 @@ class Reader:
     online: bool = False
     last_connected: int | None = None
     trusted_you: bool | None = None
+    left_with: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

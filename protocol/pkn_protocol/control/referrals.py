@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pkn_protocol.control.deliveries import STAGE_WORDS
+from pkn_protocol.control.deliveries import stage_mark
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.values import dataclass
 
@@ -108,17 +108,18 @@ class PassedOn:
 class UndeliveredReferral:
     """A question that the user has forwarded, and that its `recipient` is not known to have.
 
-    `item` is the forwarded copy. `stage` is as in `Undelivered`.
+    `item` is the forwarded copy. `stage` and `helpers` are as in `Undelivered`.
     """
 
     item: str
     recipient: str
     stage: str
+    helpers: tuple[str, ...] = ()
 
     @property
     def mark(self) -> str:
         """The delivery mark, such as "on this computer only"."""
-        return STAGE_WORDS.get(self.stage, self.stage)
+        return stage_mark(self.stage, self.helpers)
 
 
 @dataclass(frozen=True, slots=True)

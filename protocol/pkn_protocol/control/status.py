@@ -122,6 +122,35 @@ class LeadsState:
     is_default: bool
 
 
+LEAVE_PARCELS = "leave_parcels"
+"""Key of the setting that lets helpers keep what the user writes for people who are offline."""
+LEAVE_PARCELS_WARNING = (
+    "A helper that you trust, or that is an admin of your team, then keeps it in parcels that it cannot "
+    "open. It learns for whom you leave something, its size and its time."
+)
+"""The privacy notice on what a helper learns if the setting `leave_parcels` is on."""
+
+
+@dataclass(frozen=True, slots=True)
+class ParcelsState:
+    """The state of the sealed parcels that helpers keep for their readers.
+
+    `leaves` says that the user leaves parcels with helpers, and is null until she has answered. `helpers`
+    names the connected helpers who would keep them. If this computer is a helper, `kept` counts the parcels
+    that it keeps for others. They take `kept_bytes` of at most `max_bytes`.
+    """
+
+    leaves: bool | None
+    helpers: tuple[str, ...] = ()
+    kept: int = 0
+    kept_bytes: int = 0
+    max_bytes: int = 0
+
+    @property
+    def needs_answer(self) -> bool:
+        return self.leaves is None and bool(self.helpers)
+
+
 @dataclass(frozen=True, slots=True)
 class Alerts:
     alerts: tuple[Alert, ...]
@@ -221,6 +250,7 @@ class Status:
     last_heard: tuple[LastHeard, ...] = ()
     defaults: tuple[OpenDefault, ...] = ()
     leads: LeadsState | None = None
+    parcels: ParcelsState | None = field(default=None, kw_only=True)
     holders: Holders | None = None
     """The readers who have not confirmed the deletions of the last 30 days."""
     memory_bytes: int | None = None

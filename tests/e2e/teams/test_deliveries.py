@@ -105,7 +105,7 @@ async def test_a_file_waits_until_a_friend_has_fetched_it(tmp_path):
         note = await a.library.items.publish(PublishRequest(text=f"See [the film](pkn:{item})."))
         assert await stages(anna) == ["local"]
         shown = await a.library.items.show(note.item, fetch=False, timeout_s=0)
-        assert await a.network.deliveries.stages_of_page(shown) == (None, "local", {}, None)
+        assert await a.network.deliveries.stages_of_page(shown) == (None, "local", {}, None, ())
         async for _ in b.library.items.fetch(item, timeout_s=30):
             pass
         assert await stages(anna) == []

@@ -18,7 +18,7 @@ from multidict import MultiMapping
 
 from pkn_protocol import amounts
 from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle, CircleMember
-from pkn_protocol.control.deliveries import STAGE_WORDS, undelivered_words
+from pkn_protocol.control.deliveries import stage_mark, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import range_explanation
 from pkn_protocol.control.items import MAX_COPIED_BYTES, Comment, ItemDetail, ShareBy
@@ -357,7 +357,7 @@ class Face:
             "tile": icons.tile,
             "kind_icon": icons.kind_icon,
             "static": static_files.address,
-            "stage_words": STAGE_WORDS,
+            "stage_mark": stage_mark,
             "reader_words": lambda: reader_words(self.now()),
             "missing_trust": describe_missing_trust,
             "step_words": lambda computers: describe_step(computers, self.now()),

@@ -30,7 +30,7 @@ from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.referrals import CLOSED, stated_speaker
 from pknd.library.remarks.answer_notes import describe_answer_note, is_note_withdrawn
 from pknd.library.remarks.onward import OtherSide, describe_other_side, is_enclosure_recipient
-from pknd.network.deliveries.service import STAGE_NAMES
+from pknd.network.deliveries.service import STAGE_NAMES, helper_names
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.discussion.conversations import read_referrals, read_side
@@ -58,7 +58,12 @@ def describe_conversation(db: sqlite3.Connection, view: PeopleView, side: Side) 
     candidates = (referral_candidate.side for referral_candidate in read_referrals(db, side, view.me))
     referrals = [referral.version for referral in candidates if referral.version and not referral.has_ended]
     undelivered = [
-        UndeliveredReferral(cid_text(referral.item_id), audience_label(view, audience), STAGE_NAMES[stage])
+        UndeliveredReferral(
+            cid_text(referral.item_id),
+            audience_label(view, audience),
+            STAGE_NAMES[stage],
+            helper_names(db, view, [audience]),
+        )
         for referral in referrals
         for _, _, audience, stage in delivery_stages(db, [referral.id])
     ]

@@ -15,11 +15,12 @@ from pkn_protocol.control.readership import Holder, Holders, Reader, Readership
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.work import RetractSummary
 from pkn_protocol.readership_words import not_trusted_yet
-from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key, parse_cid
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, cid_text, did_key, parse_cid
 from pkn_protocol.sync.marks import Mark, OwnRecord
 from pknd.network.channel.network import Network
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.sync.left_records import confirming_devices, helpers_with
 from pknd.storage.store.records.sync.marks import (
     MetDevice,
     OwnDeletion,
@@ -29,6 +30,7 @@ from pknd.storage.store.records.sync.marks import (
     trust_shown,
     wire_forms,
 )
+from pknd.storage.store.social.people import author_of, devices_of
 
 _DELETION_MEMORY_MS = 30 * 24 * 3_600_000
 """Time for which the status names a deletion. A lost computer would otherwise keep it there for ever."""
@@ -100,6 +102,12 @@ def _read_readership(
     # Colleagues and friends' friends may keep a public item too, but nobody waits for them.
     candidates = people if audience else view.neighbours & devices.keys()
     confirmed = {person for person in candidates if _has_record(devices[person], forms)}
+    confirmed |= people.intersection(
+        author_of(db, device) for form in forms for device in _receipts(db, view, form.serial)
+    )
+    parcels = helpers_with(db, (form.serial for form in forms))
+    # A helper that has read a note has given its receipt, which only waits for the other readers' keys.
+    confirmed |= people & {helper for helper, reader in parcels if reader is None}
     circle = view.circles.get(audience or "")
     if circle is not None:
         # A newcomer may have been let in without the team's past.
@@ -114,6 +122,7 @@ def _read_readership(
             online=person in online,
             last_connected=_last_connected(devices[person]),
             trusted_you=has_trusted.get(person),
+            left_with=() if person in confirmed else _helpers_for(view, parcels, person),
         )
         for person in people | confirmed
     ]
@@ -135,6 +144,7 @@ def _read_holders(
     """
     devices_by_person = _devices_by_person(db, view)
     readers = {audience: _known_readers(view, audience) for audience in {row.audience for row in deletions}}
+    receipts = {deletion: _receipts(db, view, deletion.serial) for deletion in deletions}
     holders = []
     is_public = False
     for person in frozenset[AuthorId]().union(*readers.values()):
@@ -144,9 +154,19 @@ def _read_holders(
         if only_expected and not devices:
             continue
         readable = [deletion for deletion in deletions if person in readers[deletion.audience]]
-        unconfirmed_by_device = {device: _unconfirmed(readable, device.mark) for device in devices}
+        unconfirmed_by_device = {
+            met: [
+                deletion
+                for deletion in _unconfirmed(readable, met.mark)
+                if met.device not in receipts[deletion]
+            ]
+            for met in devices
+        }
         lagging = [device for device, unconfirmed in unconfirmed_by_device.items() if unconfirmed]
-        pending = set[OwnDeletion]().union(*unconfirmed_by_device.values()) if devices else readable
+        pending = set[OwnDeletion]().union(*unconfirmed_by_device.values())
+        if not devices:
+            unmet_devices = devices_of(db, person)
+            pending = {deletion for deletion in readable if receipts[deletion].isdisjoint(unmet_devices)}
         if pending:
             reader = Reader(
                 did_key(person),
@@ -172,6 +192,18 @@ def _unconfirmed(deletions: list[OwnDeletion], mark: Mark | None) -> list[OwnDel
         for deletion in deletions
         if deletion.serial > mark.serial or deletion.time > mark.instant or deletion.id in mark.refused
     ]
+
+
+def _helpers_for(
+    view: PeopleView, parcels: Iterable[tuple[AuthorId, AuthorId | None]], person: AuthorId
+) -> tuple[str, ...]:
+    return tuple(sorted(view.label(helper) for helper, reader in parcels if reader == person))
+
+
+def _receipts(db: sqlite3.Connection, view: PeopleView, serial: int) -> set[DeviceId]:
+    """Return the devices that have given a receipt of their own for a sealed record, except removed ones."""
+    devices = confirming_devices(db, serial)
+    return {device for device in devices if (author_of(db, device), device) not in view.removed_devices}
 
 
 def _known_readers(view: PeopleView, audience: str | None) -> frozenset[AuthorId]:

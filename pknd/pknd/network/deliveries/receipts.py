@@ -15,12 +15,14 @@ from typing import NamedTuple
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid
+from pkn_protocol.records.reader_sets import is_reader_set
 from pknd.base import log
 from pknd.base.tasks import Tasks
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.fetching import fetch_records
+from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -31,6 +33,12 @@ from pknd.storage.store.records.sync.deliveries import (
     DeliveryStage,
     PendingDelivery,
     ReceiptState,
+)
+from pknd.storage.store.records.sync.left_records import (
+    add_record_receipts,
+    deliver_unlocked,
+    note_read_by_helper,
+    read_by_helper,
 )
 from pknd.storage.store.rows import slice_into_batches
 
@@ -62,11 +70,16 @@ class Receipts:
     """Service that asks connected peers to confirm the user's records, and answers their requests."""
 
     def __init__(
-        self, env: Environment, people: CurrentView, may_see: Callable[[Connection, bytes], bool]
+        self,
+        env: Environment,
+        people: CurrentView,
+        may_see: Callable[[Connection, bytes], bool],
+        is_helper: Callable[[Connection], bool],
     ) -> None:
         self._store = env.store
         self._people = people
         self._may_see = may_see
+        self._is_helper = is_helper
         self._wakeups: dict[Connection, Wakeup] = {}
         self._now = env.now
         self._backlogs: dict[Connection, _Backlog] = {}
@@ -142,16 +155,15 @@ class Receipts:
         peer = connection.peer.author
         if peer not in view.neighbours:
             return 0
-        is_own_device = peer == view.me
         sealed, public = await self._store.read(lambda db: _list_pending_deliveries(db, view, peer))
         try:
             for batch in slice_into_batches(sealed, m.MAX_IDS_PER_REQUEST):
                 receipts = await self._request_receipts(connection, batch)
-                await self._store_receipts(batch, receipts, is_own_device=is_own_device)
+                await self._store_receipts(connection, batch, receipts)
             # `arrived` is for sealed records only.
             for batch in slice_into_batches(public, m.MAX_IDS_PER_REQUEST):
                 receipts = await self._probe_holdings(connection, batch)
-                await self._store_receipts(batch, receipts, is_own_device=is_own_device)
+                await self._store_receipts(connection, batch, receipts)
         except (ConnectionClosed, TimeoutError):
             pass  # The next round asks again.
         except DiskFull as error:
@@ -159,8 +171,9 @@ class Receipts:
         return len(sealed) + len(public)
 
     async def _store_receipts(
-        self, pending: Sequence[PendingDelivery], receipts: bytes, *, is_own_device: bool
+        self, connection: Connection, pending: Sequence[PendingDelivery], receipts: bytes
     ) -> None:
+        is_own_device = connection.peer.author == self._people.view.me
         # A copy on another device of the user is no delivery, but that device may know of one.
         proof_of_delivery = m.Receipt.DELIVERED if is_own_device else m.Receipt.HELD
         delivered_ids = []
@@ -171,9 +184,25 @@ class Receipts:
             elif is_own_device and (record.stage, receipt) in _OWN_COPY_STAGE_RECEIPTS:
                 own_device_copy_ids.append(record.sealed_id)
         if delivered_ids:
-            await self._store.write(partial(deliveries.record_receipts, sealed_ids=delivered_ids))
+            await self._store.write(partial(self._note_delivered, connection=connection, ids=delivered_ids))
         if own_device_copy_ids:
             await self._store.write(partial(deliveries.mark_on_own_devices, sealed_ids=own_device_copy_ids))
+
+    def _note_delivered(self, db: sqlite3.Connection, connection: Connection, ids: Sequence[Cid]) -> None:
+        peer = connection.peer
+        view = self._people.view
+        if peer.author == view.me:
+            deliveries.record_receipts(db, ids)
+            return
+        audiences = deliveries.audiences_of(db, ids)
+        # A reader set has further readers, for whom the record stays due at helpers.
+        add_record_receipts(db, peer.device, [cid for cid in audiences if is_reader_set(audiences[cid])])
+        # A helper passes a note on only to those who have its key.
+        passed_on = {cid for cid in audiences if audiences[cid] == TRUSTED and self._is_helper(connection)}
+        deliveries.record_receipts(db, set(ids) - passed_on)
+        if passed_on:
+            note_read_by_helper(db, peer.author, peer.device, passed_on)
+            deliver_unlocked(db, view.trusted)
 
     async def _request_receipts(self, connection: Connection, pending: Sequence[PendingDelivery]) -> bytes:
         request = m.Arrived(tuple(record.sealed_id for record in pending))
@@ -227,7 +256,9 @@ def _list_pending_deliveries(
     if not audiences:
         return [], []
     public_deletions = deliveries.pending_public_deletions(db) if PUBLIC_AUDIENCE in audiences else []
-    return deliveries.pending_deliveries(db, audiences), public_deletions
+    confirmed = read_by_helper(db, peer)
+    pending = deliveries.pending_deliveries(db, audiences)
+    return [record for record in pending if record.sealed_id not in confirmed], public_deletions
 
 
 async def _probe_blocks(connection: Connection, cids: Sequence[Cid]) -> set[bytes]:

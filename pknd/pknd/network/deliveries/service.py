@@ -15,6 +15,7 @@ from typing import NamedTuple, Protocol
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.channel.messages import MAX_IDS_PER_REQUEST
 from pkn_protocol.control.deliveries import (
+    HELPER,
     LOCAL,
     MAILBOX,
     OWN_DEVICES,
@@ -48,6 +49,11 @@ from pknd.storage.store.records.sync.deliveries import (
     linked_files,
     pending_stage,
 )
+from pknd.storage.store.records.sync.left_records import (
+    friends_without_key,
+    helpers_by_audience,
+    readers_with_parcels,
+)
 from pknd.storage.store.records.sync.marks import trust_shown
 from pknd.storage.store.social.circle_members import member_changes_after
 from pknd.storage.store.social.peers import last_heard_times
@@ -60,9 +66,11 @@ STAGE_NAMES: Mapping[int, str] = {
     DeliveryStage.LOCAL: LOCAL,
     DeliveryStage.OWN_DEVICES: OWN_DEVICES,
     DeliveryStage.MAILBOX: MAILBOX,
+    DeliveryStage.HELPER: HELPER,
 }
 _RECEIPT_WAIT_SECONDS = 0.3
 _MAILBOX_WAIT_SECONDS = 3.0
+_HELPER_WAIT_SECONDS = 3.0
 _SHUTDOWN_WAIT_SECONDS = 2.0
 """Time that `pkn down` gives connected readers to fetch the last texts."""
 _DELIVERY_TOPICS = (Topic.UNDELIVERED, Topic.RECEIPTS, Topic.STATES)
@@ -75,6 +83,51 @@ class PageStages(NamedTuple):
     files: str | None
     comments: Mapping[str, str]
     reason: str | None = None
+    helpers: tuple[str, ...] = ()
+    """The names of the helpers who have some of these."""
+
+
+class _Parcels(NamedTuple):
+    """What helpers have of the user's undelivered records."""
+
+    helpers: Mapping[str, Collection[AuthorId]] = {}
+    """By audience, the helpers who have some of them."""
+    served: Mapping[str, Collection[AuthorId]] = {}
+    """By audience, the readers for whom all of these lie in parcels."""
+    without_key: Mapping[AuthorId, bool] = {}
+    """The friends who lack the key of a note that a helper has read, each with whether a helper keeps it."""
+
+    @staticmethod
+    def read(db: sqlite3.Connection, view: PeopleView) -> _Parcels:
+        return _Parcels(
+            helpers_by_audience(db), readers_with_parcels(db), friends_without_key(db, view.trusted)
+        )
+
+    def need_meeting(self, view: PeopleView, audience: str) -> bool:
+        return bool(self._unserved(view, audience)) or (
+            audience == TRUSTED and not all(self.without_key.values())
+        )
+
+    def explain(self, view: PeopleView, audience: str) -> str | None:
+        if unserved := self._unserved(view, audience):
+            return f"not for {view.join_names(unserved)}, for whom it is on your computer only"
+        if audience != TRUSTED or not self.without_key:
+            return None
+        if keyless := [friend for friend, is_left in self.without_key.items() if not is_left]:
+            return f"the key for {view.join_names(keyless)} is on your computer only"
+        return f"the key waits there for {view.join_names(self.without_key)}"
+
+    def _unserved(self, view: PeopleView, audience: str) -> frozenset[AuthorId]:
+        readers = recipients(view, audience)
+        return readers.difference(self.served.get(audience, readers))
+
+
+class _Obstacles(NamedTuple):
+    """The facts that explain why records wait."""
+
+    untrusting: frozenset[AuthorId] = frozenset()
+    """The people who had not trusted the user when they last met. Colleagues fetch texts anyway."""
+    parcels: _Parcels = _Parcels()
 
 
 _FULLY_DELIVERED_STAGES = PageStages(None, None, {})
@@ -88,6 +141,13 @@ class MailboxAccess(Protocol):
     def explain_obstacle(self, audience: str, *, is_posted: bool = False) -> str | None: ...
 
 
+class CourierAccess(Protocol):
+    """The part of the service for parcels at helpers that delivery reports need."""
+
+    async def flush(self) -> None: ...
+    def explain_obstacle(self, audience: str) -> str | None: ...
+
+
 class Deliveries:
     """Service that reports which of the user's records have not reached another person yet."""
 
@@ -98,7 +158,9 @@ class Deliveries:
         network: Network,
         receipts: Receipts,
         mailboxes: MailboxAccess,
+        courier: CourierAccess,
     ) -> None:
+        self._courier = courier
         self._mailboxes = mailboxes
         self._store = store
         self._people = people
@@ -117,15 +179,15 @@ class Deliveries:
             self._undelivered_counts = await self._store.read(count_undelivered)
             self._counts_cache_version = stamp
         tallies = [row for row in self._undelivered_counts if self._has_readers(row.audience)]
-        untrusting = await self._read_untrusting() if tallies else frozenset()
-        groups = (self._describe_tally(tally, untrusting) for tally in tallies)
+        obstacles = await self._read_obstacles() if tallies else _Obstacles()
+        groups = (self._describe_tally(tally, obstacles) for tally in tallies)
         return tuple(group for group in groups if _count_records(group))
 
     async def flush_and_count(self) -> UndeliveredList:
-        """Give the mailboxes a moment to post records, then count the undelivered ones."""
+        """Give the mailboxes and helpers a moment to take records, then count the undelivered ones."""
         groups = await self.undelivered()
         if any(not group.online and group.stage != MAILBOX for group in groups):
-            await self._flush_mailboxes(None)
+            await self._flush(None)
         return UndeliveredList(await self.undelivered())
 
     async def confirm_and_count(self) -> tuple[Undelivered, ...]:
@@ -145,7 +207,7 @@ class Deliveries:
 
         # A damaged store must not keep the daemon from stopping. Every command reports the damage anyway.
         with suppress(DomainError):
-            await self._mailboxes.flush()
+            await asyncio.gather(self._mailboxes.flush(), self._flush_helpers())
             await self._store.changes.wait_until(is_sent, Topic.RECEIPTS, seconds=_SHUTDOWN_WAIT_SECONDS)
             return await self.undelivered()
         return ()
@@ -206,8 +268,8 @@ class Deliveries:
     async def status_of_record(self, record: str) -> Undelivered | None:
         """Report how far a new record has been delivered, or None if there is nothing to report.
 
-        If no reader is connected, the mailbox first gets a moment to post it. An answer has got no
-        further than its note and the note's pictures.
+        If no reader is connected, mailbox and helpers first get a moment to take it. An answer has got
+        no further than its note and the note's pictures.
         """
         version = parse_cid(record)
 
@@ -218,16 +280,15 @@ class Deliveries:
         stamp = self._store.changes.count(Topic.RECEIPTS)
         rows = await self._store.read(read_stages)
         offline_audiences = {audience for _, _, audience, _ in rows if not self._is_online(audience)}
-        await asyncio.gather(*map(self._flush_mailboxes, offline_audiences))
+        await asyncio.gather(*map(self._flush, offline_audiences))
         if stamp != self._store.changes.count(Topic.RECEIPTS):
             rows = await self._store.read(read_stages)
         if not rows:
             return await self._status_of_private(record)
         cid, kind, audience, stage = min(rows, key=lambda row: (row[3], row[2] not in offline_audiences))
         tally = _tally_of_record(kind if cid == version else "comment", audience, stage)
-        return replace(
-            self._describe_tally(tally, await self._read_untrusting()), online=not offline_audiences
-        )
+        group = self._describe_tally(tally, await self._read_obstacles())
+        return replace(group, online=group.online and not offline_audiences)
 
     async def stages_of_page(self, item: ItemDetail) -> PageStages:
         """Return the delivery stages of a page's text, its files and the user's comments on it."""
@@ -253,7 +314,12 @@ class Deliveries:
         files_stage = self._lowest_stage(db, file_ids)
         comments = self._read_comment_stages(db, item, own_comments)
         reason = self._explain_stage(db, heads[0], text_stage or files_stage)
-        return PageStages(STAGE_NAMES.get(text_stage), STAGE_NAMES.get(files_stage), comments, reason)
+        audiences = {row[2] for row in delivery_stages(db, [*heads, *file_ids])}
+        audiences.update(row[1] for row in comment_stages(db, own_comments))
+        helpers = helper_names(db, self._people.view, audiences)
+        return PageStages(
+            STAGE_NAMES.get(text_stage), STAGE_NAMES.get(files_stage), comments, reason, helpers
+        )
 
     def _lowest_stage(self, db: sqlite3.Connection, ids: Sequence[Cid]) -> int:
         """Return the stage of the record that has got least far, or 0 if none waits for a receipt."""
@@ -279,12 +345,19 @@ class Deliveries:
         return {comment_id: STAGE_NAMES[stage] for comment_id, stage in stages.items()}
 
     def _explain_stage(self, db: sqlite3.Connection, version: Cid, stage: int) -> str | None:
-        """Return the reason why the mailbox takes a version no further, if there is one."""
+        """Return the reason why a version gets no further, if there is one."""
         stored = get_record(db, version) if stage else None
         if stored is None:
             return None
         audience = stored.record.audience or ""
-        return self._mailboxes.explain_obstacle(audience, is_posted=stage == DeliveryStage.MAILBOX)
+        return self._explain_obstacle(audience, stage, _Parcels.read(db, self._people.view))
+
+    def _explain_obstacle(self, audience: str, stage: int, parcels: _Parcels) -> str | None:
+        if stage == DeliveryStage.HELPER:
+            return parcels.explain(self._people.view, audience)
+        is_posted = stage == DeliveryStage.MAILBOX
+        helper_obstacle = None if is_posted else self._courier.explain_obstacle(audience)
+        return helper_obstacle or self._mailboxes.explain_obstacle(audience, is_posted=is_posted)
 
     async def _status_of_private(self, record: str) -> Undelivered | None:
         """Warn a user who may expect a mailbox to carry a private item to their other machine."""
@@ -332,6 +405,17 @@ class Deliveries:
         stalled_readers = self._receipts.find_stalled_readers()
         return {person: since for person, since in stalled_readers.items() if person in trusted}
 
+    async def _flush(self, circle: str | None) -> None:
+        if circle in self._people.view.circles:
+            await self._flush_mailboxes(circle)
+        else:
+            await asyncio.gather(self._flush_mailboxes(circle), self._flush_helpers())
+
+    async def _flush_helpers(self) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_HELPER_WAIT_SECONDS):
+                await self._courier.flush()
+
     async def _flush_mailboxes(self, circle: str | None) -> None:
         with suppress(TimeoutError):
             async with asyncio.timeout(_MAILBOX_WAIT_SECONDS):
@@ -341,16 +425,21 @@ class Deliveries:
         """Tell whether an audience has readers. A team of one counts, since its invitations may be open."""
         return audience in self._people.view.circles or bool(recipients(self._people.view, audience))
 
-    async def _read_untrusting(self) -> frozenset[AuthorId]:
-        """Read the people who had not trusted the user when they last met. Colleagues fetch texts anyway."""
-        if self._store.is_damaged:
-            return frozenset()
+    async def _read_obstacles(self) -> _Obstacles:
         view = self._people.view
-        has_trusted = await self._store.read(lambda db: trust_shown(db, view.me))
-        untrusting = frozenset(person for person, has_done_so in has_trusted.items() if not has_done_so)
-        return untrusting.difference(*view.colleagues.values())
 
-    def _describe_tally(self, tally: UndeliveredCounts, untrusting: frozenset[AuthorId]) -> Undelivered:
+        def read(db: sqlite3.Connection) -> _Obstacles:
+            has_trusted = trust_shown(db, view.me)
+            untrusting = frozenset(person for person, has_done_so in has_trusted.items() if not has_done_so)
+            return _Obstacles(
+                untrusting.difference(*view.colleagues.values()),
+                _Parcels.read(db, view),
+            )
+
+        return _Obstacles() if self._store.is_damaged else await self._store.read(read)
+
+    def _describe_tally(self, tally: UndeliveredCounts, obstacles: _Obstacles) -> Undelivered:
+        untrusting = obstacles.untrusting
         audience, stage, pages, files, comments, deletions, changes = tally
         view = self._people.view
         person = only_member(audience)
@@ -358,7 +447,8 @@ class Deliveries:
         if not recipients(view, audience):
             deletions = 0
             changes = 0
-        reason = self._mailboxes.explain_obstacle(audience, is_posted=stage == DeliveryStage.MAILBOX)
+        reason = self._explain_obstacle(audience, stage, obstacles.parcels)
+        helpers = obstacles.parcels.helpers.get(audience, ()) if stage == DeliveryStage.HELPER else ()
         stalled = self._stalled_friends() if audience == TRUSTED and pages else {}
         if stalled:
             reason = f"{view.join_names(stalled)} may have the title, but not the whole text"
@@ -376,15 +466,25 @@ class Deliveries:
             pages=pages,
             files=files,
             comments=comments,
-            online=self._is_online(audience),
+            online=not readers.difference(helpers).isdisjoint(self._network.connected_authors()),
             deletions=deletions,
             member_changes=changes,
             reason=reason,
             needs_trust=bool(untrusting_readers) and not is_fetched_soon,
+            helpers=tuple(sorted(map(view.label, helpers))),
+            needs_meeting=bool(helpers) and obstacles.parcels.need_meeting(view, audience),
         )
 
     def _is_online(self, audience: str) -> bool:
         return not recipients(self._people.view, audience).isdisjoint(self._network.connected_authors())
+
+
+def helper_names(db: sqlite3.Connection, view: PeopleView, audiences: Collection[str]) -> tuple[str, ...]:
+    """Name the helpers who have some of the undelivered records of these audiences."""
+    helpers = helpers_by_audience(db)
+    return tuple(
+        sorted({view.label(helper) for audience in audiences for helper in helpers.get(audience, ())})
+    )
 
 
 def _enclosed_versions(db: sqlite3.Connection, version: Cid) -> list[Cid]:

@@ -37,9 +37,13 @@ from pknd.storage.store.settings import (
     CIRCLE_CHOICE,
     LEADS_BY_DEFAULT,
     MEMBER_ELSEWHERE,
+    PARCELS_BY_DEFAULT,
     SENDS_QUERIES_TO_TEAM,
     SKIPPED_QUESTION,
     TEAM_OF_TWO,
+)
+from pknd.storage.store.settings import (
+    Setting as StoredSetting,
 )
 from pknd.storage.store.social.circle_members import participations
 from pknd.storage.store.social.circles import circle_choices, set_circle_choice
@@ -218,14 +222,18 @@ def _write_skipped_question(db: sqlite3.Connection, keys: Keys, name: str, value
         skipped_flag.put(db, True)
 
 
-def _read_leads_default(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
-    return {"default": b"on"} if LEADS_BY_DEFAULT.exists(db) else {}
+def _default_topic(flag: StoredSetting[bytes]) -> Topic:
+    """Build the topic that says that a setting is on by default, since the identity began with it."""
 
+    def read(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+        return {"default": b"on"} if flag.exists(db) else {}
 
-def _write_leads_default(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
-    if (name, value) != ("default", b"on"):
-        raise ValueError("not a default for leads")
-    LEADS_BY_DEFAULT.put(db, b"")
+    def write(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+        if (name, value) != ("default", b"on"):
+            raise ValueError("not a default")
+        flag.put(db, b"")
+
+    return Topic(read, write)
 
 
 def _read_chosen_log_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -443,7 +451,8 @@ TOPICS: Mapping[str, Topic] = {
     "searches": Topic(_read_team_search_flags, _write_team_search_flag),
     "pair": Topic(_read_teams_of_two, _write_team_of_two),
     "skipped": Topic(_read_skipped_questions, _write_skipped_question, can_unset=True),
-    "leads": Topic(_read_leads_default, _write_leads_default),
+    "leads": _default_topic(LEADS_BY_DEFAULT),
+    "helpers": _default_topic(PARCELS_BY_DEFAULT),
     "continued": Topic(_read_chosen_log_roots, _write_chosen_log_root, can_unset=True),
     "forgotten": Topic(_read_forgotten_changes, _write_forgotten_change),
     "epoch": Topic(_read_epochs, _write_epoch),

@@ -36,8 +36,9 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.teams.team import Team
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.network.contents.carried_records import get_inner_record
 from pknd.network.mailbox.entries import read_entries
-from pknd.network.mailbox.large_files import fetch_parts, get_inner_record
+from pknd.network.mailbox.large_files import fetch_parts
 from pknd.network.mailbox.letters import LetterReader, OpenedLetter
 from pknd.network.mailbox.local_state import carried_teams, read_change_stamp
 from pknd.network.mailbox.membership import enter_named_team, find_team, join_or_knock

@@ -20,18 +20,13 @@ from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import decode_manifest, stored_size
 from pkn_protocol.records.walk import PayloadWalk
 from pknd.network.contents.awaited_contents import AwaitedContents
+from pknd.network.contents.carried_records import get_inner_record
 from pknd.network.mailbox.local_state import payload_of
 from pknd.network.mailbox.storage import MailboxStorage
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
-
-
-def get_inner_record(db: sqlite3.Connection, sealed: Cid) -> StoredRecord | None:
-    """Return the decrypted record that is inside a sealed (encrypted) record, or None if it is not stored."""
-    row = db.execute("SELECT inner FROM record WHERE id = ?", (sealed,)).fetchone()
-    return get_by_rowid(db, row[0]) if row else None
+from pknd.storage.store.records.lookup import StoredRecord
 
 
 async def post_parts(env: Environment, storage: MailboxStorage, shelf: MailboxSnapshot, sealed: Cid) -> bool:

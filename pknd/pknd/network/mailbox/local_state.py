@@ -20,12 +20,13 @@ from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES
 from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.teams.team import Team
+from pknd.network.contents.carried_records import identity_record_ids
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.social.circles.teams.sections import read_stale_members
 from pknd.social.circles.teams.team_membership import TeamMembership
 from pknd.social.trust.view import PeopleView, is_participant
 from pknd.storage.store.records.admission.removed_devices import removal_notice_ids, removed_devices
-from pknd.storage.store.records.lookup import current_record, decode_stored
+from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.records.sync.deliveries import pending_deliveries
 from pknd.storage.store.social.circles import circle_choices, epoch_of, latest_grants
 from pknd.storage.store.social.disputes import removal_refusals
@@ -33,11 +34,6 @@ from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.reader_sets import IS_SET_EPOCH, reader_sets, stray_tags
 from pknd.storage.store.social.teams import change_arrival_times, team_of
 
-_MAX_RECORDS_PER_KIND = 64
-"""Most records of one kind about one person that go into a letter (a mailbox's membership file).
-
-Without the limit, one member could make everybody's letters too large.
-"""
 _MAX_KEYS_PER_PARCEL = 8
 """Most keys whose grants go into a parcel. The newest grant also has the keys before it."""
 
@@ -94,7 +90,7 @@ def read_local_state(
         devices={person: devices_of(db, person) for person in everybody},
         device_retractions=removal_notice_ids(db, everybody),
         change_arrivals=change_arrival_times(db, team.id),
-        letter_records=tuple(cid for person in everybody for cid in _identity_record_ids(db, person)),
+        letter_records=tuple(cid for person in everybody for cid in identity_record_ids(db, person)),
         refused_removers=tuple(
             refusal.remover
             for refusal in removal_refusals(db)
@@ -239,15 +235,3 @@ def _read_recent_ids(db: sqlite3.Connection, circle: str, tags: Iterable[bytes],
         " WHERE sealed.wire AND sealed.scope = ? AND +sealed.received > ? AND +record.audience = ?"
     )
     return [cid for tag in tags for (cid,) in db.execute(query, (tag, since, circle))]
-
-
-def _identity_record_ids(db: sqlite3.Connection, person: AuthorId) -> list[Cid]:
-    record_ids = []
-    for source in (
-        "device AS said JOIN record ON id = said.record",
-        "device_retraction AS said JOIN record ON record.rowid = said.record",
-    ):
-        query = f"SELECT id FROM {source} WHERE said.author = ? ORDER BY record.time DESC, id LIMIT ?"  # noqa: S608
-        record_ids += [cid for (cid,) in db.execute(query, (person, _MAX_RECORDS_PER_KIND))]
-    profile = current_record(db, person, "profile")
-    return [*record_ids, profile.record.id] if profile else record_ids

@@ -22,9 +22,9 @@ from pkn_protocol.records.fields import TooNew
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, raw_cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.teams.team import Team
+from pknd.network.contents.carried_records import CarriedRecords, load_records, store_payloads
 from pknd.network.mailbox.local_state import epoch_secrets, payload_of, read_membership
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
-from pknd.network.mailbox.small_payloads import CarriedRecords, load_records, store_payloads
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import MailboxStorage
 from pknd.storage.store.records.admission.ingest import scope_of
@@ -199,7 +199,7 @@ class Packs:
         if may_store_pack(pack.local_state, pack.cover):
             await self._store_pack(pack, pack.local_state.team.people | pack.local_state.team.former)
         elif pack.local_state.is_member and pack.local_state.is_participating:
-            await store_payloads(self._deps, pack.records)
+            await store_payloads(self._deps.env, self._deps.retention, pack.records)
         records, incomplete, absent = await self._store.read(partial(_compare_pack_with_store, pack=pack))
         contents = _build_contents(pack.key.tag, records, pack.erasures)
         if absent:
@@ -228,7 +228,7 @@ class Packs:
         await self._deps.sync.ingest_filtered(
             [block for block, _ in pack.records.values()], authors, belongs_in_pack
         )
-        await store_payloads(self._deps, pack.records)
+        await store_payloads(self._deps.env, self._deps.retention, pack.records)
 
 
 def _build_contents(epoch: bytes, records: CarriedRecords, erasures: Mapping[Cid, Cid]) -> PackContents:

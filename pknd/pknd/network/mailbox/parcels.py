@@ -17,21 +17,22 @@ from pkn_protocol.mailbox.parcel_files import SALT_BYTES, confirmation_of, own_b
 from pkn_protocol.mailbox.parcels import Inbox, Outbox, ParcelPlan, ParcelState
 from pkn_protocol.mailbox.snapshot import MailboxLocalState, MailboxSnapshot
 from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, slot_devices
-from pkn_protocol.records.circles import open_sealed
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid
 from pkn_protocol.records.model import Grant
+from pknd.network.contents.carried_records import (
+    CarriedRecords,
+    find_erased_records,
+    load_records,
+    store_payloads,
+)
 from pknd.network.mailbox.local_state import read_parcel_state
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
-from pknd.network.mailbox.small_payloads import CarriedRecords, load_records, store_payloads
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailbox.storage import MailboxStorage
 from pknd.network.mailbox.stored_status import MailboxStatus
 from pknd.network.mailbox.uploads import UploadLimit
-from pknd.storage.store.records.admission.ingest import scope_of
-from pknd.storage.store.records.admission.refusals import refusal_if_retracted
 from pknd.storage.store.records.sync.deliveries import mark_in_mailbox, record_receipts
-from pknd.storage.store.social.circles import epoch_of
 
 
 class _OpenedParcel(NamedTuple):
@@ -155,8 +156,8 @@ class Parcels:
         if recipient and Inbox(self._take_snapshot(local_state), states[0]).may_take(cover):
             blocks = [block for block, _ in parcel.records.values()]
             await self._deps.sync.ingest_parcel(parcel.grants, blocks, cover.author, recipient)
-            await store_payloads(self._deps, parcel.records)
-        erased = await self._store.write(partial(_find_erased_records, records=parcel.records))
+            await store_payloads(self._deps.env, self._deps.retention, parcel.records)
+        erased = await self._store.write(partial(find_erased_records, records=parcel.records))
         contents = replace(_contents_of(parcel.records), erased=dict.fromkeys(erased, Cid(cover.secret)))
         entry = replace(entry, contents=contents)
         basis = (await self.inbox(local_state)).state_hash(entry, cover)
@@ -255,20 +256,3 @@ class Parcels:
 def _contents_of(records: CarriedRecords) -> PackContents:
     with_payload = frozenset(cid for cid, (_, payload) in records.items() if payload)
     return PackContents(records=frozenset(records), with_payload=with_payload)
-
-
-def _find_erased_records(db: sqlite3.Connection, records: CarriedRecords) -> list[Cid]:
-    """Find the records that the store refuses because they were erased. The store is left unchanged."""
-    erased = []
-    db.execute("SAVEPOINT asking")
-    for cid, (block, _) in records.items():
-        if db.execute("SELECT 1 FROM record WHERE id = ?", (cid,)).fetchone():
-            continue
-        with suppress(ValueError):  # An invalid record stays missing.
-            outer = decode_record(block)
-            epoch = epoch_of(db, scope_of(outer))
-            if epoch and refusal_if_retracted(db, outer, open_sealed(outer, epoch.key)):
-                erased.append(cid)
-    db.execute("ROLLBACK TO asking")
-    db.execute("RELEASE asking")
-    return erased

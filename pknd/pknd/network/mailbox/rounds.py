@@ -39,8 +39,9 @@ from pkn_protocol.mailbox.writing import (
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.team import Team
 from pknd.base.version import PEER_AGENT
+from pknd.network.contents.carried_records import get_inner_record
 from pknd.network.mailbox.evidence import record_deliveries, record_member_activity
-from pknd.network.mailbox.large_files import get_inner_record, post_parts
+from pknd.network.mailbox.large_files import post_parts
 from pknd.network.mailbox.letters import write_letters
 from pknd.network.mailbox.local_state import read_local_state
 from pknd.network.mailbox.membership import answer_requests, late_guests

@@ -183,8 +183,13 @@ class GrantExchange:
 
         return await self._env.store.write(decrypt_stored_grants)
 
-    async def receive_personal(self, blocks: Sequence[bytes], owner: AuthorId, reader: AuthorId) -> bool:
-        """Store a parcel's keys of `owner`'s circles that name `reader`. Return whether a key was new."""
+    async def receive_personal(
+        self, blocks: Sequence[bytes], owner: AuthorId, reader: AuthorId, *, with_trusted: bool = False
+    ) -> bool:
+        """Store a parcel's keys of `owner`'s circles that name `reader`. Return whether a key was new.
+
+        `with_trusted` also admits the keys of `owner`'s trusted people.
+        """
 
         def open_records() -> list[tuple[Record, list[EpochKey]]]:
             opened_records = []
@@ -192,7 +197,8 @@ class GrantExchange:
                 if record.author == owner and not is_about_named_circle(record):
                     verify_record(record)
                     keys = open_grant(record, self._env.keys.device_key)
-                    if keys and _names_reader(record, keys[0], reader):
+                    is_trusted_key = with_trusted and circle_granted(record) is None
+                    if keys and (is_trusted_key or _names_reader(record, keys[0], reader)):
                         opened_records.append((record, keys))
             return opened_records
 
@@ -208,13 +214,13 @@ class GrantExchange:
             has_new_keys = False
             for record, keys in received:
                 circle = circle_granted(record)
-                if circle is None or is_void(db, record):
+                if is_void(db, record):
                     continue
                 if cap_check.try_admit(record) and cap_check.can_store_keys(owner, circle):
                     ingest(db, record, now=now)
                     # An old file may return, and must not make a retired key current again.
                     for key in keys:
-                        has_new_keys |= add_epoch(db, key, owner, circle, now=now, current=False)
+                        has_new_keys |= add_epoch(db, key, owner, circle or TRUSTED, now=now, current=False)
             return has_new_keys
 
         return await self._env.store.write(store_received)

@@ -18,8 +18,9 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.gossip.spreading import TreeSpreading
 from pkn_protocol.reconciliation.sums import comparison_instant
+from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId
-from pkn_protocol.records.model import DeviceRetraction, Grant, Record, Sealed
+from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Profile, Record, Sealed
 from pkn_protocol.records.reader_sets import is_addressed_to
 from pkn_protocol.records.rosters import ROSTER_FIELD, name_in
 from pkn_protocol.sync import effects as e
@@ -54,6 +55,7 @@ from pknd.network.sync.store_reads import (
 from pknd.social.circles.members.admin_rights import find_former_admin_updates, update_former_admins
 from pknd.social.circles.members.departures import apply_departures, pending_departures
 from pknd.social.people.service import People
+from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import COPY_SCOPE
@@ -195,11 +197,42 @@ class Sync:
         """Store the keys and records that `writer` has sealed for `reader` by name, and nothing else."""
         if await self._grants.receive_personal(grants, writer, reader):
             await self._people.refresh()
+        await self._ingest_sealed(blocks, writer, lambda circle: is_addressed_to(circle, reader))
+
+    async def ingest_helper_parcel(
+        self, identity: Sequence[bytes], grants: Sequence[bytes], blocks: Sequence[bytes], sender: AuthorId
+    ) -> None:
+        """Store a parcel from a helper: who its sender is, her keys for the user, and the records under them.
+
+        The user's own parcel gives no key. This device would grant it on, without knowing whom it shuts out.
+        """
+        me = self._env.keys.author
+        if sender in self._people.view.blocked:
+            return
+        if sender not in self._people.view.distances:
+            self.shares.strangers.add(sender)
+
+        def is_identity(record: Record, inner: Record | None) -> bool:
+            return isinstance(record.body, Device | DeviceRetraction | Profile)
+
+        def is_carried(circle: str) -> bool:
+            is_own_personal = sender == me and only_member(circle) is not None
+            return circle == TRUSTED or is_own_personal or is_addressed_to(circle, me)
+
+        await self.ingest_filtered(identity, {sender}, is_identity)
+        if sender != me and await self._grants.receive_personal(grants, sender, me, with_trusted=True):
+            await self._people.refresh()
+        await self._ingest_sealed(blocks, sender, is_carried)
+
+    async def _ingest_sealed(
+        self, blocks: Sequence[bytes], writer: AuthorId, is_carried: Callable[[str], bool]
+    ) -> None:
+        """Store the records that `writer` has sealed for those of her circles that a parcel may carry."""
         await self._refresh()
         circles_by_tag = {
             tag: epoch.circle
             for tag, epoch in self._epochs.items()
-            if epoch.author == writer and is_addressed_to(epoch.circle, reader)
+            if epoch.author == writer and is_carried(epoch.circle)
         }
 
         def belongs_in_parcel(outer: Record, inner: Record | None) -> bool:

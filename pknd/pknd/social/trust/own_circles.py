@@ -42,11 +42,12 @@ def read_current_key(db: sqlite3.Connection, author: AuthorId, circle: str) -> E
 
     Return None if the audience has no key yet, or if its last key was retired because a reader was removed.
     """
-    epochs = _grantable_epochs(db, author, circle)
+    epochs = grantable_epochs(db, author, circle)
     return epochs[0].key if epochs and epochs[0].current else None
 
 
-def _grantable_epochs(db: sqlite3.Connection, author: AuthorId, circle: str) -> list[Epoch]:
+def grantable_epochs(db: sqlite3.Connection, author: AuthorId, circle: str) -> list[Epoch]:
+    """List the keys of a circle that may be given to its readers, newest first."""
     return [epoch for epoch in epochs_of(db, author, circle) if not is_stray_key(circle, epoch.key)]
 
 
@@ -80,13 +81,13 @@ def write_grants(
     Nothing is written for an audience that never had a key. If the last key was retired, a new key is created
     first. The grants also carry the audience's earlier keys.
     """
-    epochs = _grantable_epochs(db, env.keys.author, circle)
+    epochs = grantable_epochs(db, env.keys.author, circle)
     reader_set = own_reader_sets(db, env.keys.author).get(circle) if is_reader_set(circle) else None
     if not epochs or (is_reader_set(circle) and reader_set is None):
         return []
     if not epochs[0].current:
         begin_epoch(db, env, circle)
-        epochs = _grantable_epochs(db, env.keys.author, circle)
+        epochs = grantable_epochs(db, env.keys.author, circle)
     if circle == TRUSTED:
         # The caller's list may be a moment older than the store.
         members = set(members) & {

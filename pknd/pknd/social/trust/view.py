@@ -32,7 +32,12 @@ from pknd.social.trust.namesakes import Namesakes, name_skeleton
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted_authors
 from pknd.storage.store.records.admission.removed_devices import removals_by_device
-from pknd.storage.store.settings import LEADS_BY_DEFAULT, SENDS_QUERIES_TO_TEAM, TEAM_OF_TWO
+from pknd.storage.store.settings import (
+    LEADS_BY_DEFAULT,
+    PARCELS_BY_DEFAULT,
+    SENDS_QUERIES_TO_TEAM,
+    TEAM_OF_TWO,
+)
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import participations, recorded_circles, recorded_members
 from pknd.storage.store.social.circles import circle_choices
@@ -123,6 +128,8 @@ class PeopleView:
     """The strangers whom `partners` have named as their friends. Each maps to the partners who did so."""
     leads_by_default: bool = False
     """Whether an unset `give_leads` setting means yes, so that `partners` are told the user's friends."""
+    parcels_by_default: bool = False
+    """Whether an unset `leave_parcels` setting means yes, so that helpers learn whom the user writes to."""
     reader_sets: Mapping[str, ReaderSet] = field(default_factory=dict)
     """By audience, the stored sets of named readers: the user's own, and those that name the user."""
     typed_sets: dict[str, ReaderSet] = field(default_factory=dict, compare=False)
@@ -454,6 +461,7 @@ def read_view(
         left_circles=left_circles,
         queried_teams=SENDS_QUERIES_TO_TEAM.members(db),
         leads_by_default=LEADS_BY_DEFAULT.exists(db),
+        parcels_by_default=PARCELS_BY_DEFAULT.exists(db),
         introduction_teams=frozenset(TEAM_OF_TWO.members(db)),
         past_shared_circles=_past_shared_circles(db, me, left_circles.values()),
         new_section_members=frozenset[AuthorId]().union(

@@ -99,6 +99,7 @@ class Config:
     give_leads: bool | None
     lead_texts: bool
     helper: bool
+    leave_parcels: bool | None
     relay_per_second: int | None
     relay_per_day: int | None
     default_audience: str
@@ -388,8 +389,17 @@ SETTINGS: dict[str, SettingRule] = {
         "false",
         "true or false",
         "helper = true",
-        "This computer is always on. It relays more for the people you trust, and holds their files for "
-        "the time when they are offline.",
+        "This computer is always on. It relays more for the people you trust, and holds their files and "
+        "sealed parcels for the time when they are offline.",
+    ),
+    "leave_parcels": SettingRule(
+        _parse_bool,
+        "true; after an upgrade false, until you are asked",
+        "true or false",
+        "leave_parcels = false",
+        "Leave answers, comments, notes for named people and new keys with a helper that you trust, or that "
+        "is an admin of your team. It cannot open them, but learns their readers, sizes and times.",
+        has_computed_default=True,
     ),
     "relay_per_second": SettingRule(
         _size_parser(_MIN_RELAY_BYTES_PER_SECOND),
@@ -578,6 +588,7 @@ PERSONAL_SETTINGS = (
     "default_audience",
     "keep_metadata",
     "give_leads",
+    "leave_parcels",
     "lang",
     "feed_hours",
     "feed_days",

@@ -59,6 +59,8 @@ class Topic(IntEnum):
     UNDELIVERED = auto()
     """The user has written a record whose receipt no peer has confirmed yet."""
     RECEIPTS = auto()
+    MARKS = auto()
+    """A peer's device is known to have more of the user's records or keys."""
     FEEDS = auto()
     KEPT = auto()
     """There may be work for the service that saves the user's own erased text as a private copy.
@@ -149,7 +151,13 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
         "UPDATE ON private_draft WHEN new.stamp GLOB 'cleaned.*'",
     ),
     Topic.UNDELIVERED: ("INSERT ON undelivered",),
-    Topic.RECEIPTS: ("UPDATE ON undelivered", "DELETE ON undelivered"),
+    Topic.RECEIPTS: (
+        "UPDATE ON undelivered",
+        "DELETE ON undelivered",
+        "INSERT ON left_record",
+        "DELETE ON left_record",
+    ),
+    Topic.MARKS: ("INSERT ON sync_mark", "INSERT ON record_receipt", "INSERT ON key_receipt"),
     Topic.FEEDS: (
         "INSERT ON feed",
         "INSERT ON feed_twin",

@@ -109,12 +109,14 @@ DISCARDED_BATCHES = Setting(
 
 # People
 ACQUAINTANCE = Setting("acquaintance:", BYTES)  # by author: the same author, if no other table shows them
+UNTRUSTED_AT = Setting("untrusted:", DIGITS)  # by author: when trust ended, if `person` has forgotten it
 CHOSEN_NAME = Setting("chosen:", TEXT)  # by author: the petname that the user typed last
 GRANTED_DEVICES = Setting("granted:", BYTES)  # by an epoch's tag: the devices that its key was last given to
 OWN_READER_SET = Setting("reader-set:", BYTES)  # by an own set's audience: the keys of its readers
 SPARE_BYTES_AT_FLOOR = Setting("spare-at-cut:", DIGITS)  # by author: the spare bytes when their floor rose
 OPENED_WITHOUT_ROOM = Setting("opened-without-room:", DIGITS)  # by author: the size of the largest such text
 LEADS_BY_DEFAULT = Setting("leads-by-default", BYTES)  # empty: the identity began when pkn had leads
+PARCELS_BY_DEFAULT = Setting("parcels-by-default", BYTES)  # empty: it began when helpers kept parcels
 
 # Circles
 CIRCLE_CHOICE = Setting("circle:", _flag_codec(b"in"))  # by circle: whether the user wants to be in it

@@ -43,6 +43,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
         open_port=False,
         reach="relayed",
         give_leads=False,
+        leave_parcels=False,
         lead_texts=False,
         tor=True,
         helper=True,

@@ -7,8 +7,17 @@ from collections.abc import Iterable, Sequence
 from aiohttp import web
 
 from pkn_protocol.alerts import AlertKind, Urgency, urgency_of, without_problems
+from pkn_protocol.amounts import join_with_and
 from pkn_protocol.control.deliveries import Undelivered, undelivered_words
-from pkn_protocol.control.status import GIVE_LEADS_WARNING, NEWER_RELEASE, Alert, LeadsState, OpenDefault
+from pkn_protocol.control.status import (
+    GIVE_LEADS_WARNING,
+    LEAVE_PARCELS_WARNING,
+    NEWER_RELEASE,
+    Alert,
+    LeadsState,
+    OpenDefault,
+    ParcelsState,
+)
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pknd.base.advice import with_advice
 from pknd.faces.web.common.advice import StepLink, link_for_hint
@@ -37,6 +46,8 @@ async def start_page_notices(request: web.Request) -> list[PageNotice]:
         notices.append(_defaults_notice(defaults))
     if leads := await services.status.undismissed_leads():
         notices.append(_leads_notice(leads))
+    if (parcels := face.network.courier.state()).needs_answer:
+        notices.append(_parcels_notice(parcels))
     return notices
 
 
@@ -101,6 +112,17 @@ def _defaults_notice(defaults: Sequence[OpenDefault]) -> PageNotice:
         explanation=" ".join(sentences),
         answers=(Answer("Change…", "change"), Answer("Got it")),
         answer_address="/machine/defaults",
+    )
+
+
+def _parcels_notice(parcels: ParcelsState) -> PageNotice:
+    return PageNotice(
+        "parcels",
+        Urgency.DECISION,
+        f"May {join_with_and(parcels.helpers)} pass on what you write to people who are offline?",
+        explanation=LEAVE_PARCELS_WARNING,
+        answers=(Answer("Leave parcels", "leave", "true"), Answer("Don’t leave any", "leave", "false")),
+        answer_address="/machine/parcels",
     )
 
 

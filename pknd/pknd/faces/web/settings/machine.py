@@ -14,7 +14,14 @@ from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.people import Found, Peers, Trust
 from pkn_protocol.control.references import PAGE_PORT
-from pkn_protocol.control.status import GIVE_LEADS, GIVE_LEADS_WARNING, SettingSource, Status
+from pkn_protocol.control.status import (
+    GIVE_LEADS,
+    GIVE_LEADS_WARNING,
+    LEAVE_PARCELS,
+    LEAVE_PARCELS_WARNING,
+    SettingSource,
+    Status,
+)
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_system import system
 from pkn_system.firewall import firewall_instructions
@@ -29,7 +36,7 @@ from pknd.faces.web.settings.login import run_service_command
 
 _NON_CHECKBOX_SETTINGS = (
     *("name", "default_audience", "max_disk", "lang"),
-    *("reach", "open_port", GIVE_LEADS, "lead_texts"),
+    *("reach", "open_port", GIVE_LEADS, "lead_texts", LEAVE_PARCELS),
 )
 _CHECKBOX_SETTINGS = ("mdns", "hidden")
 _SETTINGS_BLANK_IF_DEFAULT = ("max_disk", "backup_folder")
@@ -51,6 +58,7 @@ def routes() -> list[WebRoute]:
         post("/machine/skip-release", _skip_release, when_removed=True),
         post("/machine/defaults", _dismiss_defaults_notice, when_removed=True),
         post("/machine/leads", _answer_leads_notice, when_removed=True),
+        post("/machine/parcels", _answer_parcels_notice),
         get("/meaning", _show_semantic_search),
         post("/meaning", _set_semantic_search, when_removed=True),
         get("/recognition", _show_transcription_and_ocr),
@@ -100,6 +108,7 @@ async def _show_settings(
         circles=sorted(circles - {"private", "trusted", "public"}),
         hint=peers.hint,
         partners_learn=GIVE_LEADS_WARNING,
+        helpers_learn=LEAVE_PARCELS_WARNING,
         unreached=peers.unreached,
         firewall=firewall,
         notices=await _gather_notices(face, status, firewall),
@@ -217,6 +226,12 @@ async def _answer_leads_notice(request: web.Request) -> web.StreamResponse:
         await face.social.settings.set(GIVE_LEADS, choice)
     else:
         await face.services.status.dismiss_leads()
+    return redirect_to("/")
+
+
+async def _answer_parcels_notice(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.social.settings.set(LEAVE_PARCELS, form_field(await face.read_form(request), "leave"))
     return redirect_to("/")
 
 

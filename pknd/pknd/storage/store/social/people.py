@@ -12,7 +12,7 @@ from pkn_protocol.records.model import ITEM_KINDS, Profile, Vouch
 from pkn_protocol.trust.vouches import standing_vouches
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import records_of_kind
-from pknd.storage.store.settings import CHOSEN_NAME
+from pknd.storage.store.settings import CHOSEN_NAME, UNTRUSTED_AT
 from pknd.storage.store.social.own_settings import has_met_other_device
 
 
@@ -54,10 +54,11 @@ def withdraw_opinion(db: sqlite3.Connection, author: AuthorId, now: int) -> None
     db.execute("UPDATE person SET trust = 'none', since = max(?, since + 1) WHERE author = ?", (now, author))
     if has_met_other_device(db):
         return
-    db.execute(
-        "DELETE FROM person WHERE author = ? AND petname IS NULL AND NOT EXISTS (SELECT 1 FROM recovery)",
-        (author,),
+    query = (
+        "SELECT 1 FROM person WHERE author = ? AND petname IS NULL AND NOT EXISTS (SELECT 1 FROM recovery)"
     )
+    if db.execute(query, (author,)).fetchone():
+        _delete_opinion(db, author)
 
 
 def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
@@ -69,7 +70,26 @@ def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
     if has_met_other_device(db):
         db.execute("UPDATE person SET petname = NULL WHERE author = ?", (author,))
     else:
-        db.execute("DELETE FROM person WHERE author = ?", (author,))
+        _delete_opinion(db, author)
+
+
+def _delete_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
+    """Keep only the time at which trust ended, so that no helper gets what was written before it."""
+    rows = db.execute("DELETE FROM person WHERE author = ? RETURNING trust, since", (author,)).fetchall()
+    for trust, since in rows:
+        if trust == "none":
+            UNTRUSTED_AT.of(author).put(db, since)
+
+
+def untrust_times(db: sqlite3.Connection) -> dict[AuthorId, int]:
+    """Map each person whom the user has ceased to trust or to block to the time of that."""
+    times = {AuthorId(bytes.fromhex(key)): time for key, time in UNTRUSTED_AT.members(db).items()}
+    for author, trust, since in db.execute("SELECT author, trust, since FROM person"):
+        if trust == "none":
+            times[author] = since
+        else:
+            times.pop(author, None)
+    return times
 
 
 def mark_petname_chosen(db: sqlite3.Connection, author: AuthorId, petname: str) -> None:

@@ -48,6 +48,8 @@ class DeliveryStage(IntEnum):
     LOCAL = 1
     OWN_DEVICES = 2
     MAILBOX = 3
+    HELPER = 4
+    """A helper has the record for its readers."""
 
 
 class PendingDelivery(NamedTuple):
@@ -151,7 +153,7 @@ def mark_on_own_devices(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> No
 def mark_in_mailbox(db: sqlite3.Connection, sealed_ids: Iterable[Cid], *, is_posted: bool = True) -> None:
     """Record that these records are in the mailbox with their contents, or that they no longer are."""
     if is_posted:
-        _change_stage(db, sealed_ids, (DeliveryStage.LOCAL, DeliveryStage.OWN_DEVICES), DeliveryStage.MAILBOX)
+        _change_stage(db, sealed_ids, (DeliveryStage.LOCAL, DeliveryStage.HELPER), DeliveryStage.MAILBOX)
     else:
         _change_stage(db, sealed_ids, (DeliveryStage.MAILBOX, DeliveryStage.MAILBOX), DeliveryStage.LOCAL)
 
@@ -163,7 +165,8 @@ def _change_stage(
     new_stage: DeliveryStage,
 ) -> None:
     db.executemany(
-        f"UPDATE undelivered SET stage = ? WHERE stage BETWEEN ? AND ? AND {_MATCHES_SEALED_ID_SQL}",  # noqa: S608
+        f"UPDATE undelivered SET stage = ? WHERE stage BETWEEN ? AND ? AND stage <> ?1"  # noqa: S608
+        f" AND {_MATCHES_SEALED_ID_SQL}",
         [(new_stage, *old_range, cid) for cid in sealed_ids],
     )
 
@@ -182,6 +185,12 @@ def pending_deliveries(db: sqlite3.Connection, audiences: Collection[str]) -> li
 def pending_public_deletions(db: sqlite3.Connection) -> list[PendingDelivery]:
     rows = db.execute(f"SELECT id, record.rowid, stage, 0 FROM {_UNDELIVERED} WHERE wire")  # noqa: S608
     return [PendingDelivery(*row) for row in rows]
+
+
+def audiences_of(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -> dict[Cid, str]:
+    """Map the sealed records among some ids to their audiences."""
+    query = "SELECT audience FROM record WHERE rowid = (SELECT inner FROM record WHERE id = ?)"
+    return {cid: audience for cid in sealed_ids for (audience,) in db.execute(query, (cid,))}
 
 
 def undelivered_ids(db: sqlite3.Connection, circle: str) -> set[Cid]:
@@ -215,14 +224,20 @@ def count_undelivered(db: sqlite3.Connection) -> list[UndeliveredCounts]:
 def pending_stage(db: sqlite3.Connection, audiences: Collection[str]) -> DeliveryStage | None:
     """Return one stage that sums up the undelivered records of `audiences`, or None if there are none.
 
-    The stages are tried in the order LOCAL, OWN_DEVICES, UNKNOWN, MAILBOX. So the result is MAILBOX only if
-    all the records are in the mailbox.
+    The stages are tried in the order LOCAL, OWN_DEVICES, UNKNOWN, HELPER, MAILBOX. So the result is MAILBOX
+    only if all the records are in the mailbox.
     """
     query = (
         f"SELECT stage FROM {_UNDELIVERED} WHERE stage = ? AND {_IS_CURRENT}"  # noqa: S608
         f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC LIMIT 1"
     )
-    stages = (DeliveryStage.LOCAL, DeliveryStage.OWN_DEVICES, DeliveryStage.UNKNOWN, DeliveryStage.MAILBOX)
+    stages = (
+        DeliveryStage.LOCAL,
+        DeliveryStage.OWN_DEVICES,
+        DeliveryStage.UNKNOWN,
+        DeliveryStage.HELPER,
+        DeliveryStage.MAILBOX,
+    )
     return next((stage for stage in stages if db.execute(query, (stage, *audiences)).fetchone()), None)
 
 

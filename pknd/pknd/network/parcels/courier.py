@@ -1,0 +1,139 @@
+"""The service that leaves the user's parcels with connected helpers, and fetches those that wait for her."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from functools import partial
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.control.status import LEAVE_PARCELS, ParcelsState
+from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.reader_sets import is_reader_set
+from pknd.base.tasks import Tasks
+from pknd.base.wakeup import Wakeup
+from pknd.network.channel.connection import Connection
+from pknd.network.parcels.dependencies import ParcelDependencies, chosen_helpers
+from pknd.social.trust.own_circles import TRUSTED
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.sync.left_records import (
+    deliver_unlocked,
+    forget_left_records,
+    has_left_parcels,
+    has_left_records,
+)
+
+if TYPE_CHECKING:
+    from pknd.network.parcels.visit import Visit
+
+_EXPIRY_CHECK_SECONDS = 3600.0
+_DEBOUNCE_SECONDS = 0.2
+
+
+class Courier:
+    """Service that visits each connected helper who keeps parcels for the user."""
+
+    def __init__(self, deps: ParcelDependencies) -> None:
+        self._deps = deps
+        self._store = deps.env.store
+        self._visits: dict[Connection, Visit] = {}
+        self._first_notices: dict[Connection, Wakeup] = {}
+        self._always_on: set[Connection] = set()
+        """The peers that call themselves helpers, also those of earlier releases."""
+
+    def state(self) -> ParcelsState:
+        """Report whether the user leaves parcels, and with whom she could."""
+        return ParcelsState(
+            self._deps.consent, tuple(sorted(map(self._deps.people.view.label, self._helpers())))
+        )
+
+    def _helpers(self) -> frozenset[AuthorId]:
+        """Return the connected helpers who would keep the user's parcels, and may have them if she agrees."""
+        serving = {visit.link.helper for visit in self._visits.values() if visit.is_served}
+        return chosen_helpers(self._deps.people.view) & serving
+
+    def is_helper(self, connection: Connection) -> bool:
+        return connection in self._always_on
+
+    def explain_obstacle(self, audience: str) -> str | None:
+        """Say why a connected helper does not have the user's records for an audience, if that is known."""
+        view = self._deps.people.view
+        readers = view.readers(audience) - view.blocked
+        helpers = self._helpers() if audience == TRUSTED else self._helpers() - readers
+        is_carried = only_member(audience) or is_reader_set(audience) or audience == TRUSTED
+        if not (is_carried and helpers):
+            return None
+        if self._deps.consent is None:
+            return (
+                f"{view.join_names(helpers)} could pass that on, if you turn on the setting {LEAVE_PARCELS}"
+            )
+        if self._deps.consent and self._store.pause.is_active:
+            return f"nothing is left with {view.join_names(helpers)} while sharing is paused"
+        full = {
+            visit.link.helper
+            for visit in self._visits.values()
+            if readers & visit.outbox.refused_sizes.keys()
+        }
+        return f"there is no room for that with {view.join_names(full)}" if full else None
+
+    async def run(self) -> None:
+        """Keep the delivery marks true while no helper is connected, as parcels expire and trust changes."""
+        wakeup = self._store.changes.wakeup(Topic.PEOPLE, Topic.RECEIPTS, Topic.MARKS)
+        while True:
+            has_work = await self._store.read(has_left_records)
+            if has_work:
+                await self._store.write(self._update_marks)
+            await wakeup.wait(_EXPIRY_CHECK_SECONDS if has_work else None, debounce=_DEBOUNCE_SECONDS)
+
+    @asynccontextmanager
+    async def serving(self, connection: Connection) -> AsyncIterator[None]:
+        """Be ready to visit a peer. The visit begins when it says that it keeps parcels, or has kept some."""
+        tasks = Tasks()
+        self._first_notices[connection] = Wakeup()
+        tasks.begin(self._begin_visit(connection, tasks))
+        try:
+            yield
+        finally:
+            del self._first_notices[connection]
+            self._visits.pop(connection, None)
+            self._always_on.discard(connection)
+            await tasks.stop()
+            for visit in self._visits.values():
+                visit.on_peer_gone(connection.peer.author)
+
+    def receive(self, connection: Connection, message: m.Keeps | m.Present) -> None:
+        if connection not in self._first_notices:
+            return
+        if isinstance(message, m.Keeps) or message.helper:
+            self._always_on.add(connection)
+        if isinstance(message, m.Keeps):
+            self._first_notices[connection].set()
+            if visit := self._visits.get(connection):
+                visit.on_notice()
+
+    async def flush(self) -> None:
+        """Bring the parcels at all connected helpers up to date now. The work outlives a cancelled call."""
+        rounds = [visit.begin_round() for visit in self._visits.values()]
+        if rounds:
+            await asyncio.wait(rounds)
+
+    async def _begin_visit(self, connection: Connection, tasks: Tasks) -> None:
+        # A peer that had parcels is asked even without its notice, since it may have ceased to be a helper.
+        if not await self._store.read(partial(has_left_parcels, device=connection.peer.device)):
+            await self._first_notices[connection].wait()
+        # A daemon that meets no helper does not load the code of parcels.
+        await asyncio.to_thread(import_module, "pknd.network.parcels.visit")
+        from pknd.network.parcels.visit import Visit
+
+        self._visits[connection] = Visit(self._deps, connection, tasks)
+        self._visits[connection].begin()
+
+    def _update_marks(self, db: sqlite3.Connection) -> None:
+        view = self._deps.people.view
+        forget_left_records(db, helpers=chosen_helpers(view), now=self._deps.env.now())
+        deliver_unlocked(db, view.trusted)

@@ -1,0 +1,356 @@
+"""The helper's side: keeping parcels that it cannot open (SPEC, Parcels at a helper, The helper)."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import sqlite3
+from collections.abc import AsyncIterator, Collection, Iterator, Sequence
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from hashlib import sha256
+from pathlib import Path
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.parcels.room import LIFETIME_MS, Usage, has_room, total_room
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.values import dataclass
+from pkn_system import system
+from pknd.base import log
+from pknd.base.tasks import Tasks
+from pknd.base.wakeup import Wakeup
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
+from pknd.network.retention import MIN_FREE_DISK_BYTES
+from pknd.social.trust.view import CurrentView
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.errors import DiskFull
+from pknd.storage.store.rows import slice_into_batches
+from pknd.storage.store.social.parcels import (
+    KeptParcel,
+    add_parcel,
+    add_receipt,
+    all_parcels,
+    find_parcel,
+    labels_of,
+    parcel_usage,
+    parcels_from,
+    receipts_for,
+    remove_parcels,
+    unconfirmed_parcels,
+)
+
+FOLDER = "parcels"
+_SWEEP_SECONDS = 3600.0
+_LABELS_PER_REPLY = 8
+"""This many of the largest labels, with their receipts, fit into one `ParcelList`."""
+
+
+@dataclass(slots=True)
+class _Upload:
+    parcel: KeptParcel
+    label: bytes
+    received_bytes: int = 0
+
+
+class ParcelKeeper:
+    """Service that keeps parcels for the people whom this helper serves.
+
+    No answer to a sender depends on whether her reader is served, or on what others have left for her.
+    """
+
+    def __init__(self, env: Environment, config: ConfigFile, people: CurrentView) -> None:
+        self._env = env
+        self._store = env.store
+        self._config = config
+        self._people = people
+        self._folder = env.home / FOLDER
+        self._uploads: dict[Connection, _Upload] = {}
+        self._list_changed: dict[Connection, Wakeup] = {}
+        self._served: set[Connection] = set()
+        """The peers that were last told that they are served."""
+        self._lock = asyncio.Lock()
+        """Lock for all changes, so that the files, their list and the promised room agree."""
+
+    @property
+    def room_bytes(self) -> int:
+        return total_room(self._max_disk())
+
+    async def usage(self) -> Usage:
+        return await self._store.read(parcel_usage)
+
+    async def run(self) -> None:
+        """Delete the parcels that have expired, or whose sender or device is no longer served."""
+        wakeup = self._store.changes.wakeup(Topic.PEOPLE, Topic.SETTINGS)
+        await self._delete_unlisted_files()
+        while True:
+            self._announce_rights()
+            parcels = await self._store.read(all_parcels)
+            await self._drop_dead([parcel for parcel in parcels if not self._is_live(parcel)])
+            await wakeup.wait(_SWEEP_SECONDS if self._config.config.helper else None)
+
+    @asynccontextmanager
+    async def serving(self, connection: Connection) -> AsyncIterator[None]:
+        """Tell a connected peer when its list changes. An unfinished parcel ends with the connection."""
+        self._list_changed[connection] = Wakeup()
+        tasks = Tasks()
+        tasks.begin(self._send_notices(connection))
+        try:
+            yield
+        finally:
+            await tasks.stop()
+            del self._list_changed[connection]
+            self._served.discard(connection)
+            await self._abandon_upload(connection)
+
+    async def answer(self, connection: Connection, request: m.ParcelRequest) -> AsyncIterator[m.Message]:
+        if isinstance(request, m.ListParcels):
+            for reply in await self._list(connection):
+                yield reply
+        elif not self._serves_peer(connection):
+            yield m.Done(ok=False)
+        elif isinstance(request, m.Collect):
+            yield await self._read_piece(connection, request)
+        else:
+            yield m.Done(ok=await self._change(connection, request))
+
+    def _serves(self, person: AuthorId) -> bool:
+        view = self._people.view
+        is_known = person in view.trusted or any(person in people for people in view.colleagues.values())
+        return self._config.config.helper and is_known
+
+    def _serves_peer(self, connection: Connection) -> bool:
+        peer = connection.peer
+        return (
+            self._serves(peer.author) and (peer.author, peer.device) not in self._people.view.removed_devices
+        )
+
+    async def _send_notices(self, connection: Connection) -> None:
+        list_changed = self._list_changed[connection]
+        with suppress(ConnectionClosed):
+            while True:
+                was_served = connection in self._served
+                if is_served := self._serves_peer(connection):
+                    self._served.add(connection)
+                else:
+                    self._served.discard(connection)
+                if is_served or was_served:
+                    await connection.send(m.Keeps())
+                await list_changed.wait()
+
+    def _announce_rights(self) -> None:
+        """Tell the connected people who have just begun or ceased to be served."""
+        for connection, list_changed in self._list_changed.items():
+            if self._serves_peer(connection) != (connection in self._served):
+                list_changed.set()
+
+    def _notify(self, people: Collection[AuthorId], cause: Connection | None = None) -> None:
+        for connection, list_changed in self._list_changed.items():
+            if connection.peer.author in people and connection is not cause:
+                list_changed.set()
+
+    async def _list(self, connection: Connection) -> Iterator[m.ParcelList]:
+        if not self._serves_peer(connection):
+            return iter([m.ParcelList()])
+        peer = connection.peer
+        left = await self._drop_dead(await self._store.read(partial(parcels_from, sender=peer.author)))
+        waiting = await self._store.read(lambda db: unconfirmed_parcels(db, peer.author, peer.device))
+        entries = await self._store.read(partial(self._describe, parcels=left, sender=peer.author))
+        offers = [
+            m.WaitingParcel(parcel.name, parcel.size, parcel.sender)
+            for parcel in await self._drop_dead(waiting)
+        ]
+        return _split_list(entries, offers)
+
+    def _describe(
+        self, db: sqlite3.Connection, parcels: Sequence[KeptParcel], sender: AuthorId
+    ) -> list[m.OwnParcel]:
+        removed_devices = self._people.view.removed_devices
+        labels = labels_of(db, sender)
+        receipts = receipts_for(db, sender)
+        entries = []
+        for parcel in parcels:
+            valid = [
+                pair
+                for pair in receipts.get(parcel.name, ())
+                if (parcel.reader, pair[0]) not in removed_devices
+            ]
+            if parcel.name in labels:
+                entries.append(m.OwnParcel(parcel.name, parcel.size, labels[parcel.name], tuple(valid)))
+        return entries
+
+    async def _read_piece(self, connection: Connection, request: m.Collect) -> m.Piece | m.Done:
+        parcel = await self._store.read(lambda db: find_parcel(db, request.sender, request.name))
+        may_fetch = parcel is not None and connection.peer.author in (parcel.reader, parcel.sender)
+        if parcel is None or not may_fetch or not self._is_live(parcel):
+            return m.Done(ok=False)
+        try:
+            return m.Piece(await asyncio.to_thread(_read_file, self._path_of(parcel), request.offset))
+        except FileNotFoundError:
+            await self._drop_dead([parcel])
+            return m.Done(ok=False)
+
+    async def _change(
+        self, connection: Connection, request: m.Leave | m.Piece | m.Confirm | m.Withdraw
+    ) -> bool:
+        try:
+            async with self._lock:
+                match request:
+                    case m.Leave():
+                        return await self._begin_upload(connection, request)
+                    case m.Piece():
+                        return await self._continue_upload(connection, request.data)
+                    case m.Confirm():
+                        return await self._keep_receipt(connection, request)
+                    case m.Withdraw():
+                        return await self._withdraw(connection, request.names)
+        except (DiskFull, OSError) as error:
+            log.event("parcels.not_kept", LogLevel.WARNING, error=str(error))
+            await self._abandon_upload(connection)
+            return False
+
+    async def _begin_upload(self, connection: Connection, request: m.Leave) -> bool:
+        await self._abandon_upload(connection)
+        peer = connection.peer
+        expires = self._env.now() + LIFETIME_MS
+        parcel = KeptParcel(peer.author, request.name, peer.device, request.reader, request.size, expires)
+        size = request.size + len(request.label)
+        uploads = list(self._uploads.values())
+
+        def is_acceptable(db: sqlite3.Connection) -> bool:
+            own = [upload for upload in uploads if upload.parcel.sender == parcel.sender]
+            if find_parcel(db, parcel.sender, parcel.name) or any(u.parcel.name == parcel.name for u in own):
+                return False
+            for_reader = [upload for upload in own if upload.parcel.reader == parcel.reader]
+            promised_bytes = _with_uploads(Usage(), uploads).bytes
+            if shutil.disk_usage(self._env.home).free < size + promised_bytes + MIN_FREE_DISK_BYTES:
+                return False
+            return has_room(
+                size,
+                self._max_disk(),
+                total=_with_uploads(parcel_usage(db), uploads),
+                sender=_with_uploads(parcel_usage(db, parcel.sender), own),
+                pair=_with_uploads(parcel_usage(db, parcel.sender, parcel.reader), for_reader),
+            )
+
+        if not await self._store.read(is_acceptable):
+            log.event("parcels.no_room", bytes=size)
+            return False
+        self._uploads[connection] = _Upload(parcel, request.label)
+        return True
+
+    async def _continue_upload(self, connection: Connection, data: bytes) -> bool:
+        upload = self._uploads.get(connection)
+        if upload is None or not data or upload.received_bytes + len(data) > upload.parcel.size:
+            await self._abandon_upload(connection)
+            return False
+        parcel = upload.parcel
+        offset = upload.received_bytes
+        is_last = offset + len(data) == parcel.size
+        await asyncio.to_thread(_write_file, self._path_of(parcel), offset, data, is_last=is_last)
+        upload.received_bytes += len(data)
+        if is_last:
+            await self._store.write(lambda db: add_parcel(db, parcel, upload.label))
+            self._uploads.pop(connection, None)
+            self._notify([parcel.reader, parcel.sender], connection)
+        return True
+
+    async def _abandon_upload(self, connection: Connection) -> None:
+        if upload := self._uploads.pop(connection, None):
+            await asyncio.to_thread(system.delete, self._path_of(upload.parcel))
+
+    async def _keep_receipt(self, connection: Connection, request: m.Confirm) -> bool:
+        parcel = await self._store.read(lambda db: find_parcel(db, request.sender, request.name))
+        if parcel is None or parcel.reader != connection.peer.author:
+            return False
+        await self._store.write(lambda db: add_receipt(db, parcel, connection.peer.device, request.signature))
+        self._notify([parcel.sender])
+        return True
+
+    async def _withdraw(self, connection: Connection, names: Collection[bytes]) -> bool:
+        parcels = await self._store.read(partial(parcels_from, sender=connection.peer.author))
+        await self._delete([parcel for parcel in parcels if parcel.name in names])
+        self._notify([connection.peer.author], connection)
+        return True
+
+    def _is_live(self, parcel: KeptParcel) -> bool:
+        is_removed = (parcel.sender, parcel.device) in self._people.view.removed_devices
+        return self._env.now() < parcel.expires and not is_removed and self._serves(parcel.sender)
+
+    async def _drop_dead(self, parcels: Sequence[KeptParcel]) -> list[KeptParcel]:
+        """Delete those of the parcels that are no longer kept, or whose file is lost. Return the others."""
+
+        def find_dead() -> set[KeptParcel]:
+            return {parcel for parcel in parcels if not (self._is_live(parcel) and self._is_whole(parcel))}
+
+        dead = await asyncio.to_thread(find_dead) if parcels else set()
+        if dead:
+            async with self._lock:
+                await self._delete(dead)
+            self._notify({parcel.sender for parcel in dead})
+        return [parcel for parcel in parcels if parcel not in dead]
+
+    def _is_whole(self, parcel: KeptParcel) -> bool:
+        try:
+            return self._path_of(parcel).stat().st_size == parcel.size
+        except FileNotFoundError:
+            return False
+
+    async def _delete(self, parcels: Collection[KeptParcel]) -> None:
+        """Delete the files first, so that a withdrawal also holds on a full disk."""
+        if parcels:
+            await asyncio.to_thread(self._delete_files, [self._path_of(parcel) for parcel in parcels])
+            await self._store.write(partial(remove_parcels, parcels=parcels))
+
+    async def _delete_unlisted_files(self) -> None:
+        """Delete what a crash has left of unfinished parcels, and the files that a restored list lacks."""
+        async with self._lock:
+            parcels = await self._store.read(all_parcels)
+            parcels += [upload.parcel for upload in self._uploads.values()]
+            listed = set(map(self._path_of, parcels))
+            await asyncio.to_thread(lambda: self._delete_files(set(self._folder.glob("*")) - listed))
+
+    def _delete_files(self, paths: Collection[Path]) -> None:
+        for path in paths:
+            system.delete(path)
+        if paths and self._folder.exists():
+            system.sync_path(self._folder)
+
+    def _path_of(self, parcel: KeptParcel) -> Path:
+        return self._folder / sha256(parcel.sender + parcel.name).hexdigest()[:32]
+
+    def _max_disk(self) -> int:
+        return self._config.config.disk_limit(self._env.home)
+
+
+def _split_list(left: Sequence[m.OwnParcel], waiting: Sequence[m.WaitingParcel]) -> Iterator[m.ParcelList]:
+    for entries in slice_into_batches(left, _LABELS_PER_REPLY):
+        yield m.ParcelList(left=tuple(entries), serves=True, more=True)
+    for offers in slice_into_batches(waiting, m.MAX_LISTED_PARCELS):
+        yield m.ParcelList(waiting=tuple(offers), serves=True, more=True)
+    yield m.ParcelList(serves=True)
+
+
+def _with_uploads(usage: Usage, uploads: Collection[_Upload]) -> Usage:
+    size = sum(upload.parcel.size + len(upload.label) for upload in uploads)
+    return Usage(usage.parcels + len(uploads), usage.bytes + size)
+
+
+def _read_file(path: Path, offset: int) -> bytes:
+    with open(path, "rb", opener=system.open_descriptor) as file:
+        file.seek(offset)
+        return file.read(m.PIECE_BYTES)
+
+
+def _write_file(path: Path, offset: int, data: bytes, *, is_last: bool) -> None:
+    path.parent.mkdir(mode=0o700, exist_ok=True)
+    with open(path, "r+b" if offset else "wb", opener=system.open_descriptor) as file:
+        file.seek(offset)
+        file.write(data)
+        if is_last:
+            file.flush()
+            system.sync_file(file.fileno())
+            system.sync_path(path.parent)

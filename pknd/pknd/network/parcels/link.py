@@ -1,0 +1,109 @@
+"""The requests that this computer sends to one connected helper."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import aclosing
+from typing import NamedTuple
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.mailbox.files import BadFile
+from pkn_protocol.parcels.format import LENGTH_BYTES, MAX_FRAME_BYTES
+from pkn_protocol.parcels.room import MAX_PARCELS, MAX_PER_SENDER
+from pkn_protocol.records.ids import AuthorId
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
+from pknd.storage.store.rows import slice_into_batches
+
+_REPLY_TIMEOUT_SECONDS = 60.0
+"""Time for one request. A piece may have to cross a slow line."""
+
+
+class ParcelGone(Exception):
+    """The helper no longer gives a parcel that it has listed."""
+
+
+class Listing(NamedTuple):
+    left: list[m.OwnParcel]
+    waiting: list[m.WaitingParcel]
+    serves: bool
+
+
+class HelperLink:
+    """A connection to a helper. All requests raise ConnectionClosed and TimeoutError."""
+
+    def __init__(self, connection: Connection) -> None:
+        self.connection = connection
+        self.helper = connection.peer.author
+        self.device = connection.peer.device
+
+    async def list_parcels(self) -> Listing:
+        """Ask for the user's parcels. An earlier release serves nobody."""
+        left: list[m.OwnParcel] = []
+        waiting: list[m.WaitingParcel] = []
+        serves = False
+        stream = self.connection.stream(m.ListParcels(), timeout_s=_REPLY_TIMEOUT_SECONDS)
+        async with aclosing(stream) as replies:
+            async for reply in replies:
+                if not isinstance(reply, m.ParcelList):
+                    break
+                left += reply.left
+                waiting += reply.waiting
+                serves = reply.serves
+                is_padding = not (reply.left or reply.waiting)
+                if is_padding or len(left) > MAX_PER_SENDER or len(waiting) > MAX_PARCELS:
+                    break
+        return Listing(left, waiting, serves)
+
+    async def ask(self, request: m.Leave | m.Piece | m.Confirm | m.Withdraw) -> bool:
+        """Send a request, and tell whether the helper has carried it out."""
+        reply = await self.connection.request(request, timeout_s=_REPLY_TIMEOUT_SECONDS)
+        return isinstance(reply, m.Done) and reply.ok
+
+    async def withdraw(self, names: Collection[bytes]) -> None:
+        for batch in slice_into_batches(sorted(names), m.MAX_LISTED_PARCELS):
+            if not await self.ask(m.Withdraw(tuple(batch))):
+                raise ConnectionClosed("the helper has not withdrawn a parcel")
+
+    async def collect(self, sender: AuthorId, name: bytes, offset: int) -> bytes:
+        """Fetch the next bytes of a parcel. Raises ParcelGone."""
+        reply = await self.connection.request(
+            m.Collect(sender, name, offset), timeout_s=_REPLY_TIMEOUT_SECONDS
+        )
+        if not isinstance(reply, m.Piece) or not reply.data:
+            raise ParcelGone
+        return reply.data
+
+
+class FrameReader:
+    """Reader of a parcel's frames. It fetches only as much as is asked for."""
+
+    def __init__(self, link: HelperLink, sender: AuthorId, name: bytes, size: int) -> None:
+        self._link = link
+        self._sender = sender
+        self._name = name
+        self._size = size
+        self._offset = 0
+        self._buffer = bytearray()
+
+    @property
+    def has_more(self) -> bool:
+        return bool(self._buffer) or self._offset < self._size
+
+    async def read_frame(self) -> bytes:
+        """Return the content of the next frame. Raises ParcelGone, BadFile."""
+        length = int.from_bytes(await self._read(LENGTH_BYTES))
+        if length > MAX_FRAME_BYTES:
+            raise BadFile("a frame is too large")
+        return await self._read(length)
+
+    async def _read(self, length: int) -> bytes:
+        while len(self._buffer) < length:
+            if self._offset >= self._size:
+                raise BadFile("a frame is cut off")
+            piece = await self._link.collect(self._sender, self._name, self._offset)
+            self._offset += len(piece)
+            self._buffer += piece
+        data = bytes(self._buffer[:length])
+        del self._buffer[:length]
+        return data

@@ -1,0 +1,170 @@
+"""The reader's side: fetching a parcel, and storing what she would take from its sender directly."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Collection
+from contextlib import suppress
+from functools import partial
+from typing import NamedTuple
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.mailbox.files import BadFile
+from pkn_protocol.parcels.format import OpenedParcel, open_block, open_parcel, sign_receipt
+from pkn_protocol.records.car import Section
+from pkn_protocol.records.codec import decode_record
+from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, raw_cid
+from pkn_protocol.records.model import Grant, Sealed
+from pkn_protocol.records.payload import SEAL_BYTES
+from pknd.base import log
+from pknd.network.contents.awaited_contents import AwaitedContents
+from pknd.network.contents.carried_records import CarriedRecords, find_erased_records, store_payloads
+from pknd.network.contents.fetcher import BACKGROUND_BYTES, MAX_BACKGROUND_TRUST_DISTANCE
+from pknd.network.parcels.dependencies import ParcelDependencies
+from pknd.network.parcels.link import FrameReader, HelperLink, ParcelGone
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.admission.removed_devices import removed_at
+from pknd.storage.store.social.circles import epoch_of
+
+_MAX_IDENTITY_RECORDS = 256
+_MAX_TEXT_BYTES = BACKGROUND_BYTES + SEAL_BYTES
+
+
+class _Contents(NamedTuple):
+    identity: list[bytes]
+    """The sender's public records that say who she is, and which devices are hers."""
+    grants: list[bytes]
+    tags: set[bytes]
+    """The tags of the grants' keys."""
+    records: CarriedRecords
+    """All other records, except expired ones."""
+
+
+async def take_parcel(deps: ParcelDependencies, link: HelperLink, parcel: m.WaitingParcel) -> None:
+    """Store a parcel for the user, and confirm it if nothing of it is missing then."""
+    view = deps.people.view
+    is_known = parcel.sender in view.neighbours or parcel.sender in view.all_time_colleagues
+    is_shut_out = deps.config.config.hidden and not is_known
+    if parcel.sender == view.me or parcel.sender in view.blocked or is_shut_out:
+        return
+    body_key = await _fetch_and_store(deps, link, parcel)
+    if body_key is not None:
+        signature = sign_receipt(deps.env.keys.device_key, body_key)
+        await link.ask(m.Confirm(parcel.sender, parcel.name, signature))
+
+
+async def take_own_parcel(deps: ParcelDependencies, link: HelperLink, name: bytes, size: int) -> None:
+    """Store the records of a parcel that the user has left, such as another device's retraction."""
+    await _fetch_and_store(deps, link, m.WaitingParcel(name, size, deps.env.keys.author))
+
+
+async def _fetch_and_store(
+    deps: ParcelDependencies, link: HelperLink, parcel: m.WaitingParcel
+) -> bytes | None:
+    """Return the body key if all of the parcel is stored."""
+    frames = FrameReader(link, parcel.sender, parcel.name, parcel.size)
+    try:
+        opened = await asyncio.to_thread(open_parcel, await frames.read_frame(), deps.env.keys.device_key)
+        if opened.cover.author != parcel.sender:
+            raise BadFile("another person has signed it")
+        is_stored = await _store(deps, opened, frames, parcel.size)
+    except ParcelGone:
+        return None
+    except BadFile as error:
+        log.event("parcels.not_opened", LogLevel.WARNING, sender=parcel.sender.hex()[:16], error=str(error))
+        return None
+    return opened.body_key if is_stored else None
+
+
+async def _store(deps: ParcelDependencies, opened: OpenedParcel, frames: FrameReader, size: int) -> bool:
+    store = deps.env.store
+    cover = opened.cover
+    if await store.read(lambda db: removed_at(db, cover.author, cover.device)) is not None:
+        return False
+    contents = await asyncio.to_thread(_sort_contents, opened, deps.env.now())
+    blocks = [block for block, _ in contents.records.values()]
+    await deps.sync.ingest_helper_parcel(contents.identity, contents.grants, blocks, cover.author)
+    view = deps.people.view
+    if not _takes_contents(view, cover.author):
+        # Confirming only the parcels without contents would tell the sender that she is not trusted.
+        return False
+    # Beyond short texts, only friends and colleagues may use the room for files.
+    is_close = view.search_distances.get(cover.author) == 1
+    takes_files = cover.author == view.me or (is_close and size <= await deps.retention.room_for_files())
+    taken = {
+        cid: pair for cid, pair in contents.records.items() if takes_files or len(pair[1]) <= _MAX_TEXT_BYTES
+    }
+    await store_payloads(deps.env, deps.retention, taken)
+    with_payload = {cid for cid, (_, payload) in contents.records.items() if payload}
+    if frames.has_more:
+        with_payload = set(contents.records)
+        if takes_files:
+            await _store_blocks(deps, opened.body_key, frames, with_payload)
+    return await store.write(partial(_is_all_stored, contents=contents, with_payload=with_payload))
+
+
+def _takes_contents(view: PeopleView, sender: AuthorId) -> bool:
+    """Tell whether this computer would fetch a person's short texts unasked, if the two were connected."""
+    is_near = sender in view.distances and view.distances[sender] <= MAX_BACKGROUND_TRUST_DISTANCE
+    return is_near or sender in view.all_time_colleagues
+
+
+def _sort_contents(opened: OpenedParcel, now: int) -> _Contents:
+    identity = []
+    grants = []
+    tags = set()
+    records = {}
+    for block, payload in opened.records:
+        # A record of a later release counts as missing, so that the parcel is not confirmed.
+        with suppress(ValueError):
+            record = decode_record(block)
+            if isinstance(record.body, Grant):
+                grants.append(block)
+                tags.add(record.body.tag)
+                continue
+            if not isinstance(record.body, Sealed):
+                identity.append(block)
+                continue
+            if record.expires is not None and record.expires <= now:
+                continue
+        records[dag_cbor_cid(block)] = block, payload
+    return _Contents(identity[:_MAX_IDENTITY_RECORDS], grants, tags, records)
+
+
+async def _store_blocks(
+    deps: ParcelDependencies, body_key: bytes, frames: FrameReader, records: Collection[Cid]
+) -> None:
+    """Store a large payload, unless its record is gone or has it already."""
+    if not await deps.env.store.read(partial(_lacks_payload, records=records)):
+        return
+    awaited = AwaitedContents(deps.env)
+    await awaited.expect(list(records))
+
+    def open_section(number: int, frame: bytes) -> Section:
+        block = open_block(body_key, number, frame)
+        return Section(raw_cid(block) if number else dag_cbor_cid(block), block, 0)
+
+    number = 0
+    while frames.has_more:
+        section = await asyncio.to_thread(open_section, number, await frames.read_frame())
+        await awaited.store_blocks([section], has_room=True)
+        number += 1
+
+
+def _lacks_payload(db: sqlite3.Connection, records: Collection[Cid]) -> bool:
+    query = "SELECT 1 FROM record JOIN payload ON payload.record = record.inner WHERE id = ? AND NOT complete"
+    return any(db.execute(query, (cid,)).fetchone() for cid in records)
+
+
+def _is_all_stored(db: sqlite3.Connection, contents: _Contents, with_payload: Collection[Cid]) -> bool:
+    """Tell whether the store has the keys, and each record with the payload that came, or has erased it."""
+    absent = {
+        cid
+        for cid in contents.records
+        if not db.execute("SELECT 1 FROM record WHERE id = ?", (cid,)).fetchone()
+    }
+    if absent.difference(find_erased_records(db, contents.records)) or _lacks_payload(db, with_payload):
+        return False
+    return all(epoch_of(db, tag) for tag in contents.tags)

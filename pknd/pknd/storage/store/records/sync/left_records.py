@@ -1,0 +1,192 @@
+"""The user's records that lie with helpers, and the receipts of single readers (SPEC, Parcels at a helper).
+
+The table `undelivered` forgets a record at its first receipt. A helper must serve each reader, so these
+tables say who has what.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
+
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pknd.storage.store.records.sync.deliveries import DeliveryStage, record_receipts
+from pknd.storage.store.records.sync.marks import met_devices
+from pknd.storage.store.social.people import devices_of
+
+_LEFT_WITH_SEALED = "left_record CROSS JOIN record AS sealed ON sealed.rowid = left_record.record"
+_IS_LEFT = f"record IN (SELECT sealed.inner FROM {_LEFT_WITH_SEALED})"  # noqa: S608
+
+
+class LeftRecord(NamedTuple):
+    """A record in a parcel for `reader`. `id` is None for the keys of `trusted`."""
+
+    reader: AuthorId
+    id: Cid | None
+    expires: int
+
+
+def replace_left_records(
+    db: sqlite3.Connection, helper: AuthorId, device: DeviceId, records: Collection[LeftRecord]
+) -> None:
+    """Note what the parcels at one of a helper's devices have now."""
+    db.execute("DELETE FROM left_record WHERE device = ? AND reader NOT NULL", (device,))
+    db.executemany(
+        "INSERT INTO left_record SELECT ?1, ?2, ?3, (SELECT rowid FROM record WHERE id = ?4), ?5"
+        " WHERE ?4 IS NULL OR EXISTS (SELECT 1 FROM record WHERE id = ?4)",
+        [(helper, device, *record) for record in records],
+    )
+    update_stages(db)
+
+
+def has_left_parcels(db: sqlite3.Connection, device: DeviceId) -> bool:
+    query = "SELECT 1 FROM left_record WHERE device = ? AND reader NOT NULL LIMIT 1"
+    return db.execute(query, (device,)).fetchone() is not None
+
+
+def has_left_records(db: sqlite3.Connection) -> bool:
+    """Tell whether anything is noted as lying with a helper."""
+    return db.execute("SELECT 1 FROM left_record LIMIT 1").fetchone() is not None
+
+
+def forget_left_records(db: sqlite3.Connection, *, helpers: Collection[AuthorId], now: int) -> None:
+    """Forget what has expired, and what lies with anybody but `helpers`."""
+    db.execute("DELETE FROM left_record WHERE expires <= ?", (now,))
+    for (helper,) in db.execute("SELECT DISTINCT helper FROM left_record").fetchall():
+        if helper not in helpers:
+            db.execute("DELETE FROM left_record WHERE helper = ?", (helper,))
+    update_stages(db)
+
+
+def update_stages(db: sqlite3.Connection) -> None:
+    """Give the stage `HELPER` to just those undelivered records that lie with a helper, and in no mailbox."""
+    db.execute(
+        f"UPDATE undelivered SET stage = ? WHERE stage IN (?, ?) AND {_IS_LEFT}",  # noqa: S608
+        (DeliveryStage.HELPER, DeliveryStage.LOCAL, DeliveryStage.OWN_DEVICES),
+    )
+    db.execute(
+        f"UPDATE undelivered SET stage = ? WHERE stage = ? AND NOT {_IS_LEFT}",  # noqa: S608
+        (DeliveryStage.LOCAL, DeliveryStage.HELPER),
+    )
+
+
+def helpers_by_audience(db: sqlite3.Connection) -> dict[str, set[AuthorId]]:
+    """Map each audience to the helpers who have some of its undelivered records."""
+    rows = db.execute(
+        f"SELECT DISTINCT audience, helper FROM (SELECT helper, sealed.inner AS row FROM {_LEFT_WITH_SEALED})"  # noqa: S608
+        " CROSS JOIN undelivered ON undelivered.record = row"
+        " CROSS JOIN (SELECT rowid AS row, audience FROM record) USING (row)"
+    )
+    helpers = defaultdict(set)
+    for audience, helper in rows:
+        helpers[audience].add(helper)
+    return helpers
+
+
+def readers_with_parcels(db: sqlite3.Connection) -> dict[str, set[AuthorId]]:
+    """Map each audience to the readers for whom helpers have all its records at the stage `HELPER`.
+
+    Records that a helper has read are left out, since it passes these on to everybody.
+    """
+    rows = db.execute(
+        f"SELECT record.audience, record.rowid, reader FROM {_LEFT_WITH_SEALED}"  # noqa: S608
+        " CROSS JOIN undelivered ON undelivered.record = sealed.inner"
+        " CROSS JOIN record ON record.rowid = sealed.inner WHERE stage = ?",
+        (DeliveryStage.HELPER,),
+    )
+    readers_by_record = defaultdict(set)
+    for audience, record, reader in rows:
+        readers_by_record[audience, record].add(reader)
+    served: dict[str, set[AuthorId]] = {}
+    for (audience, _), readers in readers_by_record.items():
+        if None not in readers:
+            served[audience] = served.get(audience, readers) & readers
+    return served
+
+
+def helpers_with(db: sqlite3.Connection, serials: Iterable[int]) -> set[tuple[AuthorId, AuthorId | None]]:
+    """List the helpers who have one of these sealed records, each with the reader of her parcel, if any."""
+    query = "SELECT helper, reader FROM left_record WHERE record = ?"
+    return {row for serial in serials for row in db.execute(query, (serial,))}
+
+
+def add_record_receipts(db: sqlite3.Connection, device: DeviceId, sealed_ids: Iterable[Cid]) -> None:
+    db.executemany(
+        "INSERT OR IGNORE INTO record_receipt SELECT rowid, ? FROM record WHERE id = ?",
+        [(device, cid) for cid in sealed_ids],
+    )
+
+
+def add_key_receipts(db: sqlite3.Connection, device: DeviceId, tags: Iterable[bytes]) -> None:
+    db.executemany("INSERT OR IGNORE INTO key_receipt VALUES (?, ?)", [(device, tag) for tag in tags])
+
+
+def confirming_devices(db: sqlite3.Connection, serial: int) -> set[DeviceId]:
+    rows = db.execute("SELECT device FROM record_receipt WHERE record = ?", (serial,))
+    return {device for (device,) in rows}
+
+
+def keys_by_reader(db: sqlite3.Connection, readers: Iterable[AuthorId]) -> dict[AuthorId, set[bytes]]:
+    """Map each reader to the tags of the user's keys that one of her present devices is known to have."""
+    marks = {met.device: met.mark for met in met_devices(db)}
+    keys: dict[AuthorId, set[bytes]] = {}
+    for reader in readers:
+        keys[reader] = set()
+        for device in devices_of(db, reader):
+            receipts = db.execute("SELECT tag FROM key_receipt WHERE device = ?", (device,))
+            keys[reader].update(tag for (tag,) in receipts)
+            if mark := marks.get(device):
+                keys[reader] |= mark.scopes
+    return keys
+
+
+def note_read_by_helper(
+    db: sqlite3.Connection, helper: AuthorId, device: DeviceId, sealed_ids: Iterable[Cid]
+) -> None:
+    """Note a helper's receipt for records of `trusted`. `deliver_unlocked` decides whether it counts."""
+    db.executemany(
+        "INSERT INTO left_record SELECT ?1, ?2, NULL, rowid, NULL FROM record WHERE id = ?3 AND NOT EXISTS"
+        " (SELECT 1 FROM left_record WHERE left_record.record = record.rowid"
+        "  AND helper = ?1 AND reader IS NULL)",
+        [(helper, device, cid) for cid in sealed_ids],
+    )
+
+
+def read_by_helper(db: sqlite3.Connection, helper: AuthorId) -> set[Cid]:
+    rows = db.execute(f"SELECT id FROM {_LEFT_WITH_SEALED} WHERE helper = ? AND reader IS NULL", (helper,))  # noqa: S608
+    return {cid for (cid,) in rows}
+
+
+def deliver_unlocked(db: sqlite3.Connection, friends: Collection[AuthorId]) -> None:
+    """Count as delivered the records that a helper has read, once all other friends have their key."""
+    rows = db.execute(
+        f"SELECT left_record.rowid, id, scope, helper, sealed.inner IN (SELECT record FROM undelivered)"  # noqa: S608
+        f" FROM {_LEFT_WITH_SEALED} WHERE reader IS NULL"
+    ).fetchall()
+    keys = keys_by_reader(db, friends if rows else ())
+    settled = [
+        (row, cid)
+        for row, cid, tag, helper, is_undelivered in rows
+        if not is_undelivered or all(tag in tags for friend, tags in keys.items() if friend != helper)
+    ]
+    if settled:
+        record_receipts(db, [cid for _, cid in settled])
+        db.executemany("DELETE FROM left_record WHERE rowid = ?", [(row,) for row, _ in settled])
+    update_stages(db)
+
+
+def friends_without_key(db: sqlite3.Connection, friends: Collection[AuthorId]) -> dict[AuthorId, bool]:
+    """Find the friends who lack the key of a record that a helper has read.
+
+    Each maps to whether the key lies with a helper for her.
+    """
+    query = f"SELECT DISTINCT scope, helper FROM {_LEFT_WITH_SEALED} WHERE reader IS NULL"  # noqa: S608
+    rows = db.execute(query).fetchall()
+    served = {reader for (reader,) in db.execute("SELECT reader FROM left_record WHERE record IS NULL")}
+    return {
+        friend: friend in served
+        for friend, tags in keys_by_reader(db, friends if rows else ()).items()
+        if any(tag not in tags and helper != friend for tag, helper in rows)
+    }

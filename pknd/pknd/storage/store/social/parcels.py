@@ -1,0 +1,91 @@
+"""The list of the parcels that this helper keeps for other people, and their readers' receipts."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from pkn_protocol.parcels.room import MAX_DEVICES, Usage
+from pkn_protocol.records.ids import AuthorId, DeviceId
+
+_SELECT = "SELECT sender, name, device, reader, size, expires FROM parcel"
+
+
+class KeptParcel(NamedTuple):
+    sender: AuthorId
+    name: bytes
+    device: DeviceId
+    """The device that left it."""
+    reader: AuthorId
+    size: int
+    expires: int
+
+
+def add_parcel(db: sqlite3.Connection, parcel: KeptParcel, label: bytes) -> None:
+    db.execute("INSERT INTO parcel VALUES (?, ?, ?, ?, ?, ?, ?)", (*parcel, label))
+
+
+def remove_parcels(db: sqlite3.Connection, parcels: Iterable[KeptParcel]) -> None:
+    rows = [(parcel.sender, parcel.name) for parcel in parcels]
+    db.executemany("DELETE FROM parcel WHERE sender = ? AND name = ?", rows)
+
+
+def find_parcel(db: sqlite3.Connection, sender: AuthorId, name: bytes) -> KeptParcel | None:
+    row = db.execute(f"{_SELECT} WHERE sender = ? AND name = ?", (sender, name)).fetchone()
+    return None if row is None else KeptParcel(*row)
+
+
+def all_parcels(db: sqlite3.Connection) -> list[KeptParcel]:
+    return list(map(KeptParcel._make, db.execute(_SELECT)))
+
+
+def parcels_from(db: sqlite3.Connection, sender: AuthorId) -> list[KeptParcel]:
+    return list(map(KeptParcel._make, db.execute(f"{_SELECT} WHERE sender = ? ORDER BY rowid", (sender,))))
+
+
+def unconfirmed_parcels(db: sqlite3.Connection, reader: AuthorId, device: DeviceId) -> list[KeptParcel]:
+    """List a reader's parcels that one of her devices has not confirmed, the oldest first."""
+    rows = db.execute(
+        f"{_SELECT} WHERE reader = ? AND NOT EXISTS (SELECT 1 FROM parcel_receipt AS receipt"  # noqa: S608
+        " WHERE (receipt.sender, receipt.name, receipt.device) = (parcel.sender, parcel.name, ?))"
+        " ORDER BY rowid",
+        (reader, device),
+    )
+    return list(map(KeptParcel._make, rows))
+
+
+def labels_of(db: sqlite3.Connection, sender: AuthorId) -> dict[bytes, bytes]:
+    return dict(db.execute("SELECT name, label FROM parcel WHERE sender = ?", (sender,)))
+
+
+def receipts_for(db: sqlite3.Connection, sender: AuthorId) -> dict[bytes, list[tuple[DeviceId, bytes]]]:
+    """Map the name of each of a sender's parcels to the confirming devices, each with its signature."""
+    receipts = defaultdict(list)
+    query = "SELECT name, device, signature FROM parcel_receipt WHERE sender = ?"
+    for name, device, signature in db.execute(query, (sender,)):
+        receipts[name].append((device, signature))
+    return receipts
+
+
+def add_receipt(db: sqlite3.Connection, parcel: KeptParcel, device: DeviceId, signature: bytes) -> None:
+    """Keep a receipt, unless the parcel is gone or has as many as it can have slots for its reader."""
+    db.execute(
+        "INSERT OR IGNORE INTO parcel_receipt SELECT sender, name, ?3, ?4 FROM parcel"
+        " WHERE sender = ?1 AND name = ?2"
+        " AND (SELECT count(*) FROM parcel_receipt WHERE sender = ?1 AND name = ?2) < ?5",
+        (parcel.sender, parcel.name, device, signature, MAX_DEVICES),
+    )
+
+
+def parcel_usage(
+    db: sqlite3.Connection, sender: AuthorId | None = None, reader: AuthorId | None = None
+) -> Usage:
+    """Count the parcels and their bytes with the labels: all, those of a sender, or hers for one reader."""
+    row = db.execute(
+        "SELECT count(*), coalesce(sum(size + length(label)), 0) FROM parcel"
+        " WHERE (?1 IS NULL OR sender = ?1) AND (?2 IS NULL OR reader = ?2)",
+        (sender, reader),
+    ).fetchone()
+    return Usage(*row)

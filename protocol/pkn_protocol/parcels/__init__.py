@@ -1,0 +1,1 @@
+"""Parcels that a helper keeps for their readers, and cannot open (SPEC, Parcels at a helper)."""

@@ -1,0 +1,160 @@
+"""The sender's rules: which parcels she withdraws from a helper, and which she leaves there.
+
+See SPEC, Parcels at a helper, The sender.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from pkn_protocol.parcels.format import MAX_RECORDS, Label
+from pkn_protocol.parcels.room import SMALL_BYTES
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.values import value_class
+
+FULL_PARCEL_BYTES = 4 * 1024 * 1024
+_TIGHT_PARCEL_BYTES = SMALL_BYTES // 2
+"""The other half of a small parcel is for its grants, its slots and its label."""
+_PARCELS_TO_MERGE = 16
+"""This many small parcels for one reader become one, so that many comments do not use up her number."""
+
+
+@value_class
+class LeftParcel:
+    """One of the user's parcels that a helper lists."""
+
+    name: bytes
+    size: int
+    device: DeviceId
+    """The device that left it."""
+    time: int
+    label: Label
+    confirmed_by: frozenset[DeviceId] = frozenset()
+
+
+class StoredFacts(NamedTuple):
+    time: int
+    is_deletion: bool
+
+
+@value_class
+class Decisions:
+    """What the user has decided since her parcels were left, as far as this device knows."""
+
+    me: AuthorId
+    blocked: Collection[AuthorId]
+    untrusted_at: Mapping[AuthorId, int]
+    removed_devices: Collection[tuple[AuthorId, DeviceId]]
+    known_tags: Collection[bytes]
+    stored: Mapping[Cid, StoredFacts]
+    """Those records of the parcels that this device holds."""
+
+    def forbid(self, label: Label) -> bool:
+        """Tell whether a parcel must go because of its reader or its slots."""
+        slots = ((person, device) for person in (label.reader, self.me) for device in label.devices)
+        if label.reader in self.blocked or any(slot in self.removed_devices for slot in slots):
+            return True
+        ended_at = self.untrusted_at.get(label.reader)
+        if ended_at is None:
+            return False
+        records = (self.stored[cid] for cid in label.records if cid in self.stored)
+        return bool(label.keys) or any(is_held_back(record, ended_at) for record in records)
+
+    def lack_record(self, label: Label) -> bool:
+        """Tell whether a parcel has a record that this device could read, and does not hold."""
+        return any(tag in self.known_tags and cid not in self.stored for cid, tag in label.records.items())
+
+
+def is_held_back(record: StoredFacts, untrusted_at: int | None) -> bool:
+    """Tell whether the end of trust in a reader keeps a record out of her parcels."""
+    return untrusted_at is not None and record.time <= untrusted_at and not record.is_deletion
+
+
+class DueRecord(NamedTuple):
+    """A sealed record that a reader is not known to have."""
+
+    id: Cid
+    tag: bytes
+    circle: str
+    size: int
+    """The bytes of the record, and of its payload if that travels too."""
+    is_named: bool
+    """Whether it is for the reader by name, and not for `trusted`."""
+    has_payload: bool = False
+    is_large: bool = False
+    """Whether the payload travels, and has several blocks."""
+
+
+@value_class
+class Due:
+    """All that one reader is not known to have."""
+
+    devices: frozenset[DeviceId]
+    """The reader's devices that get a slot."""
+    records: Mapping[Cid, DueRecord]
+    keys: frozenset[bytes]
+    """The tags of the keys of `trusted` that she lacks."""
+
+
+class Plan(NamedTuple):
+    """The next steps for one reader: leave `parcels`, and if all are taken, withdraw `replaced`."""
+
+    parcels: list[list[DueRecord]]
+    """The records of each new parcel. A parcel without records has only the keys of `trusted`."""
+    replaced: list[bytes]
+
+
+def is_spare(parcel: LeftParcel, due: Due) -> bool:
+    """Tell whether the reader no longer needs a parcel. Once a device has taken it, the others get it too."""
+    has_all_receipts = (due.devices & parcel.label.devices) <= parcel.confirmed_by
+    return not has_due(parcel, due) and (has_all_receipts or not parcel.confirmed_by)
+
+
+def has_due(parcel: LeftParcel, due: Due) -> bool:
+    return bool(parcel.label.records.keys() & due.records.keys() or parcel.label.keys & due.keys)
+
+
+def plan_parcels(due: Due, left: Sequence[LeftParcel], device: DeviceId, *, is_tight: bool = False) -> Plan:
+    """Plan the parcels for one reader, beside those that lie at the helper for her.
+
+    `is_tight` says that the helper has refused one. Short records then go into parcels that fit its reserve.
+    """
+    waiting = [parcel for parcel in left if parcel.device == device and not parcel.confirmed_by]
+    replaced = {parcel.name for parcel in waiting if not due.devices <= parcel.label.devices}
+    small = {parcel.name for parcel in waiting if _is_small(parcel)}
+    if len(small) >= _PARCELS_TO_MERGE and not is_tight:
+        replaced |= small
+    labels = [parcel.label for parcel in left if parcel.name not in replaced]
+    labels = [label for label in labels if due.devices <= label.devices]
+    unleft_ids = set(due.records).difference(*(label.records for label in labels))
+    parcels = list(_group_records([due.records[cid] for cid in unleft_ids], is_tight=is_tight))
+    if due.keys.difference(*(label.keys for label in labels)):
+        parcels.insert(0, [])
+    return Plan(parcels, sorted(replaced))
+
+
+def _is_small(parcel: LeftParcel) -> bool:
+    """Tell whether a parcel is worth merging. The bounds keep merged parcels from being merged for ever."""
+    return parcel.size <= SMALL_BYTES and 0 < len(parcel.label.records) < _PARCELS_TO_MERGE
+
+
+def _group_records(records: Collection[DueRecord], *, is_tight: bool) -> Iterator[list[DueRecord]]:
+    """Divide records into parcels. Short named ones go first and apart, since the room may end midway."""
+
+    def rank(record: DueRecord) -> tuple[bool, bool]:
+        return record.size > SMALL_BYTES, not record.is_named
+
+    group: list[DueRecord] = []
+    size = 0
+    for record in sorted(records, key=lambda record: (rank(record), record.size, record.id)):
+        limit = _TIGHT_PARCEL_BYTES if is_tight and record.size <= SMALL_BYTES else FULL_PARCEL_BYTES
+        is_full = len(group) == MAX_RECORDS or size + record.size > limit
+        if group and (is_full or record.is_large or group[-1].is_large or rank(record) != rank(group[-1])):
+            yield group
+            group = []
+            size = 0
+        group.append(record)
+        size += record.size
+    if group:
+        yield group

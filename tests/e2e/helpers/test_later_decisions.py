@@ -1,0 +1,188 @@
+"""A sender's retractions, blocks and removals hold for the parcels that she has left."""
+
+from __future__ import annotations
+
+import pytest
+
+from pkn_protocol.records.ids import did_key
+from tests.support.helpers import awake, marks, parcels_at, second_computer
+from tests.support.inside_node import Background, settle
+from tests.support.named_readers import reads
+from tests.support.people import Person
+
+pytestmark = pytest.mark.slow
+
+NOTE = "# Key\n\nUnder the sorrel pot."
+
+
+@pytest.fixture
+def laptop(friends, tmp_path):
+    """Anna's second computer, which knows all that her first one knows."""
+    server, anna, _ = friends
+    with awake(anna):
+        laptop = second_computer(anna, tmp_path / "laptop")
+        with awake(laptop):
+            laptop.connect(server)
+    return laptop
+
+
+def remove(computer, *, at):
+    at.pkn("device", "remove", computer.inside.env.keys.device.hex(), "--yes", "--force")
+
+
+def test_a_retraction_replaces_a_parcel_and_follows_one_that_was_taken(friends):
+    server, anna, ben = friends
+    with awake(anna):
+        taken = anna.publish("# Tea\n\nBring lovage.", "--to", "Ben")
+    with awake(ben):
+        assert reads(ben, "lovage")
+    with awake(anna):
+        server.stop()
+        waiting = anna.publish(NOTE, "--to", "Ben")
+        anna.publish("# Ladder\n\nBehind the medlar.", "--to", "Ben")
+        server.start()
+        anna.connect(server)
+        settle()
+        assert parcels_at(server) == 1
+        server.stop()
+        for item in (taken, waiting):
+            anna.pkn("retract", item, "--yes")
+        server.start()
+    with awake(anna):
+        pass
+    with awake(ben):
+        assert reads(ben, "medlar") and not reads(ben, "lovage") and not ben.files_with(b"sorrel")
+    with awake(anna):
+        assert marks(anna) == [] and anna.pkn("status")["holders"] is None
+
+
+@pytest.mark.parametrize("decision", ["retract", "block", "untrust", "stop"])
+def test_a_decision_on_another_computer_withdraws_the_parcel(friends, laptop, decision):
+    server, anna, ben = friends
+    with awake(anna, laptop):
+        laptop.connect(anna)
+        note = anna.publish(NOTE, "--to", "Ben")
+    assert parcels_at(server, ben) > 0
+    words = {
+        "retract": ("retract", note, "--yes"),
+        "block": ("block", "Ben", "--yes"),
+        "untrust": ("untrust", "Ben"),
+        "stop": ("config", "set", "leave_parcels", "false"),
+    }
+    server.stop()
+    with awake(laptop):
+        laptop.pkn(*words[decision])
+    server.start()
+    with awake(laptop):
+        pass
+    if decision != "stop":
+        # The first computer hears of it through the helper, and does not leave the note again.
+        with awake(anna):
+            pass
+    with awake(ben):
+        assert not ben.files_with(b"sorrel")
+
+
+def test_an_untrust_holds_when_the_name_goes_to_somebody_else(friends):
+    server, anna, ben = friends
+    with awake(anna):
+        anna.publish(NOTE, "--to", "Ben")
+        anna.pkn("untrust", "Ben")
+        anna.pkn("trust", did_key(Person("The right Ben").author), "Ben", "--yes")
+        settle()
+        assert parcels_at(server, ben) == 0
+
+
+def test_a_computer_that_lacks_a_note_leaves_its_parcel_alone(friends, laptop):
+    _, anna, ben = friends
+    with awake(anna):
+        anna.publish(NOTE, "--to", "Ben")
+    with awake(laptop):
+        laptop.publish("# Ladder\n\nBehind the medlar.", "--to", "Ben")
+    with awake(ben):
+        assert reads(ben, "sorrel") and reads(ben, "medlar")
+
+
+def test_the_parcels_of_a_removed_computer_go(friends, laptop):
+    server, anna, ben = friends
+    with awake(anna):
+        anna.publish("# Ladder\n\nBehind the medlar.", "--to", "Ben")
+    with awake(laptop):
+        laptop.publish(NOTE, "--to", "Ben")
+    server.stop()
+    with awake(anna):
+        remove(laptop, at=anna)
+    server.start()
+    with awake(anna):
+        pass
+    with awake(ben):
+        assert reads(ben, "medlar") and not ben.files_with(b"sorrel")
+
+
+def test_a_readers_removed_computer_fetches_nothing_and_its_receipt_does_not_count(friends, laptop):
+    server, anna, ben = friends
+    with awake(ben):
+        note = ben.publish(NOTE, "--to", "Anna")
+    with awake(laptop):
+        assert reads(laptop, "sorrel")
+    server.stop()
+    with awake(anna):
+        remove(laptop, at=anna)
+    server.start()
+    with awake(anna):
+        pass
+    [(device,)] = server.asked_of_disk("SELECT DISTINCT device FROM device_retraction")
+    with awake(ben):
+        assert not ben.asked_of_disk("SELECT 1 FROM record_receipt WHERE device = ?", device)
+        assert "Anna has it" in ben.run("show", note).stdout
+        ben.publish("# Ladder\n\nBehind the medlar.", "--to", "Anna")
+    with awake(laptop):
+        assert not laptop.files_with(b"medlar")
+    with awake(anna):
+        assert reads(anna, "medlar") and reads(anna, "sorrel")
+
+
+def test_each_computer_of_a_reader_gets_the_parcel(friends, laptop):
+    server, anna, ben = friends
+    with awake(ben):
+        ben.publish(NOTE, "--to", "Anna")
+    for computer in (laptop, anna):
+        with awake(computer):
+            assert reads(computer, "sorrel")
+        with awake(ben):
+            assert marks(ben) == []
+    assert parcels_at(server, anna) == 0
+
+
+def test_nothing_is_left_while_sharing_is_paused(friends):
+    server, anna, ben = friends
+    with awake(anna):
+        now = anna.inside.now()
+        Background.current().run(anna.inside.env.store.pause.on_unknown_own_record(now, now=now))
+        anna.publish(NOTE, "--to", "Ben")
+        settle()
+        assert parcels_at(server) == 0
+        assert "nothing is left with Server while sharing is paused" in marks(anna)[0]
+        anna.pkn("status", "--review", "--yes")
+    with awake(ben):
+        assert reads(ben, "sorrel")
+
+
+def test_a_replayed_parcel_revives_nothing(friends):
+    server, anna, ben = friends
+    with awake(anna):
+        note = anna.publish(NOTE, "--to", "Ben")
+    [row] = server.asked_of_disk("SELECT * FROM parcel")
+    [(path, data)] = ((path, path.read_bytes()) for path in server.home.glob("parcels/*"))
+    with awake(anna):
+        anna.pkn("retract", note, "--yes")
+    with awake(ben):
+        pass
+    path.write_bytes(data)
+    put_back = server.inside.env.store.write(
+        lambda db: db.execute("INSERT INTO parcel VALUES (?, ?, ?, ?, ?, ?, ?)", row).rowcount
+    )
+    Background.current().run(put_back)
+    with awake(ben):
+        assert server.asked_of_disk("SELECT 1 FROM parcel_receipt WHERE name = ?", row[1]), "he fetched it"
+        assert not ben.query("sorrel", "--local") and not ben.files_with(b"sorrel")

@@ -1,0 +1,64 @@
+"""Vectors of parcels at a helper: each message, and a parcel with its label and receipt."""
+
+from __future__ import annotations
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.codec import encode_message
+from pkn_protocol.mailbox.files import FileSigner
+from pkn_protocol.parcels.format import Label, seal_block, seal_first_frame, seal_label, sign_receipt
+from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
+from tests.support.people import Person
+from tests.vectors.channel import Json, plain
+
+TIME = 1_790_000_000_000
+NAME = b"name of a parcel"
+ANNA, BEN = Person("Anna"), Person("Ben")
+RECORDS = [(b"record", b"payload")]
+DEVICES = frozenset(DeviceId(person.device.public) for person in (ANNA, BEN))
+SIGNER = FileSigner(ANNA.device, ANNA.device_record().block)
+PARCEL = seal_first_frame(RECORDS, DEVICES, author=ANNA.author, signer=SIGNER, now=TIME, seed=b"p" * 32)
+LABEL = Label(
+    BEN.author, DEVICES, {dag_cbor_cid(b"record"): b"t" * 16}, frozenset({b"k" * 16}), PARCEL.confirmation
+)
+SEALED_LABEL = seal_label(
+    LABEL, [DeviceId(ANNA.device.public)], author=ANNA.author, signer=SIGNER, now=TIME, seed=b"l" * 32
+)
+SIGNATURE = sign_receipt(BEN.device, PARCEL.body_key)
+REQUESTS: tuple[m.Message, ...] = (
+    m.ListParcels(),
+    m.Leave(NAME, BEN.author, 2000, b"label"),
+    m.Piece(b"data"),
+    m.Collect(ANNA.author, NAME, 4),
+    m.Confirm(ANNA.author, NAME, SIGNATURE),
+    m.Withdraw((NAME,)),
+)
+REPLIES: tuple[m.Message, ...] = (
+    m.ParcelList(
+        (m.OwnParcel(NAME, 2000, b"label", ((DeviceId(BEN.device.public), SIGNATURE),)),),
+        (m.WaitingParcel(NAME, 2000, BEN.author),),
+        serves=True,
+        more=True,
+    ),
+    m.Done(ok=True),
+)
+MESSAGES = (m.Keeps(), *REQUESTS, *REPLIES)
+
+
+def files() -> Json:
+    envelopes = [
+        m.Envelope(m.Keeps()),
+        *(m.Envelope(message, request=1) for message in REQUESTS),
+        *(m.Envelope(message, reply=1) for message in REPLIES),
+    ]
+    return {
+        "messages": [
+            {"message": plain(envelope.message), "frame": encode_message(envelope).hex()}
+            for envelope in envelopes
+        ],
+        "sender_seed": ANNA.device.seed.hex(),
+        "reader_seed": BEN.device.seed.hex(),
+        "parcel": (PARCEL.first_frame + seal_block(PARCEL.body_key, 0, b"manifest")).hex(),
+        "label": SEALED_LABEL.hex(),
+        "confirmation": PARCEL.confirmation.hex(),
+        "signature": SIGNATURE.hex(),
+    }
