@@ -39,6 +39,7 @@ from pknd.formats.capture.fields.lines import (
 from pknd.formats.capture.fields.parsing import (
     FIELD_KEY,
     Field,
+    FieldsTooLarge,
     FieldSyntaxError,
     ParsedFields,
     normalise_key,
@@ -232,6 +233,9 @@ def _parse_fenced_front_matter(text: str, head: str) -> tuple[FrontMatter, int]:
         is_blank = all(strip_line(line) in ("", *FENCES) for line in inner_lines)
         parse_fields = parse_toml_fields if opening == TOML_FENCE else parse_yaml_fields
         parsed = ParsedFields(()) if is_blank else parse_fields("".join(inner_lines), opening_index + 2)
+    except FieldsTooLarge as error:
+        # Its fields may name the readers, so the text stays private, and keeps them as they are written.
+        return FrontMatter((), text, audience_error=f"the front matter cannot be read: {error}"), 0
     except FieldSyntaxError:
         # A text may begin with a rule, and have another one further down: what is between them is prose then.
         if not _look_like_fields(lines, opening_index + 1, end):

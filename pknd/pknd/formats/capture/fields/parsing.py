@@ -16,14 +16,13 @@ import yaml
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.patterns import lazy_pattern
+from pknd.formats.capture.fields.yaml_loading import BadYaml, YamlTooLarge, compose_yaml
 
 Value: TypeAlias = "str | list[Value] | dict[str, Value] | None"
 """Value of a field or setting: a string, nested lists and dicts of strings, or None."""
 FIELD_KEY = lazy_pattern(
     r"[\s>*+-]*[\"'“”„‘’]?(?P<key>[^\W\d][\w.-]*(?: [\w-]+){0,2})[\"'“”‘’]?\s*[:=：](?P<space>\s|$)?"
 )
-# With libyaml where PyYAML has it: ten times as fast.
-_YamlLoader: type[yaml.SafeLoader] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _YAML_NULL_TAG = "tag:yaml.org,2002:null"
 # A line at the left edge that begins a field.
 _FIELD_LINE = lazy_pattern(
@@ -34,7 +33,7 @@ _NAME_SEPARATORS = lazy_pattern(r"[\s._-]+")
 # Fields in which people write a # without quotes.
 _FIELDS_WITH_HASHTAGS = frozenset({"title", "tags", "tag", "keywords", "aliases", "alias"})
 _HASHTAG_START = lazy_pattern(r"\s*#[^\s#]")
-# Limits on a value's depth and number of parts. YAML aliases can make any number of both.
+# Limits on a value's depth and number of parts.
 _MAX_NESTING_DEPTH = 16
 _MAX_FLATTEN_STEPS = 2048
 
@@ -58,6 +57,10 @@ class FieldSyntaxError(Exception):
     """Error for a block of text that cannot be parsed as fields."""
 
 
+class FieldsTooLarge(FieldSyntaxError):
+    """Error for a block whose YAML aliases would make it huge. Its message says so."""
+
+
 def parse_yaml_fields(block: str, first_line_number: int) -> ParsedFields:
     """Parse a block of YAML into fields.
 
@@ -68,19 +71,20 @@ def parse_yaml_fields(block: str, first_line_number: int) -> ParsedFields:
     """
     lines = block.splitlines() if "#" in block else ()
     try:
-        node = _YamlLoader(block).get_single_node()
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
+        node = compose_yaml(block)
+    except YamlTooLarge as error:
+        raise FieldsTooLarge(str(error)) from error
+    except BadYaml as error:
         raise FieldSyntaxError from error
     if node is None:
         return ParsedFields(())
     if not isinstance(node, yaml.MappingNode):
         raise FieldSyntaxError
-    converted: dict[int, Value] = {}
     return ParsedFields(
         [
             Field(
                 name,
-                _convert_yaml_node(value, converted, 0, lines if name in _FIELDS_WITH_HASHTAGS else ()),
+                _convert_yaml_node(value, (), lines if name in _FIELDS_WITH_HASHTAGS else ()),
                 first_line_number + key.start_mark.line,
             )
             for key, value in node.value
@@ -90,13 +94,8 @@ def parse_yaml_fields(block: str, first_line_number: int) -> ParsedFields:
     )
 
 
-def _convert_yaml_node(
-    node: yaml.Node, converted: dict[int, Value], level: int, lines: Sequence[str] = ()
-) -> Value:
-    """Convert a YAML node, nested `level` deep, into strings, lists and dicts. An empty value becomes None.
-
-    `converted` caches converted nodes by `id()`, since YAML aliases can repeat a node or form a cycle.
-    """
+def _convert_yaml_node(node: yaml.Node, parents: tuple[yaml.Node, ...], lines: Sequence[str] = ()) -> Value:
+    """Convert a YAML node into strings, lists and dicts. An empty value becomes None."""
     if isinstance(node, yaml.ScalarNode):
         value = "" if node.tag == _YAML_NULL_TAG else str(node.value)
         # YAML reads the hashtags in `tags: #a #b` as a comment, so take them from the source `lines`.
@@ -104,22 +103,17 @@ def _convert_yaml_node(
             rest = lines[node.end_mark.line][node.end_mark.column :]
             value += rest.rstrip() if _HASHTAG_START.match(rest) else ""
         return value.strip() or None
-    if id(node) not in converted:
-        # An alias may occur inside the node that it names.
-        converted[id(node)] = None
-        if level > _MAX_NESTING_DEPTH:
-            return None
-        if isinstance(node, yaml.MappingNode):
-            converted[id(node)] = {
-                normalise_key(str(key.value)): _convert_yaml_node(value, converted, level + 1)
-                for key, value in node.value
-                if isinstance(key, yaml.ScalarNode)
-            }
-        else:
-            converted[id(node)] = [
-                _convert_yaml_node(child, converted, level + 1, lines) for child in node.value
-            ]
-    return converted[id(node)]
+    # An alias may occur inside the node that it names.
+    if len(parents) > _MAX_NESTING_DEPTH or node in parents:
+        return None
+    parents = (*parents, node)
+    if isinstance(node, yaml.MappingNode):
+        return {
+            normalise_key(str(key.value)): _convert_yaml_node(value, parents)
+            for key, value in node.value
+            if isinstance(key, yaml.ScalarNode)
+        }
+    return [_convert_yaml_node(child, parents, lines) for child in node.value]
 
 
 def parse_toml_fields(block: str, first_line_number: int) -> ParsedFields:

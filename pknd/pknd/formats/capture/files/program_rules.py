@@ -10,10 +10,9 @@ from collections.abc import Callable, Container, Iterator, Sequence
 from itertools import pairwise
 from pathlib import Path
 
-import yaml
-
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
+from pknd.formats.capture.fields.yaml_loading import BadYaml, load_yaml
 from pknd.formats.capture.files.clutter import cloud_placeholder_names
 from pknd.formats.capture.files.rule_files import read_rule_file
 from pknd.formats.capture.files.unreadable import check_downloaded, read_error
@@ -130,9 +129,9 @@ def _expression(tokens: Sequence[str], start: int, read_positions: set[int]) -> 
 
 def _parse_quartz_yaml(text: str, path: Path) -> PublishingRules:
     try:
-        settings = yaml.load(text.encode("utf-8", "replace"), yaml.BaseLoader)  # noqa: S506 - it makes no objects
-    except (yaml.YAMLError, RecursionError):
-        raise read_error(path, "it is not valid YAML") from None
+        settings = load_yaml(text)
+    except BadYaml as error:
+        raise read_error(path, str(error)) from None
     patterns = _as_list(_field(_field(settings, "configuration"), "ignorePatterns"))
     needs_mark = any(
         isinstance(source := _field(plugin, "source"), str)

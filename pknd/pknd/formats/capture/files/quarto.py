@@ -6,11 +6,10 @@ import os
 from functools import lru_cache
 from pathlib import Path
 
-import yaml
-
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.audience import has_privacy_marker
 from pknd.formats.capture.fields.parsing import Value
+from pknd.formats.capture.fields.yaml_loading import BadYaml, load_yaml
 from pknd.formats.capture.files.rule_files import read_rule_file, simplify_wildcards
 from pknd.formats.capture.files.unreadable import libraries_for, read_error
 
@@ -74,17 +73,18 @@ def find_quarto_project(path: Path) -> QuartoProject | None:
 
 def _read_settings(path: Path) -> dict[str, Value]:
     settings = _parse_settings(read_rule_file(path) or "")
-    if settings is None:
-        raise read_error(path, "it is not valid YAML")
+    if isinstance(settings, str):
+        raise read_error(path, settings)
     return settings
 
 
 @lru_cache(maxsize=16)
-def _parse_settings(text: str) -> dict[str, Value] | None:
+def _parse_settings(text: str) -> dict[str, Value] | str:
+    """Return the settings, or why they cannot be read. An error would not be cached."""
     try:
-        settings = yaml.load(text.encode("utf-8", "replace"), yaml.BaseLoader)  # noqa: S506 - it makes no objects
-    except (yaml.YAMLError, RecursionError):
-        return None
+        settings = load_yaml(text)
+    except BadYaml as error:
+        return str(error)
     return settings if isinstance(settings, dict) else {}
 
 

@@ -12,12 +12,11 @@ from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
 
-import yaml
-
 from pkn_protocol.text.encodings import decode_non_utf8
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.fields.parsing import Value
+from pknd.formats.capture.fields.yaml_loading import BadYaml, load_yaml
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.files.unreadable import read_error, suppress_missing
@@ -50,10 +49,10 @@ def read_site_settings(path: Path, *, strict: bool = False) -> dict[str, Value]:
     text = read_site_file(path, strict=strict)
     try:
         # Tabs indent JSON, and YAML refuses them.
-        settings = yaml.load(text.expandtabs(2), yaml.BaseLoader)  # noqa: S506 - it makes no objects
-    except (yaml.YAMLError, RecursionError):
+        settings = load_yaml(text.expandtabs(2))
+    except BadYaml as error:
         if strict and any(key in text for key in EXCLUDE_SETTINGS):
-            raise read_error(path, "it is not valid YAML") from None
+            raise read_error(path, str(error)) from None
         return {}
     return settings if isinstance(settings, dict) else {}
 
