@@ -181,7 +181,7 @@ def _demo(words: list[str]) -> int:
             print(no_editor, file=sys.stderr)
         print(FETCHING, flush=True)
         trial = Installation(work / "tools", work / "commands")
-        if not trial.install(f"pknd @ {wheel.as_uri()}"):
+        if not trial.install(f"pknd @ {wheel.as_uri()}", "--compile-bytecode"):
             raise Failed(UNCHANGED)
         with subprocess.Popen(trial.command("pkn_cli", "demo", *words)) as demo:
             # The demo needs its files until it has stopped its daemons.
