@@ -46,7 +46,7 @@ def readers_in_diary(db, *choices: FolderChoice) -> str | None:
     return choice and choice.audience
 
 
-def test_a_later_choice_for_a_folder_gives_its_subfolder_no_further_readers(db):
+def test_after_a_later_choice_for_a_folder_its_subfolder_gets_the_narrower_audience(db):
     # The row was chosen for the subfolder, and later the column for the whole folder.
     table = """
                    private  Ben      Dora     Ben+Carla  Ben+Eve  staff    board    trusted    public
@@ -65,6 +65,26 @@ def test_a_later_choice_for_a_folder_gives_its_subfolder_no_further_readers(db):
         return readers_in_diary(db, FolderChoice(DIARY, inner, 1), FolderChoice(NOTES, outer, 2))
 
     assert wrong_cells(table, find) == []
+
+
+@pytest.mark.parametrize(
+    ("steps", "expected"),
+    [
+        ("diary private, year public, notes private", "private"),
+        ("diary Ben, year public, notes staff", "staff"),
+        ("year public, diary Ben, notes staff", "private"),
+        ("year public, diary private, notes public", "private"),
+        ("year public, notes private, diary trusted", "trusted"),
+        ("notes private, diary private, year public", "public"),
+    ],
+)
+def test_choices_on_three_levels(db, steps, expected):
+    folders = {"notes": NOTES, "diary": DIARY, "year": DIARY / "2026"}
+    choices = [
+        FolderChoice(folders[folder], AUDIENCES[audience], time)
+        for time, (folder, audience) in enumerate(map(str.split, steps.split(", ")))
+    ]
+    assert name_of(readers_in_diary(db, *choices)) == expected
 
 
 @pytest.mark.parametrize("time", [1, 2], ids=["at once", "later"])
@@ -138,7 +158,7 @@ def readers_of_new_file(db, chosen, requested, *, named=NOTES, keeps_audience=Fa
     return scan.usual_audience(DIARY / "monday.md")
 
 
-def test_an_import_of_the_whole_folder_gives_a_subfolder_no_further_readers(db):
+def test_an_import_of_the_whole_folder_gives_a_subfolder_the_narrower_audience(db):
     for chosen, requested in product(AUDIENCES.values(), repeat=2):
         later_choice = readers_in_diary(db, FolderChoice(DIARY, chosen, 1), FolderChoice(NOTES, requested, 2))
         assert readers_of_new_file(db, chosen, requested) == later_choice

@@ -5,10 +5,15 @@ from __future__ import annotations
 import pytest
 
 from pknd.formats.capture.fields.audience import GuessedLine, affects_audience
+from pknd.formats.capture.fields.audience_lines import check_audience_field
+from pknd.formats.capture.fields.parsing import Field
+from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.guesses import overrule_guess
+from pknd.formats.capture.notes.texts import _choose_stricter
 from pknd.library.publishing.guessed_lines import list_unagreed
 from pknd.library.publishing.stated_circles import with_stated_audience
-from tests.readers.cast import people, read_note
+from tests.readers.cast import name_of, people, read_note
+from tests.support.folders import write
 
 FIELDS = {
     "title: Nettles": None,
@@ -99,6 +104,7 @@ OPENINGS = {
     '{"draft": true}\n\nText.\n': PRIVATE,
     "private:: true\n\nText.\n": PRIVATE,
     "audience:: trusted\n\nText.\n": "trusted",
+    "Audience: trusted\n\nText.\n": ASKED,
     # Front matter that is broken or misplaced
     "---\naudience: public\nText.\n": PRIVATE,
     "---\ndraft: true\n\nText.\n": PRIVATE,
@@ -160,11 +166,68 @@ def test_a_misplaced_mark_outweighs_every_audience(audience, rest):
     assert overrule_guess(note).audience == "private"
 
 
+def readers_of_file(folder, files, name):
+    note = with_stated_audience(capture_file(write(folder, files) / name), people(), None)
+    return name_of(note.audience)
+
+
+@pytest.mark.parametrize(
+    ("above", "below", "expected"),
+    [
+        ("#+title: Kiln", "#+draft: true", "private"),
+        ("#+title: Kiln", "#+audience: trusted", "trusted"),
+        ("#+audience: public", "#+draft: true", "private"),
+        ("#+audience: trusted", "#+draft: true", "private"),
+        ("#+audience: board", "#+draft: true", "private"),
+        ("#+audience: board", "#+audience: public", "private"),
+        ("#+audience: board", "#+title: Kiln", "board"),
+        ("#+draft: true", "#+audience: public", "private"),
+    ],
+)
+def test_the_fields_on_both_sides_of_an_org_comment_count(tmp_path, above, below, expected):
+    text = f"{above}\n#+begin_comment\nLater.\n#+end_comment\n{below}\n\nText.\n"
+    assert readers_of_file(tmp_path, {"kiln.org": text}, "kiln.org") == expected
+
+
+@pytest.mark.parametrize(
+    ("source", "copy", "expected"),
+    [
+        ("title: Kiln", "title: Kiln", None),
+        ("audience: public", "audience: trusted", "trusted"),
+        ("draft: true", "audience: public", "private"),
+        ("draft: true", "audience: board", "private"),
+        ("audience: trusted", "title: Kiln", "trusted"),
+        ("audience: trusted", "audience: public", "trusted"),
+        ("audience: trusted", "audience: trusted", "trusted"),
+        ("audience: trusted", "audience: board", "board"),
+        ("audience: trusted", "draft: true", "private"),
+        ("audience: board", "title: Kiln", "board"),
+        ("audience: board", "audience: public", "board"),
+        ("audience: board", "audience: board", "board"),
+        ("audience: board", "audience: staff", "private"),
+        ("audience: board", "audience: trusted", "private"),
+    ],
+)
+def test_a_rendered_copy_gets_no_wider_audience_than_its_source(tmp_path, source, copy, expected):
+    files = {"kiln.qmd": f"---\n{source}\n---\nText.\n", "kiln.md": f"---\n{copy}\n---\nText.\n"}
+    assert readers_of_file(tmp_path, files, "kiln.md") == expected
+
+
+@pytest.mark.parametrize("audience", ["public", "trusted"])
+def test_readers_that_only_a_withheld_part_names_count(audience):
+    stricter = _choose_stricter(read_note(f"---\naudience: {audience}\n---\n"), read_note("Text."))
+    assert stricter.audience == audience
+
+
 def test_a_line_that_is_prose_leaves_the_readers_that_the_front_matter_names():
     trusted = read_note("---\naudience: trusted\n---\nDraft: yes\n")
     board = read_note("---\naudience: board\n---\nDraft: yes\n")
     assert (trusted.audience, overrule_guess(trusted).audience) == ("private", "trusted")
     assert (board.circle, overrule_guess(board).circle) == (None, "board")
+
+
+def test_the_header_of_another_markup_is_no_misplaced_front_matter():
+    assert check_audience_field([Field("audience", "trusted", 1)], "audience: trusted\n", 0) == ""
 
 
 def test_only_so_many_lines_can_be_called_prose():

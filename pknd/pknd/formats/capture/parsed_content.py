@@ -123,6 +123,11 @@ class ParsedContent:
         return replace(self, audience=PRIVATE, audience_reason=reason, circle=None, guess=None)
 
     @property
+    def stays_private(self) -> bool:
+        """Whether the text is private even after a circle or person that it names has been found."""
+        return self.audience == PRIVATE and self.circle is None
+
+    @property
     def syntax(self) -> str | None:
         return text_syntax(self.media_type, self.name)
 

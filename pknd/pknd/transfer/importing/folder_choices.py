@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -35,13 +35,22 @@ def _hash_inode(folder: Path) -> bytes | None:
     return None if hashes is None else hashes.identity
 
 
-def _combine_choices(outer: FolderChoice | None, inner: FolderChoice | None) -> FolderChoice | None:
-    if outer is None or inner is None or outer.time <= inner.time:
-        return inner or outer
-    audience = choose_audience(outer.audience, inner.audience, PRIVATE)
-    if audience == outer.audience != inner.audience:
-        return outer
-    return inner._replace(audience=audience)
+def _combine_choices(choices: Sequence[FolderChoice]) -> FolderChoice | None:
+    """Combine the choices for a folder and for those around it, which are listed from the inside out."""
+    if not choices:
+        return None
+    combined, *outer_choices = choices
+    latest_time = combined.time
+    for outer in outer_choices:
+        if outer.time <= latest_time:
+            continue
+        latest_time = outer.time
+        audience = choose_audience(outer.audience, combined.audience, PRIVATE)
+        if audience == outer.audience != combined.audience:
+            combined = outer
+        else:
+            combined = combined._replace(audience=audience)
+    return combined
 
 
 class FolderChoices:
@@ -90,13 +99,13 @@ class FolderChoices:
     def find(self, folder: Path) -> FolderChoice | None:
         """Find the choice that applies to the files in a folder.
 
-        The innermost choice counts. A later choice for a folder around it can only take readers away.
+        The innermost choice counts. After a later choice for a folder around it, the narrower one does.
         """
         if not self._stored:
             return None
         if folder not in self._found:
-            outer = None if folder == folder.parent else self.find(folder.parent)
-            self._found[folder] = _combine_choices(outer, self.find_at(folder))
+            choices = map(self.find_at, (folder, *folder.parents))
+            self._found[folder] = _combine_choices(list(filter(None, choices)))
         return self._found[folder]
 
     def _may_outlast_import(self, request: ImportRequest, folder: Path, audience: str) -> bool:

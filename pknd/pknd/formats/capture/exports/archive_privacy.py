@@ -82,7 +82,7 @@ def mark_export_part_private(
 
     A warning is added, unless `already_warned` says that the user already got one.
     """
-    if parsed.audience == PRIVATE and parsed.circle is None:
+    if parsed.stays_private:
         return parsed
     private_copy = mark_private(
         parsed, f"a part of an export of {export.program.name}", _export_advice(export)

@@ -93,7 +93,7 @@ def capture_file(path: Path, *, honour_private_folders: bool = True) -> ParsedCo
 
 def _limit_by_place(parsed: ParsedContent, path: Path) -> ParsedContent:
     """Give a file no more readers than its folder and the files beside it allow."""
-    if parsed.audience == PRIVATE and parsed.circle is None:
+    if parsed.stays_private:
         return parsed
     parts = path.parent.parts + (path.resolve().parent.parts if path.is_symlink() else ())
     if private_folder := next((part for part in parts if part in _PRIVATE_FOLDERS), None):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pkn_protocol.file_formats import LATEX_SUFFIXES, suffix_of, text_format
-from pknd.formats.capture.fields.audience import PRIVATE, StatedAudience, determine_audience
+from pknd.formats.capture.fields.audience import StatedAudience, determine_audience
 from pknd.formats.capture.fields.audience_lines import check_audience_field
 from pknd.formats.capture.fields.front_matter import (
     MAX_FRONT_MATTER_CHARS,
@@ -75,13 +75,11 @@ def _capture_org(text: str, *, name: str, stem: str) -> ParsedContent:
     if visible_text == text:
         return whole
     visible = _capture_markup(visible_text, "org", name=name, stem=stem)
-    # A withheld part may name the readers, or stand above the field that does.
-    stricter = visible if whole.audience in (None, "public") and visible.audience else whole
-    is_private = stricter.audience == PRIVATE and stricter.circle is None
+    stricter = _choose_stricter(whole, visible)
     hidden_links = set(possible_links("\n".join(comments_in(text, ORG)))) - set(visible.links)
     return replace(
         # A private note may be titled by its only heading, although that is withheld.
-        whole if is_private and not (visible.heading or visible.stated_title) else visible,
+        whole if stricter.stays_private and not (visible.heading or visible.stated_title) else visible,
         text=whole.text,
         data=whole.data,
         size=whole.size,
@@ -95,6 +93,14 @@ def _capture_org(text: str, *, name: str, stem: str) -> ParsedContent:
         hidden_links=tuple(sorted(hidden_links)),
         has_new_marks=True,
     )
+
+
+def _choose_stricter(whole: ParsedContent, visible: ParsedContent) -> ParsedContent:
+    """A withheld part may name the readers, or stand above the field that does."""
+    if whole.stays_private:
+        return whole
+    is_whole_unlimited = whole.audience in (None, "public")
+    return visible if visible.stays_private or (is_whole_unlimited and visible.audience) else whole
 
 
 def _capture_markup(text: str, syntax: str, *, name: str, stem: str) -> ParsedContent:
