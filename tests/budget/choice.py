@@ -17,7 +17,7 @@ MIN_SECONDS = 0.1
 
 
 class Reason(StrEnum):
-    ALWAYS = "lives and tests of releases"
+    ALWAYS = "always: lives, releases and checks of the repository"
     NEW = "new or changed"
     BROAD = "for the functions that they reach"
     NEAR = "near changed files"

@@ -14,13 +14,16 @@ from tests.budget.record import read_record
 
 MAX_NEW_SECONDS = 600
 """The time for new tests that CI's 45 minutes leave room for."""
+MAX_CHANGED_FILES = 150
+"""With more changed source files, the time for the tests near them no longer gives each file a test."""
 _NEW = "not_in_the_record"
 
 
 class Choosing:
     def __init__(self, config: pytest.Config, record: Path, *, only_new: bool) -> None:
         self._config = config
-        self._record = record
+        self._record = read_record(record)
+        self._sources = set(digest_sources().values())
         self._only_new = only_new
         self._counts: dict[str, int] = {}
         self._new_seconds = 0.0
@@ -28,7 +31,7 @@ class Choosing:
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
         digests = {item: digest_test(item.nodeid, item.path) for item in items}
-        by_digest = choose(digests.values(), read_record(self._record), set(digest_sources().values()))
+        by_digest = choose(digests.values(), self._record, self._sources)
         reasons = {item: by_digest[digest] for item, digest in digests.items()}
         for item in items:
             if reasons[item] is Reason.NEW:
@@ -60,3 +63,8 @@ class Choosing:
         if seconds > MAX_NEW_SECONDS and not self._only_new:
             advice = "Add them to the record of costs: run `make costs-add`, and commit the record."
             terminalreporter.line(advice, yellow=True, bold=True)
+        recorded_files = {file for entry in self._record.values() for file in entry.nearest}
+        changed_count = len(recorded_files - self._sources)
+        terminalreporter.line(f"{changed_count} source files with near tests have changed since the record.")
+        if changed_count > MAX_CHANGED_FILES:
+            terminalreporter.line("Renew it: run `make test-all costs`.", yellow=True, bold=True)

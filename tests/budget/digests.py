@@ -6,16 +6,22 @@ A test that has changed therefore counts as new, and a source file that has chan
 from __future__ import annotations
 
 import ast
+from collections.abc import Iterable
 from functools import cache
 from hashlib import blake2b
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 BROWSER = "tests/support/chromium.py"
-"""Scripts and styles leave no marks. So they count as a part of this file, which the browser's tests run."""
+"""The file that all tests in a browser run."""
 _TRACED_FOLDERS = ("protocol", "pknd", "cli", "tests/support")
-_BROWSER_FOLDERS = ("pknd/browser", "pknd/pknd/faces/web/static", "pknd/pknd/faces/web/templates")
-_BROWSER_SUFFIXES = (".ts", ".js", ".css", ".html")
+_ASSET_FOLDERS = {
+    BROWSER: ("pknd/browser", "pknd/pknd/faces/web/static", "pknd/pknd/faces/web/templates"),
+    "pknd/pknd/transfer/exporting/site/export.py": ("pknd/pknd/transfer/exporting/site",),
+    "pknd/pknd/storage/store/engine/migration.py": ("pknd/pknd/storage/store/migrations",),
+}
+"""Scripts, styles, templates and SQL leave no marks, so each folder counts as a part of one traced file."""
+_ASSET_SUFFIXES = (".ts", ".js", ".css", ".html", ".sql")
 
 
 def _digest(*parts: str | bytes, size: int) -> str:
@@ -28,21 +34,27 @@ def digest_sources(repository: Path = REPOSITORY) -> dict[str, str]:
     digests = {}
     for path in sorted(path for folder in _TRACED_FOLDERS for path in (repository / folder).rglob("*.py")):
         file = path.relative_to(repository).as_posix()
-        parts = [path, *_list_browser_files(repository)] if file == BROWSER else [path]
-        digests[file] = _digest(file, *map(Path.read_bytes, parts), size=4)
+        assets = _list_assets(repository / folder for folder in _ASSET_FOLDERS.get(file, ()))
+        digests[file] = _digest(file, *map(Path.read_bytes, (path, *assets)), size=4)
     return digests
 
 
-def _list_browser_files(repository: Path) -> list[Path]:
-    paths = (path for folder in _BROWSER_FOLDERS for path in (repository / folder).rglob("*"))
-    return sorted(path for path in paths if path.suffix in _BROWSER_SUFFIXES and "built" not in path.parts)
+def _list_assets(folders: Iterable[Path]) -> list[Path]:
+    paths = (path for folder in folders for path in folder.rglob("*"))
+    return sorted(path for path in paths if path.suffix in _ASSET_SUFFIXES and path.parent.name != "built")
 
 
 def digest_test(test_id: str, path: Path) -> str:
-    """Digest a test's id and code, and all else in its file except the imports and the other tests."""
+    """Digest a test's id and code, and the helpers in its file and in its folder."""
     shared_code, code_by_test = _split_file(path)
     name = test_id.partition("[")[0].split("::")[1]
-    return _digest(test_id, shared_code, code_by_test.get(name, ""), size=5)
+    return _digest(test_id, code_by_test.get(name, ""), shared_code, _digest_helpers(path.parent), size=5)
+
+
+@cache
+def _digest_helpers(folder: Path) -> str:
+    helpers = sorted(path for path in folder.glob("*.py") if not path.name.startswith("test_"))
+    return _digest(*map(Path.read_bytes, helpers), size=8)
 
 
 @cache

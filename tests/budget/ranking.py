@@ -14,7 +14,17 @@ from tests.budget.record import Entry
 Function = tuple[str, int]
 """A file, and the line on which the function begins."""
 
-_ALWAYS_FOLDERS = ("tests/life/", "tests/e2e/releases/")
+_ALWAYS = (
+    "tests/life/",
+    "tests/pknd/transfer/folders/test_repository_life.py",
+    "tests/e2e/releases/",
+    "tests/e2e/recovery/test_old_state.py",  # It restores the backups of releases.
+    # These check the whole repository, so no changed file is nearer to them than another.
+    "tests/test_layout.py",
+    "tests/packaging/test_imports.py",
+    "tests/docs/test_reference.py",
+    "tests/docs/test_site.py",
+)
 _NEAREST_FILES = 3
 
 
@@ -23,7 +33,7 @@ def functions_of(test: Measurement) -> set[Function]:
 
 
 def _always_runs(test: Measurement) -> bool:
-    return not test.is_slow or test.uses_release or test.test_id.startswith(_ALWAYS_FOLDERS)
+    return not test.is_slow or test.uses_release or test.test_id.startswith(_ALWAYS)
 
 
 def make_entries(tests: Iterable[Measurement], sources: Mapping[str, str]) -> dict[str, Entry]:

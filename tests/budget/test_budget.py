@@ -16,6 +16,7 @@ from tests.budget.measuring import Measurement, read_measurements
 from tests.budget.ranking import make_entries
 from tests.budget.record import Entry, read_record, write_record
 from tests.support import reach
+from tests.support.folders import write
 
 FILES = [f"{number:08x}" for number in range(6)]
 RECORDS = st.dictionaries(
@@ -117,11 +118,17 @@ def test_other():
     ],
 )
 def test_a_test_changes_with_its_code_and_its_files_helpers(tmp_path, old, new, is_changed):
-    before, after = tmp_path / "before.py", tmp_path / "after.py"
+    before, after = tmp_path / "test_before.py", tmp_path / "test_after.py"
     before.write_text(TEST_FILE)
     after.write_text(TEST_FILE.replace(old, new))
     test_id = "test_file.py::test_it[a::b]"
     assert (digest_test(test_id, before) != digest_test(test_id, after)) == is_changed
+
+
+def test_a_test_changes_with_the_helpers_in_its_folder(tmp_path):
+    for folder, rounds in (("before", 1), ("after", 2)):
+        write(tmp_path / folder, {"test_it.py": TEST_FILE, "simulator.py": f"ROUNDS = {rounds}"})
+    assert len({digest_test("test_it.py::test_it", path) for path in tmp_path.glob("*/test_it.py")}) == 2
 
 
 def test_a_changed_script_counts_for_the_tests_in_a_browser(tmp_path):
