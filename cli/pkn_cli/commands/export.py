@@ -296,13 +296,15 @@ def _finish_export(app: App, left_out: Sequence[FileNote]) -> None:
     _print_file_notes(app, left_out)
     if left_out:
         raise ReportedFailure(
-            f"{count(len(left_out), 'item')} could not be exported", "export again after that"
+            f"the export has {count(len(left_out), 'file')} missing or out of date", "export again after that"
         )
 
 
 def _report_kept_old_export(app: App, path: str | None) -> None:
     if path is not None:
-        app.note(f"the earlier file may have what this computer lacks, so it is kept as {path}")
+        app.note(
+            f"the earlier file may have edits or items that this computer lacks, so it is kept as {path}"
+        )
 
 
 def _print_file_notes(app: App, files: Sequence[FileNote]) -> None:

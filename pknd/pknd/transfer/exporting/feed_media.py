@@ -45,6 +45,10 @@ def media_file_name(version: Record) -> str:
     return portable_name(_stem_of(version.id), extension)
 
 
+def media_folder_of(feed_path: Path) -> Path:
+    return feed_path.with_name(f"{feed_path.stem}-files")
+
+
 class FeedMediaFolder:
     """The folder `NAME-files` of the feed at `feed_path`. All methods block."""
 
@@ -55,7 +59,7 @@ class FeedMediaFolder:
             DomainError: the folder's manifest is damaged.
             OSError: the folder cannot be read.
         """
-        self.root = feed_path.with_name(f"{feed_path.stem}-files")
+        self.root = media_folder_of(feed_path)
         self._store = store
         self._feed_path = feed_path
         self._last_copy_checker = last_copy_checker
@@ -68,7 +72,7 @@ class FeedMediaFolder:
 
     def _open(self) -> ExportFolder:
         if self._folder is None:
-            self._folder = ExportFolder(self.root, self._last_copy_checker, lists_changed_files=True)
+            self._folder = ExportFolder(self.root, self._last_copy_checker)
         return self._folder
 
     def choose_name(self, db: sqlite3.Connection, version: Record) -> str:

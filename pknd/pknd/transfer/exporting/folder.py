@@ -1,7 +1,7 @@
 """The folder that an export writes into.
 
-An export may be repeated into the same folder. It changes only the files that earlier exports wrote, which
-manifest files list.
+An export may be repeated into the same folder. It replaces or removes only the files that earlier exports
+created and nobody has changed, as manifest files show. Each export names the other outdated files.
 """
 
 from __future__ import annotations
@@ -42,29 +42,27 @@ from pknd.formats.capture.notes.export_manifest import (
 )
 from pknd.transfer.exporting.last_copies import LastCopyChecker
 
+SITE_CONTENTS_FOLDER = "files"
 _TEMP_FILE_NAME = ".pkn-export.part"
 _READ_BYTES = 1 << 20
 _FOREIGN_FILE_MESSAGE = "no export wrote this file, so it stays; move it away, and export again"
 _CHANGED_FILE_MESSAGE = "it was changed since the last export, so it stays; import it, or move it away"
-_CHANGED_ORPHAN_MESSAGE = "it is no longer in pkn, but the file was changed, so it stays"
+_CHANGED_ORPHAN_MESSAGE = "it no longer belongs to the export, but was changed, so it stays; move it away"
 _LAST_COPY_MESSAGE = "it stays, since this computer lacks what it has; import it, or delete it"
 _MOVED_COPY_MESSAGE = "it was {} in the export, and this computer lacks what it has; import it, or delete it"
-_UNVERIFIED_MESSAGE = (
-    "it was {} in the export and is no longer published, but may be yours; keep or delete it"
-)
+_UNVERIFIED_MESSAGE = "it was {} in the export and is out of date there, but may be yours; keep or delete it"
 _IMPORTED_ORPHAN_MESSAGE = "it no longer belongs to the export, but you have imported it, so it stays"
+_FOREIGN_ORPHAN_MESSAGE = (
+    "it no longer belongs to the export, but is not pkn's file, so it stays; move it away"
+)
 _SYMLINK_MESSAGE = "a link leads out of the folder here; move it away, and export again"
 
 
 class ExportFolder:
     """An export's target folder, with the manifests of the previous export. All methods block."""
 
-    def __init__(
-        self, root: Path, last_copy_checker: LastCopyChecker, *, lists_changed_files: bool = False
-    ) -> None:
+    def __init__(self, root: Path, last_copy_checker: LastCopyChecker) -> None:
         """Open the folder `root`, or create it.
-
-        With `lists_changed_files`, a file that the user changed stays in the manifest when its item goes.
 
         Raises:
             DomainError: `root` is a file, or cannot be read or written.
@@ -74,10 +72,11 @@ class ExportFolder:
         self.untouched_files: list[FileNote] = []
         self.last_copies: list[FileNote] = []
         self._last_copy_checker = last_copy_checker
-        self._lists_changed_files = lists_changed_files
+        self._notes: list[FileNote] = []
         try:
             root.mkdir(parents=True, exist_ok=True)
             (root / _TEMP_FILE_NAME).unlink(missing_ok=True)
+            self._was_interrupted = (root / UNFINISHED_MARK).exists()
         except OSError as error:
             raise _write_error(root, error) from error
         root_manifest = _read_manifest(root)
@@ -86,12 +85,29 @@ class ExportFolder:
             for name, manifest_entry in _read_manifest(root / folder).files.items():
                 if "/" not in name:
                     path = f"{folder}/{name}" if folder else name
-                    self._previous_files[path] = last_copy_checker.adopt_if_imported(
-                        root / path, manifest_entry
-                    )
+                    self._previous_files[path] = self._check_listed_file(path, manifest_entry)
         self._current_files: dict[str, ManifestEntry] = {}
         self._write_lock = threading.Lock()
         self._is_aborted = False
+
+    def _check_listed_file(self, path: str, manifest_entry: ManifestEntry) -> ManifestEntry:
+        """Return an entry with what is known today of whose its file is."""
+        checker = self._last_copy_checker
+        is_plain_content = self._is_plain_content(path, manifest_entry)
+        if is_plain_content or not checker.is_site_export:
+            manifest_entry = checker.adopt_if_imported(self.root / path, manifest_entry)
+        if manifest_entry.created or manifest_entry.foreign or not is_plain_content:
+            return manifest_entry
+        return replace(manifest_entry, foreign=manifest_entry.original, unverified=True)
+
+    def _is_plain_content(self, path: str, manifest_entry: ManifestEntry) -> bool:
+        """Tell whether a file has only an item's content, so that the user may have put the same bytes there.
+
+        Only pkn makes a web page, an index, or a text with an item's id.
+        """
+        if self._last_copy_checker.is_site_export:
+            return path.startswith(f"{SITE_CONTENTS_FOLDER}/")
+        return bool(manifest_entry.item) and manifest_entry.fields is not None
 
     @property
     def previous_paths(self) -> Mapping[Cid, str]:
@@ -145,7 +161,7 @@ class ExportFolder:
             tuple(self.untouched_files),
             tuple(missing),
             tuple(self.last_copies),
-            tuple(notes),
+            (*notes, *self._notes),
         )
 
     def write(
@@ -229,13 +245,14 @@ class ExportFolder:
                 newest, *others = map(cid_text, versions)
                 manifest_entry = replace(manifest_entry, version=newest, merged=tuple(others))
             disk_digest = _hash_file(target)
-            if path in self._previous_files:
-                manifest_entry = replace(manifest_entry, original=self._previous_files[path].original)
-            elif disk_digest == manifest_entry.digest:
-                manifest_entry = self._last_copy_checker.adopt_if_imported(target, manifest_entry)
+            listed = self._current_files.get(path) or self._previous_files.get(path)
             if disk_digest == manifest_entry.digest:
+                manifest_entry = self._describe_equal_file(path, manifest_entry, listed)
                 self.unchanged += 1
-            elif disk_digest is None or self._matches_manifest_digest(path, disk_digest):
+            elif disk_digest is None or (listed and listed.digest == disk_digest and not listed.foreign):
+                manifest_entry = replace(
+                    manifest_entry, created=True, original=bool(listed and listed.original)
+                )
                 if isinstance(content, bytes):
                     temp_path.write_bytes(content)
                 os.utime(temp_path, ns=(time * 1_000_000,) * 2)
@@ -244,23 +261,42 @@ class ExportFolder:
                 system.rename(temp_path, target)
                 self.written += path not in self._current_files
             else:
+                is_foreign = listed is None or listed.foreign
                 self.untouched_files.append(
-                    FileNote(
-                        path, _CHANGED_FILE_MESSAGE if path in self._previous_files else _FOREIGN_FILE_MESSAGE
-                    )
+                    FileNote(path, _FOREIGN_FILE_MESSAGE if is_foreign else _CHANGED_FILE_MESSAGE)
                 )
-                if path not in self._previous_files:
+                if listed is None:
                     return
-                manifest_entry = self._previous_files[path]
+                manifest_entry = listed
             self._current_files[path] = manifest_entry
         except OSError as error:
             raise _write_error(target, error) from error
 
+    def _describe_equal_file(
+        self, path: str, manifest_entry: ManifestEntry, listed: ManifestEntry | None
+    ) -> ManifestEntry:
+        """Complete the entry of a file that has the right bytes already, without making it pkn's own."""
+        if listed is not None and listed.digest == manifest_entry.digest:
+            return replace(
+                manifest_entry,
+                original=listed.original,
+                unverified=listed.unverified,
+                created=listed.created,
+                foreign=listed.foreign,
+            )
+        manifest_entry = self._check_listed_file(path, manifest_entry)
+        # An export that was killed has not listed the files that it wrote.
+        may_be_own = self._was_interrupted and not (listed and listed.foreign)
+        if manifest_entry.unverified and not may_be_own:
+            return replace(manifest_entry, unverified=False, foreign=True)
+        return manifest_entry
+
     def _save_last_copy(self, path: str, successor: ManifestEntry) -> None:
-        """Move away a file that is about to be overwritten, if it may be the last copy of its item."""
+        """Move away a file that is about to be overwritten, if it may be the user's, or a last copy."""
         if not self._is_last_copy(path, rewritten=self._previous_files[path].item == successor.item):
-            return
-        if self._last_copy_checker.is_for_upload:
+            if self._previous_files[path].unverified:
+                self._move_into_home(path, _UNVERIFIED_MESSAGE)
+        elif self._last_copy_checker.is_for_upload:
             self._move_into_home(path)
         else:
             backup_path = set_aside(self.root / path).relative_to(self.root).as_posix()
@@ -331,19 +367,20 @@ class ExportFolder:
         disk_digest = None if self._crosses_symlink(path) else _hash_file(target)
         if disk_digest is None:
             return
-        if self._previous_files[path].original:
-            # The store may read a content from there.
+        listed = self._previous_files[path]
+        if listed.original or listed.foreign:
+            # The store may read a content from an original.
             self.keep_previous(path)
-            if self._last_copy_checker.is_for_upload:
-                self.untouched_files.append(FileNote(path, _IMPORTED_ORPHAN_MESSAGE))
+            note = FileNote(path, _IMPORTED_ORPHAN_MESSAGE if listed.original else _FOREIGN_ORPHAN_MESSAGE)
+            # The user's own file does harm only in a folder that is uploaded.
+            (self.untouched_files if self._last_copy_checker.is_for_upload else self._notes).append(note)
             return
-        if not self._matches_manifest_digest(path, disk_digest):
+        if listed.digest != disk_digest:
+            self.keep_previous(path)
             self.untouched_files.append(FileNote(path, _CHANGED_ORPHAN_MESSAGE))
-            if self._lists_changed_files:
-                self.keep_previous(path)
             return
         is_last_copy = self._is_last_copy(path)
-        if self._previous_files[path].unverified and not is_last_copy:
+        if listed.unverified and not is_last_copy:
             self._move_into_home(path, _UNVERIFIED_MESSAGE)
         elif not is_last_copy:
             target.unlink()
@@ -379,10 +416,6 @@ class ExportFolder:
             if ancestor != ".":
                 with suppress(OSError):
                     (self.root / ancestor).rmdir()
-
-    def _matches_manifest_digest(self, path: str, digest: str) -> bool:
-        manifest_entry = self._current_files.get(path) or self._previous_files.get(path)
-        return manifest_entry is not None and manifest_entry.digest == digest
 
     def _make_folders(self, path: str) -> bool:
         """Make the folders above a file. Return False if one of them is a symbolic link or a file."""

@@ -11,6 +11,7 @@ import re
 import shutil
 import sqlite3
 from dataclasses import replace
+from hashlib import sha256
 from pathlib import Path
 
 from pkn_protocol.pages.history import body_of
@@ -57,7 +58,7 @@ class LastCopyChecker:
     ) -> None:
         self.is_for_upload = public or for_upload
         """Whether a last copy must leave the export, where everybody could read it."""
-        self._is_site_export = public
+        self.is_site_export = public
         self._env = env
         self._view = view
         self.exporter = did_key(view.me)
@@ -65,6 +66,12 @@ class LastCopyChecker:
 
     def move_into_home(self, path: Path) -> Path:
         """Move a last copy into the home, and return its new path."""
+        target = self.copy_into_home(path)
+        path.unlink()
+        return target
+
+    def copy_into_home(self, path: Path) -> Path:
+        """Keep a last copy of a file in the home, and return its path."""
         folder = self._env.home / _LAST_COPIES_FOLDER
         folder.mkdir(mode=0o700, exist_ok=True)
         target = folder / path.name
@@ -75,7 +82,6 @@ class LastCopyChecker:
         with open_regular(path) as file, FileReplacement(target, private=True) as replacement:
             shutil.copyfileobj(file, replacement.file)
             replacement.commit()
-        path.unlink()
         return target
 
     def with_origin(self, manifest_entry: ManifestEntry) -> ManifestEntry:
@@ -89,7 +95,7 @@ class LastCopyChecker:
             if (stored_version := current_version(db, parse_cid(manifest_entry.item))) is None:
                 return manifest_entry
             record = stored_version.record
-            private = not self._is_site_export and has_private_part(db, record)
+            private = not self.is_site_export and has_private_part(db, record)
             version = cid_text(record.id)
             author = did_key(record.author)
             return replace(
@@ -105,11 +111,16 @@ class LastCopyChecker:
         names the item that the import has made.
         """
         source = self._env.store.read_blocking(lambda db: source_at(db, path))
-        if source is None or self._is_site_export or not path.exists():
+        if source is None or not path.exists():
             return manifest_entry
-        if self.is_last_copy(path, manifest_entry, rewritten=True):
+        if not self.is_site_export and self.is_last_copy(path, manifest_entry, rewritten=True):
             manifest_entry = ManifestEntry(
-                cid_text(source.item), manifest_entry.digest, manifest_entry.fields, cid_text(source.record)
+                cid_text(source.item),
+                manifest_entry.digest,
+                manifest_entry.fields,
+                cid_text(source.record),
+                created=manifest_entry.created,
+                foreign=manifest_entry.foreign,
             )
         return replace(manifest_entry, original=True)
 
@@ -201,6 +212,16 @@ def read_own_feed(path: Path) -> bytes:
     with open_regular(path) as file:
         head = file.read(_HEAD_BYTES)
         return head + file.read() if _PKN_FEED_MARKER.search(head) else b""
+
+
+def with_digest(feed: bytes) -> bytes:
+    """End a feed with its own digest, by which the next export sees whether it was edited."""
+    return feed + b"<!-- sha256 %s -->\n" % sha256(feed).hexdigest().encode()
+
+
+def matches_digest(feed: bytes) -> bool:
+    """Tell whether a feed is exactly as `with_digest` has returned it."""
+    return feed == with_digest(feed[: -len(with_digest(b""))])
 
 
 def is_last_copy_feed(db: sqlite3.Connection, path: Path, feed: bytes) -> bool:

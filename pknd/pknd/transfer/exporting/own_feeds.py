@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import json
+import os
 import sqlite3
 from base64 import urlsafe_b64encode
 from collections.abc import AsyncGenerator, Awaitable, Callable
@@ -34,6 +36,7 @@ from pknd.base.disk import (
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME
 from pknd.library.links.targets import item_id_in_link
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.served_feeds import (
@@ -46,9 +49,16 @@ from pknd.storage.store.sources.served_feeds import (
 )
 from pknd.storage.store.store import Store
 from pknd.transfer.exporting.feed_labels import FeedLabel
-from pknd.transfer.exporting.feed_media import FeedMediaFolder, media_file_name
+from pknd.transfer.exporting.feed_media import FeedMediaFolder, media_file_name, media_folder_of
 from pknd.transfer.exporting.feed_writer import FeedWriter, is_allowed_in_feed
-from pknd.transfer.exporting.last_copies import LastCopyChecker, is_last_copy_feed, read_own_feed
+from pknd.transfer.exporting.folder import ExportFolder
+from pknd.transfer.exporting.last_copies import (
+    LastCopyChecker,
+    is_last_copy_feed,
+    matches_digest,
+    read_own_feed,
+    with_digest,
+)
 from pknd.transfer.exporting.posts import versions_with_same_content
 
 _FETCH_TIMEOUT_S = 30.0
@@ -82,9 +92,10 @@ class FeedExport:
             ) from error
 
     async def _export(self, request: ExportFeedRequest) -> AsyncGenerator[Progress | ExportedFeed, None]:
-        path = Path(request.path)
+        path = await asyncio.to_thread(_find_feed_file, Path(request.path))
+        served_path = await asyncio.to_thread(_find_served_path, Path(request.path), path)
         selection = await self._writer.select_items(request.choice)
-        folder = await asyncio.to_thread(FeedMediaFolder, self._store, path, self._last_copy_checker)
+        folder = await asyncio.to_thread(FeedMediaFolder, self._store, served_path, self._last_copy_checker)
         media: dict[str, Record] = {}
 
         def content_url(db: sqlite3.Connection, version: Record) -> str:
@@ -92,8 +103,9 @@ class FeedExport:
             media[name] = version
             return request.base + quote(f"{folder.root.name}/{name}")
 
-        url = request.base + quote(path.name, errors="surrogateescape") if request.base else None
+        url = request.base + quote(served_path.name, errors="surrogateescape") if request.base else None
         text, entry_count = await self._writer.write(selection, content_url, url=url)
+        text = with_digest(text)
         missing = []
         try:
             for number, (name, version) in enumerate(media.items()):
@@ -119,27 +131,25 @@ class FeedExport:
             None if earlier_path is None else format_path(earlier_path),
         )
         is_published = partial(self._writer.is_published, choice=selection.choice)
-        if (files := await asyncio.to_thread(folder.finish, is_published)) is not None:
-            kept = {
-                note.path: replace(note, path=f"{folder.root.name}/{note.path}")
-                for note in files.untouched_files
-            }
-            summary = replace(
-                summary,
-                removed=files.removed,
-                kept=tuple(kept.values()),
-                last_copies=tuple(files.last_copies),
+        summary = _with_media_outcome(summary, await asyncio.to_thread(folder.finish, is_published))
+        if await asyncio.to_thread(_has_other_media_folder, Path(request.path), folder.root):
+            # It is from before the file became a link, and must lose retracted files too.
+            former = await asyncio.to_thread(
+                FeedMediaFolder, self._store, Path(request.path), self._last_copy_checker
             )
+            summary = _with_media_outcome(summary, await asyncio.to_thread(former.finish, is_published))
         yield summary
 
     def _save_earlier_file(self, path: Path) -> Path | None:
-        """Move the file at `path` away if the feed must not overwrite it, and return its new path."""
+        """Keep the file at `path` if it may have something that pkn lacks, and return where it is kept."""
         feed = read_own_feed(path)
         if not feed:
             is_users_file = path.is_file() and path.stat().st_size > 0
             return set_aside(path) if is_users_file else None
-        if self._store.read_blocking(lambda db: is_last_copy_feed(db, path, feed)):
-            return self._last_copy_checker.move_into_home(path)
+        if not matches_digest(feed) or self._store.read_blocking(
+            lambda db: is_last_copy_feed(db, path, feed)
+        ):
+            return self._last_copy_checker.copy_into_home(path)
         return None
 
     async def _save_content(self, version: Record, path: Path) -> bool:
@@ -156,6 +166,48 @@ class FeedExport:
         except DomainError:
             return False
         return True
+
+
+def _find_feed_file(path: Path) -> Path:
+    """Return the file that a symbolic link leads to, since that is the one which a server reads."""
+    if not path.is_symlink():
+        return path
+    target = Path(os.path.realpath(path))
+    if os.path.lexists(target) and not target.is_file():
+        raise OSError(errno.EINVAL, "it is a link that leads to no file")
+    return target
+
+
+def _find_served_path(named_path: Path, feed_file: Path) -> Path:
+    """Return the path that gives the feed its address and its media folder.
+
+    That is a link's own path if only the link has the media of earlier exports beside it.
+    """
+    is_link_served = _has_manifest(media_folder_of(named_path)) and not _has_manifest(
+        media_folder_of(feed_file)
+    )
+    return named_path if is_link_served else feed_file
+
+
+def _has_other_media_folder(named_path: Path, media_folder: Path) -> bool:
+    folder = media_folder_of(named_path)
+    return _has_manifest(folder) and folder.resolve() != media_folder.resolve()
+
+
+def _has_manifest(folder: Path) -> bool:
+    return (folder / MANIFEST_NAME).exists()
+
+
+def _with_media_outcome(summary: ExportedFeed, files: ExportFolder | None) -> ExportedFeed:
+    if files is None:
+        return summary
+    kept = {note.path: replace(note, path=f"{files.root.name}/{note.path}") for note in files.untouched_files}
+    return replace(
+        summary,
+        removed=summary.removed + files.removed,
+        kept=(*summary.kept, *kept.values()),
+        last_copies=(*summary.last_copies, *files.last_copies),
+    )
 
 
 class OwnFeeds:

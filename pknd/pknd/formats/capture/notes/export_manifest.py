@@ -54,7 +54,9 @@ class ManifestEntry:
     original: bool = False  # The user imported this very file.
     merged: tuple[str, ...] = ()  # The versions whose texts the file has, besides that of `version`.
     content: str | None = None  # Beside a feed: the id of the content, whose file keeps its name.
-    unverified: bool = False  # Only its name says that pkn wrote it, so it is never deleted.
+    unverified: bool = False  # It is not certain that pkn wrote it, so a last copy is kept when it goes.
+    created: bool = False  # pkn created it. Releases up to 0.12 also listed the files that they found.
+    foreign: bool = False  # It was there before with the same bytes, so it is never replaced or removed.
 
 
 @value_class

@@ -9,6 +9,7 @@ from pathlib import PurePosixPath
 
 from pkn_protocol.media_types import suffix_for
 from pkn_protocol.records.ids import Cid
+from pknd.transfer.exporting.folder import SITE_CONTENTS_FOLDER
 from pknd.transfer.exporting.layout import ExportedItem
 
 SEARCH_INDEX_FILE = "search-index.js"
@@ -70,4 +71,4 @@ def content_file_path(exported: ExportedItem, *, is_own: bool) -> str:
         is_own or "xml" not in exported.media_type.lower()
     )
     extension = suffix_for(exported.media_type) if is_displayable else ""
-    return f"files/{PurePosixPath(exported.path).stem}{extension or '.bin'}"
+    return f"{SITE_CONTENTS_FOLDER}/{PurePosixPath(exported.path).stem}{extension or '.bin'}"
