@@ -30,7 +30,7 @@ from pkn_protocol.control.discovering import (
     SolvedRequest,
     WhoRequest,
 )
-from pkn_protocol.control.items import PUBLISH, Published, PublishRequest
+from pkn_protocol.control.items import ITEM, PUBLISH, Published, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.summaries import ItemSummary
@@ -102,6 +102,8 @@ def ask(
         app.note(f"its readers may {ONWARD_CONSENT}")
     # The question is published, also if these fail.
     with suppress(Failure):
+        _print_caveat(app, published_question.item)
+    with suppress(Failure):
         _print_solved_questions(app, published_question.title)
     with suppress(Failure):
         _print_experts(app, published_question.title, published_question.audience)
@@ -111,6 +113,12 @@ def ask(
 def _send(app: App, request: PublishRequest) -> JsonObject:
     with StatusLine("publishing", enabled=not app.json):
         return app.client.json(PUBLISH, request)
+
+
+def _print_caveat(app: App, question: str) -> None:
+    passing = app.client.call(ITEM.of(question)).passing
+    if passing and passing.caveat:
+        app.note(passing.caveat)
 
 
 def _print_solved_questions(app: App, question: str) -> None:

@@ -115,6 +115,8 @@ def passing_lines(passing: Passing | None, reference: str, *, own: bool = False)
         )
     if passing.allowed and own:
         yield f"its readers may pass it on to {passing.reach_in_words}"
+        if passing.caveat:
+            yield sanitized(passing.caveat)
     elif passing.allowed and not passing.may_know and not passing.recipients:
         yield f"to pass it on to {passing.reach_in_words}: {typed('share {} --to NAME --onward', reference)}"
     for person in passing.may_know:

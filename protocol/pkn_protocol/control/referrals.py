@@ -64,6 +64,8 @@ class Passing:
     """Earlier questions that are like this one, and are solved."""
     team_pages: tuple[MatchingNote, ...] = ()
     """The user's texts in teams that may answer the question. Unlike `notes`, they cannot be sent."""
+    caveat: str = ""
+    """For the asker, a sentence that says that the question may be personal news for nobody."""
 
     @property
     def page_to_link(self) -> MatchingNote | None:

@@ -143,6 +143,8 @@ class NewsPiece:
     """For an addressed item, the id of the import that brought it."""
     folder: str = ""
     """For an addressed item without a `batch`, the outermost folder that it lies in."""
+    is_question: bool = False
+    """Whether the piece is a question, and no remark on one."""
 
 
 @value_class
@@ -174,6 +176,7 @@ def lines_of(
     Pieces with the same reason and the same person, feed or saved search form a group. A group of more than
     `bundle_above` pieces is bundled into one line. All ratings of an item always share a line. If
     `bundle_above` is None, nothing is bundled. Addressed items share a line by import or folder.
+    A question always has a line of its own.
 
     If there are more lines than `limit`, even groups of two are bundled. If there are still too many, the
     latest arrivals wait for the next call.
@@ -225,7 +228,9 @@ def group_pieces(pieces: Iterable[NewsPiece]) -> dict[BundleKey, list[NewsPiece]
         reason = piece.reason
         # Group by the first matching question, since there may be many combinations.
         subject: object = piece.watches[:1] if reason is match_reason else (piece.author, piece.speaker)
-        if piece.remark == "rating":
+        if piece.is_question:
+            subject = piece.seq
+        elif piece.remark == "rating":
             subject = piece.item
         elif reason is feed_reason:
             subject = piece.feed

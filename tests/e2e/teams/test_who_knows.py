@@ -191,3 +191,24 @@ def test_a_word_of_a_friends_friend_is_not_called_unwritten(tmp_path):
             experts = dora.pkn("who", *words)
             assert [expert["author_name"] for expert in experts["friends_friends"]] == ["Fred"]
             assert experts["unknown_words"] == unknown
+
+
+def test_a_question_for_nobody_keeps_its_line_and_its_asker_is_told(office):
+    anna, ben, _ = office
+    asked = anna.run("ask", "Does anybody know the glass firm?", "--to", "works", "--onward")
+    for number in range(7):
+        anna.publish(f"# Minutes {number}\n\nAs last year.", "--to", "works")
+    settle()
+
+    for news in (ben.pkn("news"), ben.control.ask("GET", "/v1/news?seen=1")):
+        lines = {(line["item"]["kind"], line["count"], line["personal"]) for line in news["lines"]}
+        assert {("question", 1, False), ("note", 7, False)} <= lines
+    [question] = anna.query("glass", "--local")
+    for words in (
+        asked.stderr,
+        anna.run("show", question["item"]).stdout,
+        read_view(anna, f"/items/{question['item']}").text_content(),
+    ):
+        assert "perhaps for nobody" in " ".join(words.split())
+    assert "nobody" not in ben.run("show", question["item"]).stdout
+    assert "for nobody" not in anna.run("ask", "Who has a ladder?", "--to", "trusted", "--onward").stderr

@@ -84,6 +84,14 @@ def test_a_thousand_items_of_one_person_are_one_line_and_others_stay_apart() -> 
     assert (told.left, told.upto) == (0, 2001)
 
 
+@pytest.mark.parametrize("reason", [Reason.PUBLISHED, Reason.QUESTION, Reason.MATCH, Reason.ADDRESSED])
+def test_no_question_shares_a_line_even_if_lines_are_short(reason: Reason) -> None:
+    questions = [NewsPiece(100 + n, BEN, n, reason, is_question=True) for n in range(30)]
+    digest = lines_of([*pieces(30, reason=reason), *questions], limit=20)
+    assert sorted(line.count for line in digest.lines) == [1] * 19 + [30]
+    assert (digest.left, digest.upto) == (11, 118)
+
+
 def test_without_bundling_each_item_has_its_line() -> None:
     assert len(lines_of(pieces(1000), limit=1000, bundle_above=None).lines) == 1000
 

@@ -63,6 +63,19 @@ _MAX_SUGGESTED_NOTES = 3
 _FETCH_TIMEOUT_SECONDS = 5.0
 
 
+_ASKERS_CAVEAT = (
+    "it is personal news only for readers who may know, or who know such a person, and so perhaps for "
+    "nobody; to be sure that somebody sees it, mention them with @ in a comment"
+)
+"""Each reader's computer guesses by private notes too, so the asker cannot be told for whom it was."""
+
+
+def _depends_on_guesses(view: PeopleView, question: Record) -> bool:
+    """Tell whether a question that may be passed on is personal news only where a guess says so."""
+    is_for_team = question.audience in view.circles and question.audience not in view.teams_of_two
+    return question.audience is None or (is_for_team and body_of(question).onward)
+
+
 class Referrals:
     """Service with which the user, as a go-between, forwards other people's questions.
 
@@ -174,6 +187,7 @@ class Referrals:
             to_teams=body_of(record).relays,
             passed_to_teams=tuple(audience_label(view, team) for team in teams),
             disclosure=self._disclosure_notice(owner) if is_allowed else "",
+            caveat=_ASKERS_CAVEAT if owner == view.me and _depends_on_guesses(view, record) else "",
         )
 
     def _disclosure_notice(self, asker: AuthorId | None) -> str:

@@ -379,6 +379,11 @@ def _docs_as_json(changes: Sequence[IndexChange]) -> str:
     return json.dumps([change.document.doc for change in changes])
 
 
+def is_unindexed(db: sqlite3.Connection, doc: int) -> bool:
+    """Tell whether a document's text still waits to be indexed."""
+    return db.execute("SELECT 1 FROM unread_document WHERE doc = ?", (doc,)).fetchone() is not None
+
+
 def has_unindexed(db: sqlite3.Connection, private_items: PrivateItems = PrivateItems.ALL) -> bool:
     """Tell whether any texts or comments still wait to be indexed."""
     query = "SELECT doc FROM unread_document UNION ALL SELECT record FROM unread_comment"

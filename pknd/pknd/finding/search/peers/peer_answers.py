@@ -20,6 +20,7 @@ from pkn_protocol.search.query import Query, Term, parse_query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.languages import STEMMERS
 from pknd.finding.search.hit_source import wrap_as_stored_record
+from pknd.finding.search.indexing.unread_documents import is_unindexed
 from pknd.finding.search.matching.hits import LocalHit, Receipt
 from pknd.finding.search.matching.judging.coverage import HolderReport
 from pknd.finding.search.matching.judging.ranking_context import Snapshot
@@ -34,13 +35,14 @@ from pknd.finding.search.matching.scoring.signals import (
     STANDING_SIGNAL,
     apply_signals,
 )
-from pknd.finding.search.matching.sources.received import ReceivedHits
+from pknd.finding.search.matching.sources.received import ReceivedHits, can_score_whole_text
 from pknd.finding.search.peers.peer_query import PeerHit
 from pknd.finding.search.query_state import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.index.changes import index_change_count
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.lookup import StoredRecord, get_records, passes_filter
 
@@ -264,7 +266,18 @@ class _AnswerRanker:
         # The scan for phrases leaves out the texts of leads.
         if self._state.query.phrases and stored.record.author in self._view.leads:
             return False
-        return bool(stored.rowid) and is_searchable(self._state.text_of(self._db, stored))
+        if not stored.rowid or not is_searchable(self._state.text_of(self._db, stored)):
+            return False
+        return can_score_whole_text(stored) or self._was_in_index(stored)
+
+    def _was_in_index(self, stored: StoredRecord) -> bool:
+        """Tell whether the local search is sure to have had a stored text's words."""
+        if is_unindexed(self._db, stored.rowid):
+            return False
+        if stored.record.id in self._state.ranks:
+            return True
+        # The indexer may have finished the text while the peer searched.
+        return self._state.index_changes == index_change_count(self._db)
 
     def _make_rankable_record(self, record: Record, stored: StoredRecord | None) -> StoredRecord:
         if stored is None:
@@ -275,7 +288,7 @@ class _AnswerRanker:
         return stored
 
     def _claimed_score_if_usable(self, hit: PeerHit) -> HitDetail | None:
-        """Return the score that the peer claims, unless the text is stored here or its author is doubted."""
+        """Return the peer's claimed score, unless the text was searched here or its author is doubted."""
         if hit.record.id in self._state.locally_searched or hit.record.author in self._view.doubted_authors:
             return None
         return hit.detail

@@ -72,6 +72,7 @@ _IS_PERSONAL = "coalesce(reason, '') IN ({})".format(
     ", ".join(f"'{reason}'" for reason in sorted({*PERSONAL, _WATCHED_PAGE_NEWS_REASON}))
 )
 _IS_REMARK = "record.kind IN ('comment', 'rating', 'share')"
+_IS_QUESTION = "(record.kind = 'question' AND event IS NULL)"
 _SPEAKER = "iif(event IS NULL, record.speaker, NULL)"
 """SQL for the person whose words a news entry brings, if its author only passed them on or kept them."""
 _MATCHES_AUDIENCE_SQL = "coalesce(? = coalesce(record.audience, 'public'), 1)"
@@ -299,7 +300,7 @@ def unseen_news(db: sqlite3.Connection, *, now: int, item: Cid | None = None) ->
         "SELECT news.seq, record.rowid, coalesce(actor, record.author), record.time, record.item,"  # noqa: S608
         f" CASE WHEN {_IS_REMARK} THEN record.kind ELSE '' END, {_VALID_REASON}, {_IS_CHANGE}, "
         f"{_FEED_NUMBER_OF_ITEM_SQL},"
-        f" coalesce(event, ''), coalesce(audience, 'public'), news.since, {_SPEAKER}"
+        f" coalesce(event, ''), coalesce(audience, 'public'), news.since, {_SPEAKER}, {_IS_QUESTION}"
         " FROM news CROSS JOIN record ON record.rowid = news.record"
         f" WHERE {condition} AND {clause} AND {_SHOULD_REPORT_NEWS_SQL} ORDER BY news.seq",
         (*item_values, *values),
@@ -312,13 +313,25 @@ def unseen_news(db: sqlite3.Connection, *, now: int, item: Cid | None = None) ->
     ):
         watch_names[record].append(name)
     entries = []
-    for seq, rowid, author, time, cid, remark, reason, is_edit, feed, event, audience, since, speaker in rows:
+    for seq, rowid, author, time, cid, remark, reason, is_edit, feed, event, *further_columns in rows:
+        audience, since, speaker, is_question = further_columns
         reported_reason = _reported_reason(reason, remark)
         if reported_reason in (Reason.PUBLISHED, Reason.FEED) and rowid in watch_names:
             reported_reason = Reason.MATCH
         watches = tuple(watch_names[rowid])
         piece = NewsPiece(
-            seq, author, time, reported_reason, watches, remark, cid, feed or 0, bool(is_edit), event, speaker
+            seq,
+            author,
+            time,
+            reported_reason,
+            watches,
+            remark,
+            cid,
+            feed or 0,
+            bool(is_edit),
+            event,
+            speaker,
+            is_question=bool(is_question),
         )
         piece = _with_folder(db, piece)
         entries.append(NewsEntry(piece, rowid, None, audience, reason == _WATCHED_PAGE_NEWS_REASON, since))
@@ -372,38 +385,34 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
         "SELECT seq, record.rowid, coalesce(actor, author), time, item,"  # noqa: S608
         f" CASE WHEN {_IS_REMARK} THEN kind ELSE '' END, reason,"
         f" item <> id AND NOT {_IS_REMARK} AND event IS NULL AND NOT {_IS_NEW_PAGE},"
-        f" coalesce({_FEED_NUMBER_OF_ITEM_SQL}, 0), seen, coalesce(event, ''), since, {_SPEAKER}"
+        f" coalesce({_FEED_NUMBER_OF_ITEM_SQL}, 0), seen, coalesce(event, ''), since,"
+        f" {_SPEAKER}, {_IS_QUESTION}"
         " FROM seen_news CROSS JOIN record ON record.rowid = seen_news.record"
         f" WHERE understood AND iif(event IS NULL, {clause}, {_ITEM_EXISTS}) AND {_MATCHES_AUDIENCE_SQL} "
         "ORDER BY seen DESC",
         (*values, audience),
     )
-    return [
-        NewsEntry(
-            _with_folder(
-                db,
-                NewsPiece(
-                    seq,
-                    actor,
-                    time,
-                    _reported_reason(reason, remark),
-                    (),
-                    remark,
-                    item,
-                    feed,
-                    bool(is_edit),
-                    event,
-                    speaker,
-                ),
-            ),
-            row,
-            seen_at,
-            None,
-            reason == _WATCHED_PAGE_NEWS_REASON,
-            since,
+    entries = []
+    for seq, row, actor, time, item, remark, reason, is_edit, feed, *further_columns in rows:
+        seen_at, event, since, speaker, is_question = further_columns
+        reported_reason = _reported_reason(reason, remark)
+        piece = NewsPiece(
+            seq,
+            actor,
+            time,
+            reported_reason,
+            (),
+            remark,
+            item,
+            feed,
+            bool(is_edit),
+            event,
+            speaker,
+            is_question=bool(is_question),
         )
-        for seq, row, actor, time, item, remark, reason, is_edit, feed, seen_at, event, since, speaker in rows
-    ]
+        piece = _with_folder(db, piece)
+        entries.append(NewsEntry(piece, row, seen_at, None, reason == _WATCHED_PAGE_NEWS_REASON, since))
+    return entries
 
 
 def was_seen(db: sqlite3.Connection, records: Sequence[StoredRecord]) -> bool:

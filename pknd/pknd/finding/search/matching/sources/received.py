@@ -30,6 +30,13 @@ def relayed_score(
     return relevance_to_score(claim.relevance, sum(statistics.weights()))
 
 
+def can_score_whole_text(stored: StoredRecord) -> bool:
+    """Tell whether a text, if it is here, is small enough to be scored by its words without the index."""
+    payload = body_of(stored.record).payload
+    is_small = payload is not None and payload.size <= FIRST_READ_BYTES
+    return bool(stored.rowid) and is_small and not has_page(stored.record)
+
+
 class ReceivedHits:
     """Source of the candidates in one answer. `sent_weight` is that of the terms which the peer has got."""
 
@@ -67,8 +74,7 @@ class ReceivedHits:
 
     def _stems_of_text(self, stored: StoredRecord) -> Sketch | None:
         """Return the stems of a small text that is here. They take the place of the author's sketch."""
-        payload = body_of(stored.record).payload
-        if not stored.rowid or has_page(stored.record) or payload is None or payload.size > FIRST_READ_BYTES:
+        if not can_score_whole_text(stored):
             return None
         vector = load_term_vector(self._db, stored, self._scoring.text_of)
         return None if vector is None else vector.sketch()
