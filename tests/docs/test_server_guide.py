@@ -69,6 +69,10 @@ def test_a_server_becomes_the_second_computer_of_a_laptop_that_it_cannot_dial(re
     laptop = reader.start("laptop", "Anna")
     server = reader.server
     laptop.publish("# Quince\n\nMine.", "--to", "private")
+    # The laptop's dial may reach the installation's daemon first.
+    laptop.publish("# Medlar\n\nFor all.", "--to", "public")
+    laptop.connect(server)
+    wait_for("her records", lambda: bool(server.asked_of_disk("SELECT 1 FROM record WHERE kind = 'profile'")))
     reader.follow("Your own second computer")
     assert laptop.pkn("invite", "list")["invitations"][0]["addresses"] == []
     wait_for("the private note", lambda: has_text(server, "quince"))

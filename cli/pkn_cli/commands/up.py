@@ -11,6 +11,7 @@ from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure, NotRunning
+from pkn_cli.last_start import running_options
 from pkn_cli.output.alerts import note_defaults, note_old_daemon
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.safe_text import sanitized
@@ -21,6 +22,7 @@ from pkn_cli.service.offer import offer_start_at_login
 from pkn_cli.service.ownership import take_over_command
 from pkn_cli.sharing_review import print_sharing_paused
 from pkn_cli.starting import is_main_of_container, is_new_home, start_daemon, stop_daemon
+from pkn_client.process import find_daemon_pid
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.invitations import INVITATIONS
 from pkn_protocol.control.status import IDENTITY, OPEN_BROWSER, SET_SETTING, STATUS, SettingRequest, Status
@@ -112,8 +114,8 @@ def _start(
     except NotRunning:
         status = None
     if status is not None and invitation is not None and _is_awaiting_setup(app, status):
-        stop_daemon(app)
-        status = None
+        _stop_and_join(app, options, invitation)
+        return
     if status is not None:
         if new_key:
             raise Failure("conflict", "pknd is running", f"stop it first: {typed('down')}")
@@ -140,7 +142,7 @@ def _start(
         _start_and_recover(app, options)
         return
     if invitation is not None:
-        _start_and_join(app, options, sys.stdin.read() if invitation == "-" else invitation)
+        _start_and_join(app, options, invitation)
         return
     if "--name" not in options and not browser_asks_name and is_new_home(app.home):
         options += ["--name", _ask_for_name(app)]
@@ -159,8 +161,8 @@ def _lacks_name(status: JsonObject) -> bool:
 
 
 def _is_awaiting_setup(app: App, status: JsonObject) -> bool:
-    """Tell whether this is the daemon that the installation leaves running, with an identity not yet used."""
-    return _lacks_name(status) and not status["items"] and not is_main_of_container(app)
+    """Tell whether this may be the daemon that the installation leaves. pknd checks that it is unused."""
+    return _lacks_name(status) and not is_main_of_container(app)
 
 
 def _ask_name_if_missing(app: App, status: JsonObject) -> JsonObject:
@@ -175,7 +177,21 @@ def _set_name(app: App, name: str) -> JsonObject:
     return app.client.json(STATUS)
 
 
+def _stop_and_join(app: App, options: list[str], invitation: str) -> None:
+    """Join in the place of the running daemon, and start that again if the join fails."""
+    earlier_options = running_options(app)
+    stop_daemon(app)
+    try:
+        _start_and_join(app, options, invitation)
+    except Failure:
+        if find_daemon_pid(app.home) is None:
+            start_daemon(app, earlier_options)
+        raise
+
+
 def _start_and_join(app: App, options: list[str], invitation: str) -> None:
+    if invitation == "-":
+        invitation = sys.stdin.read()
     status, _ = start_daemon(
         app, [*options, "--join"], recovery_words=invitation, status_text="joining your other computer"
     )

@@ -256,8 +256,11 @@ def test_a_servers_name_renames_nobody_and_a_used_identity_stays(tmp_path: Path)
     with running(laptop, other):
         invitation = laptop.pkn("device", "invite")["invitation"]
         other.trust(laptop)
-        assert "already" in other.run("up", "--join", invitation, *here).stderr
-        assert not list(other.home.glob("*earlier*"))
+        try:
+            assert "another identity" in other.run("up", "--join", invitation, *here).stderr
+            assert other.pkn("people")["people"] and not list(other.home.glob("*earlier*"))
+        finally:
+            other.run("down")
         server.pkn("config", "set", "name", "Server")
         try:
             assert server.pkn("up", "--join", invitation, *here)["name"] == "Anna"

@@ -88,17 +88,23 @@ def test_a_name_in_read_only_settings_renames_nobody_and_synced_settings_apply(t
     with running(laptop):
         invitation = laptop.pkn("device", "invite")["invitation"]
         joining.pkn("up", "--join", invitation, "--no-mdns", "--listen", "127.0.0.1:0")
+        laptop.pkn("config", "set", "default_audience", "private")
+        wait_for("the setting", lambda: audience_at(joining) == "private")
         joining.pkn("down")
         server.mount_settings(settings, "ro")
         with running(server):
-            laptop.pkn("config", "set", "default_audience", "private")
-            wait_for(
-                "the setting", lambda: server.pkn("config", "get", "default_audience")["value"] == "private"
-            )
-            server.publish("# Quince\n\nMine.")
+            server.publish("# Quince\n\nMine.", "--to", "private")
             wait_for("the note", lambda: bool(laptop.titles("quince", "--local")))
             assert laptop.pkn("id")["name"] == server.pkn("id")["name"] == "Anna"
-            assert laptop.pkn("config", "get", "default_audience")["value"] == "private"
+            assert audience_at(laptop) == audience_at(server) == "private"
+            laptop.pkn("config", "set", "default_audience", "public")
+            wait_for("the new value", lambda: audience_at(server) == "public")
+            laptop.pkn("config", "unset", "default_audience")
+            wait_for("the default", lambda: audience_at(server) == "trusted")
+
+
+def audience_at(node: Node) -> str:
+    return str(node.pkn("config", "get", "default_audience")["value"])
 
 
 @pytest.mark.needs("root")

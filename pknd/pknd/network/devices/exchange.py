@@ -17,6 +17,7 @@ from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.codec import TooNew, decode_record, verify_record
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.settings import CONFIG
 from pkn_protocol.values import dataclass
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -29,7 +30,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import is_recovering
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.admission.ingest import ingest
-from pknd.storage.store.social.own_settings import has_met_other_device
+from pknd.storage.store.social.own_settings import has_met_other_device, stored_settings
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.recovery import mark_state_restored
 
@@ -69,6 +70,7 @@ class StateExchange:
     ) -> None:
         self._env = env
         self._config = config
+        self._keys_for_this_run: set[str] = set()
         self._on_changed = on_changed
         self._own_devices: WeakKeyDictionary[Connection, _OwnDevice] = WeakKeyDictionary()
         self._pending_topics: set[str] = set()
@@ -192,7 +194,8 @@ class StateExchange:
     async def _process_changes(self) -> None:
         def sign_and_find_changes(db: sqlite3.Connection) -> tuple[set[str], dict[str, str | None]]:
             state = self._own_state(db)
-            return state.sign_changes(), state.config_changes()
+            topics = state.sign_changes()
+            return topics, state.config_changes() if state.config else self._settings_for_this_run(db)
 
         async with self._lock:
             topics, settings = await self._env.store.write(sign_and_find_changes)
@@ -213,7 +216,22 @@ class StateExchange:
                 raise
 
     def _own_state(self, db: sqlite3.Connection) -> OwnState:
-        return OwnState(db, self._env, self._config.personal_settings())
+        # A read-only file cannot follow the shared settings, so a difference is no change by the user.
+        return OwnState(db, self._env, self._config.personal_settings() if self._config.is_writable else {})
+
+    def _settings_for_this_run(self, db: sqlite3.Connection) -> dict[str, str | None]:
+        """Return the settings from the user's other devices, which a read-only file cannot take."""
+        shared = stored_settings(db)
+        settings: dict[str, str | None] = {}
+        for key, text_in_file in self._config.personal_settings().items():
+            stored = shared.get(f"{CONFIG}/{key}")
+            if stored is None or stored.setting.record.by == self._env.keys.device:
+                continue
+            if stored.setting.value:
+                self._keys_for_this_run.add(key)
+            if key in self._keys_for_this_run:
+                settings[key] = stored.setting.value.decode(errors="replace") or text_in_file
+        return settings
 
     def _is_own_device(self, db: sqlite3.Connection, connection: Connection) -> bool:
         """Tell whether the peer is still one of the user's devices.

@@ -81,11 +81,8 @@ def read_device_invitation(text: str, *, now: int) -> Invitation:
     return invitation
 
 
-def _set_unused_identity_aside(home: Home, invitation: Invitation) -> None:
+def _set_identity_aside(home: Home) -> None:
     """Make room in a home whose identity the installation has made, and the user has never used."""
-    owner = read_database_owner(home.database) if home.database.exists() else None
-    if owner is None or invitation.is_by(AuthorId(owner)) or not is_unused(home.database):
-        return
     # The database goes last, since after an interruption it shows that this work is to be done.
     for path in (home.keys, wal_path(home.database), home.database):
         if path.exists():
@@ -118,19 +115,22 @@ class DeviceJoin:
                 refused.
         """
         home = self.home
-        _set_unused_identity_aside(home, self.invitation)
         is_new = not self.home.database.exists()
         owner = read_author_id(home.keys) or (None if is_new else read_database_owner(home.database) or b"")
-        if owner is not None and not self.invitation.is_by(AuthorId(owner)):
+        has_other_identity = owner is not None and not self.invitation.is_by(AuthorId(owner))
+        if has_other_identity and not is_unused(home.database):
             raise DomainError(
                 ErrorCode.CONFLICT,
                 f"{home.folder} already has another identity",
                 "name a new home with --home",
             )
         settings = ConfigFile(home.config, self.start_settings)
-        connection, records = await self._request_admission(
-            settings.config, read_joining_seed(home.keys) or self.random_bytes(SEED_BYTES)
-        )
+        seed = read_joining_seed(home.keys) or self.random_bytes(SEED_BYTES)
+        connection, records = await self._request_admission(settings.config, seed)
+        if has_other_identity:
+            _set_identity_aside(home)
+            save_joining_seed(home.keys, seed)
+            is_new = True
         if settings.personal_settings()["name"] is not None and settings.is_writable:
             # A name such as "Server" would rename the user on all computers.
             await settings.unset("name")

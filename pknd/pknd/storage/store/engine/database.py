@@ -142,13 +142,16 @@ def read_database_owner(path: Path) -> bytes | None:
 
 
 def is_unused(path: Path) -> bool:
-    """Tell whether a database has only what a first start writes: no name, item, friend, team or draft."""
+    """Tell whether a database has only what a first start writes: no name, item, friend or the like."""
     with contextlib.suppress(sqlite3.Error), _open_for_inspection(path) as connection:
+        # Strangers may have connected and left records, as the inviter does who dials this computer.
         statement = (
-            "SELECT 1 FROM record WHERE kind NOT IN ('device', 'recovery')"
-            " UNION ALL SELECT 1 FROM person UNION ALL SELECT 1 FROM private_draft"
+            "SELECT 1 FROM record WHERE author = ? AND kind NOT IN ('device', 'recovery', 'retraction')"
+            " UNION ALL SELECT 1 FROM person UNION ALL SELECT 1 FROM circle_member"
+            " UNION ALL SELECT 1 FROM private_draft UNION ALL SELECT 1 FROM followed_folder"
+            " UNION ALL SELECT 1 FROM feed UNION ALL SELECT 1 FROM watch"
         )
-        is_empty = connection.execute(statement).fetchone() is None
+        is_empty = connection.execute(statement, (OWNER.get(connection),)).fetchone() is None
         return is_empty and STARTED_WITHOUT_NAME.get(connection) is not None
     return False
 
