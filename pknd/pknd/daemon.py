@@ -115,7 +115,8 @@ class Daemon:
         loops = self.background_loops()
         async with asyncio.TaskGroup() as tasks, serve_control_api(self.storage.home, self.faces.services):
             loop_tasks = [
-                tasks.create_task(run_with_restarts(name, loop), name=name) for name, loop in loops.items()
+                tasks.create_task(run_with_restarts(name, loop, wait_for_room=env.store.room.wait), name=name)
+                for name, loop in loops.items()
             ]
             await self.faces.start()
             env.store.start_damage_check()

@@ -111,6 +111,12 @@ class AlertKind(Enum):
         "An earlier pkn shared a page or file that should have stayed private.",
         Notice("", NextStep(Step.MAKE_PRIVATE)),
     )
+    NOT_NARROWED = (
+        "not-narrowed",
+        Urgency.LEAK,
+        "A deleted note's attachment still has its readers, since the disk had no room for a narrower copy.",
+        "make room on the home's disk; pkn then narrows it by itself",
+    )
     KEPT_NOTE_STAYS = (
         "kept-note-stays",
         Urgency.LEAK,

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -63,10 +65,13 @@ def record_failure(name: str, error: Exception, seconds: float = 900, *, key: ob
     streaks[key or name] = FailureStreak(name, summarise_error(error), failures + 1, began_at, now + seconds)
 
 
-async def run_with_restarts(name: str, loop: Loop, *, min_backoff: float = BACKOFF_SECONDS) -> None:
+async def run_with_restarts(
+    name: str, loop: Loop, *, min_backoff: float = BACKOFF_SECONDS, wait_for_room: Loop | None = None
+) -> None:
     """Run a loop until it returns. If it fails, restart it with a growing backoff, and alert the user.
 
     An error in one part must not end the others. Stored data is not at risk, and a later run does the work.
+    A loop that lacks room on the disk waits for `wait_for_room` instead.
     """
     clock = asyncio.get_running_loop().time
     key = object()
@@ -86,6 +91,7 @@ async def run_with_restarts(name: str, loop: Loop, *, min_backoff: float = BACKO
                 else:
                     max_backoff = _MAX_BACKOFF_SECONDS
                     log.failure("daemon.loop_failed", error, loop=name)
+                room_wait = wait_for_room if cause and cause.code == ErrorCode.NO_ROOM else None
                 run_seconds = clock() - began_at
                 backoff = (
                     max(min_backoff, min(2 * backoff, max_backoff))
@@ -93,8 +99,13 @@ async def run_with_restarts(name: str, loop: Loop, *, min_backoff: float = BACKO
                     else min_backoff
                 )
                 stable_seconds = min(max(2 * run_seconds, _MIN_STABLE_RUN_SECONDS), _MAX_STABLE_RUN_SECONDS)
-                record_failure(name, error, backoff + stable_seconds, key=key)
-            await asyncio.sleep(backoff)
+                record_failure(name, error, math.inf if room_wait else backoff + stable_seconds, key=key)
+            if room_wait is None:
+                await asyncio.sleep(backoff)
+                continue
+            await room_wait()
+            if streak := STREAKS.get({}).get(key):
+                STREAKS.get()[key] = streak._replace(ends_at=clock() + stable_seconds)
     finally:
         STREAKS.get({}).pop(key, None)
 

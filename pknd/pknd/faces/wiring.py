@@ -109,6 +109,7 @@ class FacesWing:
         report.add_check(finding.meaning.alerts)
         report.add_check(finding.relay.alerts)
         report.add_check(library.recognition.alerts)
+        report.add_check(library.postponed_narrowing.alerts)
         report.add_check(library.repeated_audience_changes.alerts)
         report.add_check(self.mailboxes.alerts)
         report.add_check(self.review.alerts)

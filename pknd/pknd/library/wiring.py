@@ -20,6 +20,7 @@ from pknd.library.audience_changes.service import AudienceChanger
 from pknd.library.contents.broken_libraries import BrokenLibraries
 from pknd.library.contents.previews import Media
 from pknd.library.deleting.kept_words import ErasedWorkSaver
+from pknd.library.deleting.postponed import PostponedNarrowing
 from pknd.library.drafts.service import Drafts
 from pknd.library.drafts.sweeping import DraftSweeper
 from pknd.library.editing.joins import JoinPublisher
@@ -160,6 +161,7 @@ class LibraryWing:
         self.repeated_audience_changes = RepeatedAudienceChanges(env, self.audience_changer)
         self.trusted_notes = TrustedNotes(env, self._people, self.audience_changer)
         self.misread_items = MisreadItemAlerts(env, self._people)
+        self.postponed_narrowing = PostponedNarrowing(env.store, self._people, self.items.retracting)
 
     def _background_loops(self) -> dict[str, Loop]:
         """Create the services that only run in the background, and return all loops by name."""
@@ -185,6 +187,7 @@ class LibraryWing:
                 people, partial(missed_notices.run, network.sync.wait_until_caught_up)
             ),
             "kept words": writing_loop(people, partial(erased_work_saver.run, network.sync)),
+            "narrowing": writing_loop(people, self.postponed_narrowing.run),
             "drafts": draft_sweeper.run,
             "shared versions": writing_loop(people, self.live.run),
             "writers": self._colleagues.run,

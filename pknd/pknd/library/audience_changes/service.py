@@ -295,8 +295,10 @@ class AudienceChanger:
         eraser = self._deletion_service.eraser
         retractor = self._deletion_service.retractor
         leftover_attachments = await store.read(lambda db: plan_leftover_attachments(db, plan, people))
-        records, new_ids, staying_attachments = await retractor.draft_withdrawals(leftover_attachments)
-        notes = [f"{outcome.title!r} {outcome.note}" for outcome in staying_attachments.values()]
+        withdrawals = await retractor.draft_withdrawals(leftover_attachments)
+        records = withdrawals.records
+        new_ids = withdrawals.new_ids
+        notes = [f"{outcome.title!r} {outcome.note}" for outcome in withdrawals.kept.values()]
         copies = dict[Cid, Record]()
 
         def sign_copy(replaced: ReplacedItem) -> Record:
@@ -324,6 +326,7 @@ class AudienceChanger:
         records += await eraser.build_records(planned_deletions)
 
         def in_transaction(db: sqlite3.Connection) -> None:
+            withdrawals.save_postponed(db)
             for old, copy in copies.items():
                 if on_replaced is not None:
                     on_replaced(db, old, copy.item_id)

@@ -44,6 +44,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_payload, read_text
 from pknd.storage.store.records.deleting.kept_records import SavedRecord
+from pknd.storage.store.records.deleting.retract import remark_retraction
 from pknd.storage.store.records.deleting.seen_versions import read_seen
 from pknd.storage.store.records.items.audience_changes import successor_items
 from pknd.storage.store.records.items.states import state_of
@@ -330,7 +331,8 @@ class ErasedWorkFinder:
         if cause.author != self._me or is_automatic(cause) or is_device_removal(cause):
             return True
         if not record.is_item:
-            return record.by == self._device
+            # The comment's own retraction may have arrived after that of its item.
+            return record.by == self._device and remark_retraction(self._db, record) is None
         # This machine may only lack a later version of another device, so each device keeps its own.
         seen = (self._history.versions.get(cid) for cid in read_seen(cause) or ())
         return record.by == self._device and not any(

@@ -104,7 +104,9 @@ def _format_erased_by_line(lost_record: Record, finder: ErasedWorkFinder, people
     if is_device_removal(finder.deletion_of(lost_record)):
         return "> You wrote this on something that went with a removed computer. This copy is private."
     if eraser == people.me:
-        return "> You deleted this on another computer, which did not have your last edit or comment."
+        return (
+            "> You deleted or moved this on another computer, which did not have your last edit or comment."
+        )
     name, circle = (
         re.sub(r"[^\w .-]", "", label)
         for label in (people.label(eraser), audience_label(people, lost_record.audience or PUBLIC))

@@ -9,7 +9,6 @@ import sqlite3
 from collections.abc import Collection, Sequence
 from functools import partial
 
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
@@ -54,6 +53,7 @@ from pknd.storage.store.records.items.late_versions import late_versions, mark_d
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import gather_knowledge
 from pknd.storage.store.records.lookup import get_record
+from pknd.storage.store.room import lacks_room
 
 _BATCH_DELAY_SECONDS = 0.5
 """Delay for batching changes, because one erasure may arrive as several records."""
@@ -95,6 +95,7 @@ class ErasedWorkSaver:
         self._retractor = retracting
         self._env = env
         self._publisher = publisher
+        self._awaits_room = False
         self._awaits_surviving_version = False
         """Whether some item is still waiting for the arrival of the version that survives its erasure."""
 
@@ -116,11 +117,14 @@ class ErasedWorkSaver:
                     gather=_BATCH_DELAY_SECONDS,
                 )
             items = await store.read(lambda db: sorted({*saved_items(db), *self._items_with_late_edits(db)}))
+            self._awaits_room = False
             self._awaits_surviving_version = False
             is_done = all([await self._try_to_save(item) for item in items])
             for duplicate, first_copy in await store.read(duplicate_copies):
                 await self._delete_duplicate(duplicate, first_copy)
             wakeup = backup_or_state_wakeup if self._awaits_surviving_version else backup_wakeup
+            if self._awaits_room:
+                store.room.call_when_freed(wakeup.set)
             await wakeup.wait(None if is_done else _RETRY_SECONDS, debounce=_BATCH_DELAY_SECONDS)
 
     def _items_with_late_edits(self, db: sqlite3.Connection) -> set[Cid]:
@@ -128,6 +132,7 @@ class ErasedWorkSaver:
         return {version.item_id for version in versions if version.by == self._env.keys.device}
 
     async def _try_to_save(self, item: Cid) -> bool:
+        """Save an item's erased work, and return False if that is to be tried again after a pause."""
         try:
             await self._save_erased_work(item)
         except WriteConflict:
@@ -135,7 +140,8 @@ class ErasedWorkSaver:
         except Exception as error:
             # The records stay saved, and the other items go on.
             log.failure("items.words_not_kept", error)
-            return False
+            self._awaits_room |= lacks_room(error)
+            return lacks_room(error)
         return True
 
     async def _save_erased_work(self, item: Cid) -> None:
@@ -173,7 +179,7 @@ class ErasedWorkSaver:
         except WriteConflict:
             raise
         except DomainError as error:
-            if error.code == ErrorCode.NO_ROOM:
+            if lacks_room(error):
                 raise
             # A file that can never be copied must not keep the user's words from being saved.
             log.failure("items.file_stays", error)

@@ -62,7 +62,9 @@ from pknd.storage.store.records.items.audience_changes import (
 )
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, get_record, stored_versions
+from pknd.storage.store.room import lacks_room
 from pknd.storage.store.rows import slice_into_batches
+from pknd.storage.store.settings import UNNARROWED_FILE
 from pknd.storage.store.sources.former_items import former_items_below
 from pknd.storage.store.sources.imports import last_import
 from pknd.storage.store.sources.source_files import (
@@ -87,6 +89,24 @@ class RetractionTarget:
     versions: int
     losses: Losses
     preconditions: tuple[Precondition, ...] = ()
+
+
+@value_class
+class Withdrawals:
+    """The records that delete attachments, or replace them by copies for fewer readers."""
+
+    records: list[SignedDraft | UnsignedRecord]
+    new_ids: dict[Cid, Cid]
+    """The id of each replaced attachment's copy."""
+    kept: dict[Cid, AttachmentOutcome]
+    """The outcome of each attachment that has to stay as it is, by version id."""
+    postponed_files: list[Cid]
+    """The attachments whose copies need more room than there is."""
+
+    def save_postponed(self, db: sqlite3.Connection) -> None:
+        """Note the files to narrow later. Call this in the transaction that stores the records."""
+        for file in self.postponed_files:
+            UNNARROWED_FILE.of(file).put(db, b"")
 
 
 class Retractor:
@@ -158,10 +178,10 @@ class Retractor:
                 for attachment in attachments
                 if not remaining_items.isdisjoint(attachment.deleted_pages)
             ]
-            records, _, kept_attachments = await self.draft_withdrawals(batch_attachments)
-            retracted_items += await self._retract_batch(batch, records, moved=request.moved)
+            withdrawals = await self.draft_withdrawals(batch_attachments)
+            retracted_items += await self._retract_batch(batch, withdrawals, moved=request.moved)
             attachment_outcomes += [
-                kept_attachments.get(attachment.stored.record.id) or self._describe_attachment(attachment)
+                withdrawals.kept.get(attachment.stored.record.id) or self._describe_attachment(attachment)
                 for attachment in batch_attachments
             ]
             yield Progress(len(retracted_items), len(targets), retracted_items[-1].title)
@@ -245,27 +265,26 @@ class Retractor:
         retractions = await self._draft_withdrawal(attachment, narrower)
         await self._publisher.commit([*narrower.records, *retractions], in_transaction=in_transaction)
 
-    async def draft_withdrawals(
-        self, attachments: Sequence[AttachmentPlan]
-    ) -> tuple[list[SignedDraft | UnsignedRecord], dict[Cid, Cid], dict[Cid, AttachmentOutcome]]:
-        """Draft the records that delete attachments, or replace them by copies for fewer readers.
-
-        Return three values. The first is the records. The second maps each replaced attachment's item id to
-        the id of its copy. The third has the outcome of each attachment that has to stay as it is, by version
-        id.
-        """
+    async def draft_withdrawals(self, attachments: Sequence[AttachmentPlan]) -> Withdrawals:
+        """Draft the records that delete attachments, or replace them by copies for fewer readers."""
         narrower = AttachmentNarrower(self._env.store, self._publisher, self._env.now())
         retractions = []
         kept_attachments = {}
+        postponed_files = []
         for attachment in attachments:
             try:
                 retractions += await self._draft_withdrawal(attachment, narrower)
             except DomainError as error:
                 note = f"keeps its readers: {error.message}"
+                if lacks_room(error):
+                    postponed_files.append(attachment.stored.record.item_id)
+                    note = f"keeps its readers until there is room, and pkn then narrows it: {error.message}"
                 kept_attachments[attachment.stored.record.id] = replace(
                     self._describe_attachment(attachment), outcome="kept", note=note
                 )
-        return [*narrower.records, *retractions], narrower.new_ids, kept_attachments
+        return Withdrawals(
+            [*narrower.records, *retractions], narrower.new_ids, kept_attachments, postponed_files
+        )
 
     async def _draft_withdrawal(
         self, attachment: AttachmentPlan, narrower: AttachmentNarrower
@@ -342,7 +361,7 @@ class Retractor:
     async def _retract_batch(
         self,
         batch: Sequence[RetractionTarget],
-        attachment_records: Sequence[SignedDraft | UnsignedRecord],
+        withdrawals: Withdrawals,
         *,
         moved: bool,
     ) -> list[RetractedItem]:
@@ -352,8 +371,9 @@ class Retractor:
             ]
         )
         stored = await self._publisher.commit(
-            [*attachment_records, *drafts],
+            [*withdrawals.records, *drafts],
             *(precondition for target in batch for precondition in target.preconditions),
+            in_transaction=withdrawals.save_postponed,
         )
         return [
             replace(

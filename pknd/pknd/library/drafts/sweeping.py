@@ -35,6 +35,7 @@ from pknd.storage.store.drafts import DraftRow, delete_drafts, draft_rows, mark_
 from pknd.storage.store.private_drafts import PrivateDraft
 from pknd.storage.store.records.items.links import linking_items
 from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.room import lacks_room
 
 _CLOSED_DRAFT_RETENTION_MS = 10 * 60_000
 """How long to keep the editing steps of a shared draft that no browser tab has open any more.
@@ -43,8 +44,6 @@ The last tab may still reconnect, or submit its form.
 """
 _TAB_SAVE_GRACE_MS = 3000
 """Time that a browser tab gets to save its text, after it sent its last batch of edits."""
-_NO_ROOM_RETRY_SECONDS = 300.0
-"""Each attempt reads the whole file, and the user needs a while to make room."""
 _DEBOUNCE_SECONDS = 0.5
 
 
@@ -63,16 +62,17 @@ class DraftSweeper:
         self._live = live
         self._drafts = drafts
         self._retry_delays: list[float] = []
-        self._retry_time_by_file: dict[Cid, float | None] = {}
-        """Files that could not be retracted or made private. None means the daemon's next start."""
+        self._failed_files: dict[Cid, bool] = {}
+        """Files that could not be withdrawn. True means that one waits for room, else for the next start."""
+        self._all_changes = env.store.changes.wakeup(
+            Topic.DRAFTS, Topic.STATES, Topic.REMOVALS, Topic.REMARKS
+        )
 
     async def run(self) -> None:
         store = self._env.store
         draft_changes = store.changes.wakeup(Topic.DRAFTS)
-        all_changes = store.changes.wakeup(Topic.DRAFTS, Topic.STATES, Topic.REMOVALS, Topic.REMARKS)
         while True:
             self._retry_delays = []
-            self._release_postponed_files()
             for draft_id in (draft_ids := await store.read(stored.draft_ids)):
                 async with self._drafts.lock:
                     await self._sweep_draft(draft_id)
@@ -82,7 +82,7 @@ class DraftSweeper:
                     await self._drafts.update_drafted_items(item)
                 await self._withdraw_stranded_files(item)
                 await self._sweep_files(item)
-            wakeup = all_changes if draft_ids or items else draft_changes
+            wakeup = self._all_changes if draft_ids or items else draft_changes
             await wakeup.wait(min(self._retry_delays, default=None), debounce=_DEBOUNCE_SECONDS)
 
     async def _sweep_draft(self, draft_id: str) -> None:
@@ -190,7 +190,7 @@ class DraftSweeper:
                     preconditions=(same_heads(file), no_new_links(db, cid)),
                 )
                 for cid, file in files.items()
-                if file.audience != PRIVATE and cid not in self._retry_time_by_file
+                if file.audience != PRIVATE and cid not in self._failed_files
                 for version in load_versions(db, file.heads)
             ]
 
@@ -205,27 +205,21 @@ class DraftSweeper:
 
     def _postpone_file(self, file: Cid, error: DomainError) -> None:
         log.failure("draft.file_stays", error)
-        if error.code == ErrorCode.NO_ROOM:
-            self._retry_time_by_file[file] = self._env.monotonic() + _NO_ROOM_RETRY_SECONDS
-            self._retry_delays.append(_NO_ROOM_RETRY_SECONDS)
-        else:
-            self._retry_time_by_file[file] = None
+        self._failed_files[file] = lacks_room(error)
+        if lacks_room(error):
+            self._env.store.room.call_when_freed(self._retry_files)
 
-    def _release_postponed_files(self) -> None:
-        now = self._env.monotonic()
-        for file, retry_time in list(self._retry_time_by_file.items()):
-            if retry_time is None:
-                continue
-            if retry_time > now:
-                self._retry_delays.append(retry_time - now)
-            else:
-                del self._retry_time_by_file[file]
+    def _retry_files(self) -> None:
+        self._failed_files = {
+            file: False for file, awaits_room in self._failed_files.items() if not awaits_room
+        }
+        self._all_changes.set()
 
     async def _sweep_files(self, item: Cid) -> None:
         """Retract the files that were shared during live editing, but that no version or draft embeds."""
 
         def read(db: sqlite3.Connection) -> dict[Cid, bool]:
-            if not (files := set(stored.early_files(db, item)) - self._retry_time_by_file.keys()):
+            if not (files := set(stored.early_files(db, item)) - self._failed_files.keys()):
                 return {}
             is_used_by_file = {file: True for file in files if linking_items(db, file)}
             if self._live.is_open(item) or unsaved_trees(db, self._read_page(db, item)):

@@ -45,11 +45,11 @@ from pknd.social.people.future_records import future_dated_items
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.audience_changes import current_item_id
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, stored_versions
+from pknd.storage.store.room import lacks_room
 
 _FETCH_TIMEOUT_SECONDS = 10.0
 _SYNC_CATCH_UP_TIMEOUT_SECONDS = 30
@@ -148,6 +148,7 @@ class SuggestionDecider:
             # After a restore, the decision on an edit can come later than the edit.
             await sync.wait_until_caught_up(seconds=_SYNC_CATCH_UP_TIMEOUT_SECONDS)
             checked_pages, pending_edits = await store.read(self._find_pending_edits)
+            awaits_text = False
             for record in pending_edits:
                 ref = cid_text(record.id)
                 try:
@@ -155,15 +156,17 @@ class SuggestionDecider:
                     await self.accept(
                         ref, MergeRequest(), timeout_s=_FETCH_TIMEOUT_SECONDS, is_automatic=True
                     )
-                except DiskFull:
-                    raise  # The loop starts again after a pause, and the page is still unchecked.
                 except DomainError as error:
-                    if error.code == ErrorCode.UNREACHABLE:
+                    if lacks_room(error):
                         checked_pages.pop(record.item_id, None)
+                        store.room.call_when_freed(change_wakeup.set)
+                    elif error.code == ErrorCode.UNREACHABLE:
+                        checked_pages.pop(record.item_id, None)
+                        awaits_text = True
                     else:
                         log.event("edit.not_accepted", LogLevel.WARNING, comment=ref, error=error.code)
             self._last_check_stats_by_page = checked_pages
-            if any(record.item_id not in checked_pages for record in pending_edits):
+            if awaits_text:
                 await change_or_file_wakeup.wait(_RETRY_SECONDS, debounce=_DEBOUNCE_SECONDS)
             else:
                 await change_wakeup.wait(debounce=_DEBOUNCE_SECONDS)

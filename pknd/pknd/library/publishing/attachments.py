@@ -16,7 +16,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.notes.drawings import MARKDOWN_DRAWING_SUFFIX
 from pknd.library.publishing.preconditions import Precondition, no_new_links, same_heads
 from pknd.social.trust.audiences import clamp_audience, widens_audience
-from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.links import LINKS_TO_ITEM, linked_ids
 from pknd.storage.store.records.items.places import is_marked_attached, place_of
@@ -96,7 +96,7 @@ def plan_attachments(
             if not _was_attached_to(db, cid, item, own_versions[0].item_id):
                 plans[cid] = AttachmentPlan(stored, item, audience, is_standalone=True)
                 continue
-            linking_notes = (*backlinks(db, cid, limit=_MAX_LINKING_NOTES), *_trashed_notes(db, cid))
+            linking_notes = _linking_notes(db, cid)
             notes = tuple(
                 note
                 for note in linking_notes
@@ -119,6 +119,27 @@ def plan_attachments(
                 deleted.add(cid)
                 queue.append(cid)
     return list(plans.values())
+
+
+def plan_narrowing(db: sqlite3.Connection, file: Cid, people: PeopleView) -> AttachmentPlan | None:
+    """Plan to give a file the readers of the notes that show it now. Return None if nothing is to change."""
+    head = next((version for version in distinct_versions(db, file) if version.head), None)
+    if head is None or not isinstance(item := head.record.body, Item) or is_standalone(db, file):
+        return None
+    audience = head.record.audience or PUBLIC
+    notes = tuple(
+        note for note in _linking_notes(db, file) if _does_note_protect_file(note.record, audience, people)
+    )
+    # The user has not agreed to the file's deletion, so it stays even if no note shows it any more.
+    note_audiences = {note.record.audience or PUBLIC for note in notes} or {PRIVATE}
+    new_audience = _narrow_audience(audience, note_audiences, people)
+    preconditions = (same_heads(state_of(db, file)), no_new_links(db, file))
+    plan = AttachmentPlan(head, item, new_audience, notes, preconditions=preconditions)
+    return None if new_audience == audience else plan
+
+
+def _linking_notes(db: sqlite3.Connection, file: Cid) -> tuple[StoredRecord, ...]:
+    return (*backlinks(db, file, limit=_MAX_LINKING_NOTES), *_trashed_notes(db, file))
 
 
 def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) -> list[ItemState]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import sqlite3
 from collections import Counter
 from collections.abc import AsyncGenerator, Callable
@@ -113,15 +114,15 @@ class RecognitionSession:
         self._speech_model = config().speech_model
         self.missing_pack: Obstacle | None = None
         self._next_language_check_time = 0.0
+        self._wakeup = env.store.changes.wakeup(*_WAKEUP_TOPICS, Topic.FILE_USES)
 
     async def run(self) -> None:
-        change_wakeup = self._store.changes.wakeup(*_WAKEUP_TOPICS, Topic.FILE_USES)
         try:
             while True:
                 while (file := await self._next_file()) is not None:
                     await self._store.pause.wait()
                     await self._process_file(file)
-                await change_wakeup.wait(
+                await self._wakeup.wait(
                     _OBSTACLE_RECHECK_SECONDS if self._backoff_end_times or self.missing_pack else None,
                     debounce=_DEBOUNCE_SECONDS,
                 )
@@ -196,6 +197,10 @@ class RecognitionSession:
             if file and repeat_refusal_reason(db, file, stored_words(db, file.record))
         }
 
+    def _resume_kind(self, kind: str) -> None:
+        self._backoff_end_times.pop(kind, None)
+        self._wakeup.set()
+
     def _back_off(self, kind_or_row: str | int, max_seconds: float) -> None:
         """Postpone one file, or all files of one kind. The delay grows fourfold with each failure."""
         seconds = min(_OBSTACLE_RECHECK_SECONDS * 4 ** self._failure_counts[kind_or_row], max_seconds)
@@ -245,7 +250,8 @@ class RecognitionSession:
                 return
             if error.code == ErrorCode.NO_ROOM:
                 self.obstacles[kind] = Obstacle(error.message)
-                self._back_off(kind, _MAX_FILE_BACKOFF_SECONDS)
+                self._backoff_end_times[kind] = math.inf
+                self._store.room.call_when_freed(partial(self._resume_kind, kind))
                 return
             # The user's role may change back, or a member's removal may finish. Until then the queue skips
             # the file.

@@ -127,6 +127,7 @@ class LeadTexts:
             except DiskFull as error:
                 log.failure("leads.texts_not_stored", error)
                 self._wants.clear()
+                self._env.store.room.call_when_freed(self._wakeup.set)
             await self._wakeup.wait(self._seconds_until_due(), debounce=_DEBOUNCE_SECONDS)
 
     def _seconds_until_due(self) -> float:

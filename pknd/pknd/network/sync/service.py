@@ -382,8 +382,8 @@ class Sync:
             await self._lift_lead_cuts()
             await self._env.store.write(self.shares.lift_floors)
         except DiskFull as error:
-            # There is no room for what was left out either; the next change of people looks at them again.
             log.failure("sync.floors_not_lifted", error)
+            self._env.store.room.call_when_freed(self.on_people_changed)
         await self._refresh()
         self._driver.run_effects(self._node.grants_due(self._env.now()))
 
@@ -413,8 +413,8 @@ class Sync:
                     await self._people.refresh()
             await self._lift_lead_cuts()
         except DiskFull as error:
-            # No record can be stored either; the next batch keeps the quota.
             log.failure("sync.leads_not_fitted", error)
+            self._env.store.room.call_when_freed(self.enforce_lead_quota)
 
     def _lacks_peer_records(self, connection: Connection, *, compared: bool) -> bool:
         """Tell whether records of a peer are missing, or with `compared` may be."""
@@ -482,9 +482,10 @@ class Sync:
                 peer.connection, lambda tag: self._node.may_see(peer.connection_id, tag), peer.sent_key_tags
             )
         except DiskFull as error:
-            # A failed write is no reason to disconnect. It is tried again with the next change.
+            # A failed write is no reason to disconnect. It is tried again with the next change, or with room.
             log.failure("sync.grants_not_written", error)
             self._grants_due = True
+            self._env.store.room.call_when_freed(self._refresh_wakeup.set)
             return ()
 
     async def _ingest_batch(self, effect: e.StoreBatch, peer: SyncPeer) -> None:
@@ -635,8 +636,8 @@ class Sync:
             if await store.write(apply):
                 self.reconnect()
         except DiskFull as error:
-            # No record can be stored either; the next change looks at them again.
             log.failure("sync.departures_not_applied", error)
+            store.room.call_when_freed(self._refresh_wakeup.set)
 
     def _update_node(self, known_epochs: Sequence[Epoch], circle_tags: Collection[bytes]) -> None:
         self._epochs = {epoch.key.tag: epoch for epoch in known_epochs}

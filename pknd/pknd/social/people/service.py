@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
@@ -164,8 +163,7 @@ class People:
                 view = await self._env.store.read(build_view)
             # First, so that no command finds the user an admin while the store would ignore their drop.
             if bool(view.circles) and await self._env.store.read(lambda db: bool(find_new_admins(db, view))):
-                with suppress(DiskFull):
-                    await self._env.store.write(lambda db: grant_admin_rights(db, view))
+                await self._write_or_wait_for_room(lambda db: grant_admin_rights(db, view))
             self.view = await self._hide_leads(view)
         if self.is_this_device_removed:
             self._removal_learnt.set()
@@ -189,7 +187,7 @@ class People:
             try:
                 await store.write(lambda db: update_hidden_leads(db, view.leads, known_or_blocked_people))
             except DiskFull:
-                # New leads wait for a later refresh.
+                store.room.call_when_freed(self.refresh)
                 leads_by_partner = {
                     partner: authors & self.view.partners.lead_lists.get(partner, frozenset())
                     for partner, authors in view.partners.lead_lists.items()
@@ -205,9 +203,14 @@ class People:
             return find_member_changes(db, self.view.me, self.view.circles.values(), self._env.now())
 
         if await self._env.store.read(find_changes):
-            # If the disk is full, a later refresh records them.
-            with suppress(DiskFull):
-                await self._env.store.write(lambda db: save_member_changes(db, find_changes(db)))
+            await self._write_or_wait_for_room(lambda db: save_member_changes(db, find_changes(db)))
+
+    async def _write_or_wait_for_room(self, work: Callable[[sqlite3.Connection], object]) -> None:
+        """Do a write of a refresh. On a full disk, the refresh goes on and is repeated when there is room."""
+        try:
+            await self._env.store.write(work)
+        except DiskFull:
+            self._env.store.room.call_when_freed(self.refresh)
 
     async def people(self, *, with_counts: bool = True) -> PeopleShape:
         view = self.view

@@ -175,6 +175,7 @@ SAVED_MISSED_VERSION = Setting("missed:", BYTES)
 """The versions that missed a move, and of which this device has made a draft or a private copy."""
 SAVED_STRANDED_RECORD = Setting("stranded:", BYTES)
 """The user's records that this device has copied, because their item moved out of sight or is void."""
+UNNARROWED_FILE = Setting("unnarrowed:", BYTES)  # by item, empty: an attachment waits for room
 CLOCK_TRIAL = Setting("clock-trial", JSON)
 """A time at which records had expired, and for how many ms the daemon has run since its clock showed that."""
 SKIPPED_QUESTION = Setting("skipped:", _flag_codec(b"1"))  # by question: the user has said "Not me"

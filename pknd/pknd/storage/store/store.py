@@ -48,6 +48,7 @@ from pknd.storage.store.pause import SharingPause
 from pknd.storage.store.records.deleting.kept_records import saved_items
 from pknd.storage.store.records.items.versions import refresh_stale_items
 from pknd.storage.store.records.sync.row_feed import RowFeed
+from pknd.storage.store.room import RoomWatch
 
 T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
@@ -85,6 +86,7 @@ class Store:
         self._now = now
         self.home = home
         self.path = home / DATABASE_NAME
+        self.room = RoomWatch(home)
         self.files = BlockFiles(home / BLOCKS_NAME)
         self.files.remove_unfinished()
         remove_unfinished_backups(home)
@@ -273,6 +275,7 @@ class Store:
         if self._closed:
             return
         self._closed = True
+        await self.room.close()
         await asyncio.to_thread(self._close)
         self.changes.cancel_timer()
 

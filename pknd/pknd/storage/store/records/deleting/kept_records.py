@@ -25,7 +25,7 @@ from pknd.storage.store.contents.blocks import is_complete, set_complete
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.deleting.removal import drop_unused_blocks
-from pknd.storage.store.records.deleting.seen_versions import is_later_remark, read_seen, unseen_versions
+from pknd.storage.store.records.deleting.seen_versions import is_unseen_remark, read_seen, unseen_versions
 from pknd.storage.store.records.discussion.recognised import NOT_RECOGNISED_PART
 from pknd.storage.store.records.discussion.sign_offs import sign_offs_on
 from pknd.storage.store.records.fields import (
@@ -86,7 +86,7 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
             # The user meant to delete one of two copies, and nothing tells which comments she has seen.
             lost += [stored for stored in own_records if not stored.record.is_item]
         else:
-            lost += [stored for stored in own_records if is_later_remark(stored.record, retraction)]
+            lost += [stored for stored in own_records if is_unseen_remark(stored.record, retraction)]
     else:
         lost = [*own_records, *_cowritten_versions(db, item, me)]
     if lost:

@@ -1,6 +1,6 @@
-"""The field `seen` of a retraction, which lists the versions known to the signing device (SPEC, Pages).
+"""The fields `seen` and `heard` of a retraction: what its signing device knew (SPEC, Pages).
 
-From this field, the author's other devices learn which versions the author meant to delete.
+From them, the author's other devices learn which versions and comments the author meant to delete.
 """
 
 from __future__ import annotations
@@ -16,15 +16,20 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Record
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, decode_stored
+from pknd.storage.store.settings import DEVICE
 
 SEEN_VERSIONS_FIELD = "seen"
+SEEN_REMARKS_FIELD = "heard"
+_ID_END_BYTES = 8
+_MAX_SEEN_REMARKS = 1024
+"""They fill half of a record. With more, the field is left out."""
 
 
 def seen_fields(db: sqlite3.Connection, item: Cid, me: AuthorId) -> dict[str, Value]:
-    """Build the field `seen` for the user's retraction of an item.
+    """Build both fields for the user's retraction of an item.
 
-    The field lists first the newest version that each of the user's devices has written. The retraction of a
-    remark gets no such field.
+    `seen` lists first the newest version that each of the user's devices has written. The retraction of a
+    remark gets neither field.
     """
     rows = db.execute(
         f"SELECT block FROM record WHERE item = ? AND +author = ? AND +kind IN ({ITEM_KIND_LIST})"  # noqa: S608
@@ -36,8 +41,40 @@ def seen_fields(db: sqlite3.Connection, item: Cid, me: AuthorId) -> dict[str, Va
     ids = [version.id for version in reversed(own_versions) if version.id in newest_by_device.values()]
     if ids and db.execute("SELECT count(*) FROM device WHERE author = ?", (me,)).fetchone()[0] > 1:
         # Another device may get the retraction before a drop of its newest version, or run on a backup.
-        ids += [*_dropped_ids(db, item), *(version.id for version in reversed(own_versions))]
-    return {SEEN_VERSIONS_FIELD: [CidLink(cid) for cid in list(dict.fromkeys(ids))[:REPLACES]]} if ids else {}
+        ids += [*_dropped_ids(db, item, REPLACES), *(version.id for version in reversed(own_versions))]
+    if not ids:
+        return {}
+    fields: dict[str, Value] = {
+        SEEN_VERSIONS_FIELD: [CidLink(cid) for cid in list(dict.fromkeys(ids))[:REPLACES]]
+    }
+    id_ends = {cid[-_ID_END_BYTES:] for cid in _known_remarks(db, item, me, own_versions[-1].audience)}
+    if len(id_ends) <= _MAX_SEEN_REMARKS:
+        fields[SEEN_REMARKS_FIELD] = b"".join(sorted(id_ends))
+    return fields
+
+
+def _known_remarks(db: sqlite3.Connection, item: Cid, me: AuthorId, audience: str | None) -> set[Cid]:
+    """Collect the remarks of the user's other devices that this one holds, has edited or has erased.
+
+    Remarks for another audience are left out, since the retraction's readers must not learn of them.
+    """
+    rows = db.execute(
+        "SELECT block FROM record WHERE item = ? AND +author = ? AND +kind IN ('comment', 'share')",
+        (item, me),
+    )
+    all_remarks = (decode_stored(block) for (block,) in rows)
+    remarks = [remark for remark in all_remarks if remark.audience == audience]
+    this_device = DEVICE.get(db)
+    ids = {remark.id for remark in remarks if remark.by != this_device}
+    return ids.union(_dropped_ids(db, item, _MAX_SEEN_REMARKS), *(remark.replaces for remark in remarks))
+
+
+def read_seen_remarks(retraction: Record) -> set[bytes] | None:
+    """Read the ends of the ids in a retraction's field `heard`. Return None if it is absent or malformed."""
+    value = retraction.extra.get(SEEN_REMARKS_FIELD)
+    if not isinstance(value, bytes) or len(value) % _ID_END_BYTES:
+        return None
+    return {value[start : start + _ID_END_BYTES] for start in range(0, len(value), _ID_END_BYTES)}
 
 
 def read_seen(retraction: Record) -> tuple[Cid, ...] | None:
@@ -71,16 +108,20 @@ def last_remark_time(db: sqlite3.Connection, item: Cid, me: AuthorId) -> int:
     return int(db.execute(query, (item, me)).fetchone()[0] or 0)
 
 
-def is_later_remark(own_record: Record, retraction: Record) -> bool:
-    """Tell whether another device wrote a comment or share too late for an item's retraction to mean it."""
-    if own_record.is_item or read_seen(retraction) is None:
+def is_unseen_remark(own_record: Record, retraction: Record) -> bool:
+    """Tell whether a comment or share was unknown to the device that signed its item's retraction."""
+    if own_record.is_item or own_record.by == retraction.by or read_seen(retraction) is None:
         return False
-    return own_record.by != retraction.by and own_record.time > retraction.time
+    id_ends = read_seen_remarks(retraction)
+    if id_ends is None or own_record.audience != retraction.audience:
+        # Releases up to 0.12 name no remarks, and none names another audience's. Only the time can tell.
+        return own_record.time > retraction.time
+    return own_record.id[-_ID_END_BYTES:] not in id_ends
 
 
-def _dropped_ids(db: sqlite3.Connection, item: Cid) -> list[Cid]:
+def _dropped_ids(db: sqlite3.Connection, item: Cid, max_drops: int) -> list[Cid]:
     rows = db.execute(
         "SELECT block FROM record WHERE item = ? AND +kind = ? AND understood ORDER BY time DESC LIMIT ?",
-        (item, DROP, REPLACES),
+        (item, DROP, max_drops),
     )
     return [cid for (block,) in rows for cid in decode_stored(block).replaces]
