@@ -45,11 +45,17 @@ class Reader:
         guide = (REPOSITORY / "docs/server.md").read_text("utf-8")
         for heading in ("Prepare the server", recipe, "Keep it running"):
             for role, line in TYPED.findall(guide.split(f"\n## {heading}\n")[1].partition("\n## ")[0]):
-                done = self.nodes[role].run(*(self._values.get(word, word) for word in shlex.split(line)))
+                words = [self._values.get(word, word) for word in shlex.split(line)]
+                if words[0] == "trust":
+                    self._await_colleague(self.nodes[role], words[1])
+                done = self.nodes[role].run(*words)
                 assert done.returncode == 0, f"{line}: {done.stderr}"
                 if invitation := re.search(r"(?m)^PKN\w+$", done.stdout):
                     self._values["INVITATION"] = invitation[0]
         self._stack.enter_context(under_unit(self.server, done.stdout))
+
+    def _await_colleague(self, node: Node, name: str) -> None:
+        wait_for(name, lambda: name in node.run("people").stdout)
 
     def invitation(self) -> str:
         return self._values["INVITATION"]
@@ -104,9 +110,13 @@ def test_friends_ask_and_answer_although_one_is_always_away(reader: Reader):
     carla = reader.start("carla", "Carla")
     bea = reader.start("bea", "Bea")
     reader.follow("A server for friends")
+    wait_for("the question", lambda: has_text(bea, "ladder"))
+    bea.stop()
     carla.publish("# Diary\n\nThe medlar flowers.", "--to", "trusted")
-    wait_for("the question", lambda: has_text(reader.server, "ladder") and has_text(bea, "ladder"))
+    wait_for("the parcel", lambda: "left-with-helper" in str(carla.pkn("status")["undelivered"]))
     carla.stop()
+    bea.start()
+    wait_for("the note", lambda: has_text(bea, "medlar"))
     question = bea.query("ladder")[0]["item"]
     bea.pkn("comment", question, "Take mine from the shed.")
     wait_for("the answer", lambda: "shed" in reader.server.run("show", question).stdout)
