@@ -13,8 +13,11 @@ from collections.abc import Sequence
 from pkn_cli.client import JsonObject
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.amounts import size
+from pkn_cli.output.amounts import count, size
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.safe_text import sanitized
+
+MAX_LISTED_NAMES = 10
 
 
 def run_backup(app: App, action: str, options: Sequence[str] = (), *, secret: str = "") -> JsonObject:
@@ -54,3 +57,19 @@ def run_backup(app: App, action: str, options: Sequence[str] = (), *, secret: st
             done_bytes = min(progress["done"], progress["total"])
             status_line.show_amount(done_bytes, progress["total"], f"{size(done_bytes)}  {progress['what']}")
     raise Failure("cut-off", "the work ended before it was done", "run it again")
+
+
+def print_gaps(app: App, report: JsonObject) -> None:
+    """Name the items that a backup lacks, and the newer backups beside it."""
+    print_names(app, f"It lacks the content of {count(len(report['lacking']), 'item')}:", report["lacking"])
+    newer_backups = report["newer_backups"]
+    print_names(app, f"You have {count(len(newer_backups), 'newer backup')} beside it:", newer_backups)
+
+
+def print_names(app: App, heading: str, names: Sequence[str]) -> None:
+    if names:
+        app.say(heading)
+    for name in names[:MAX_LISTED_NAMES]:
+        app.say(f"  {sanitized(name)}")
+    if len(names) > MAX_LISTED_NAMES:
+        app.say(f"  and {len(names) - MAX_LISTED_NAMES:,} more; --json lists all")

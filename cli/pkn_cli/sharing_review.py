@@ -29,6 +29,7 @@ _SECTIONS_BY_KIND = {
     "join": ("Invitations that you accepted", "join --give-up NUMBER"),
     "search": ("Searches that keep looking, and would ask people", "watch remove NAME"),
     "remarks": ("Comments and ratings", ""),
+    "backups": ("Nightly backups", "config unset backup_folder"),
     "setting": ("Settings", "config set KEY VALUE"),
 }
 """The heading for each kind of review entry, and the command that changes such an entry."""

@@ -51,6 +51,11 @@ class MacOS(Posix):
             # Network and FAT volumes do not know the command.
             os.fsync(descriptor)
 
+    def drop_cached(self, descriptor: int) -> None:
+        # This keeps later reads and writes out of the cache. Some network volumes do not know the command.
+        with suppress(OSError):
+            fcntl.fcntl(descriptor, fcntl.F_NOCACHE, 1)
+
     def real_folder(self, path: Path) -> Path:
         resolved_folder = super().real_folder(path)
         with suppress(OSError):

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 assert sys.platform != "win32"
 
 _GROUP_AND_OTHER_BITS = stat.S_IRWXG | stat.S_IRWXO
+_SYNC_UNSUPPORTED_ERRNOS = (errno.EINVAL, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOSYS, errno.ENOTTY)
 
 
 class Posix(System):
@@ -47,6 +48,11 @@ class Posix(System):
         descriptor = self.open_descriptor(path)
         try:
             self.sync_file(descriptor)
+        except OSError as error:
+            # Some network drives sync no folder.
+            is_folder = stat.S_ISDIR(os.fstat(descriptor).st_mode)
+            if not (is_folder and error.errno in _SYNC_UNSUPPORTED_ERRNOS):
+                raise
         finally:
             os.close(descriptor)
 

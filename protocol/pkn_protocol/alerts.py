@@ -199,13 +199,22 @@ class AlertKind(Enum):
     BACKUP = (
         "backup",
         Urgency.LOSS,
-        "The nightly backup failed, or the last backup lacks files.",
+        "The nightly backup failed, is overdue or lies in the home, or the last backup lacks files.",
         "remove the cause that the alert names, and make a new backup",
+    )
+    BACKUP_DAMAGE = (
+        "backup-damage",
+        Urgency.LOSS,
+        "A backup found contents that do not match their hashes. The earlier backups with them are kept.",
+        Notice(
+            "get your own items out of an earlier backup, and then delete the damaged ones",
+            NextStep(Step.VERIFY),
+        ),
     )
     BACKUP_WORDS = (
         "backup-words",
         Urgency.LOSS,
-        "Only your recovery words open your backups, and they were never shown on this computer.",
+        "Only your recovery words open your backups, and they were never shown on any computer of yours.",
         Notice("write them down", NextStep(Step.SHOW_WORDS)),
     )
     NOT_KEPT = (
@@ -591,6 +600,30 @@ class AlertKind(Enum):
         Urgency.INFORMATION,
         "Search lacks the words of some of your documents.",
         "remove the cause that the alert names, or publish them in another format",
+    )
+    WORDS_UNSEEN = (
+        "words-unseen",
+        Urgency.INFORMATION,
+        "You have several computers, and none of them has ever shown your recovery words.",
+        Notice("write them down on your first computer", NextStep(Step.SHOW_WORDS)),
+    )
+    WORDS_UNKNOWN = (
+        "words-unknown",
+        Urgency.INFORMATION,
+        "This computer cannot tell whether you have your recovery words.",
+        Notice("connect to an updated computer of yours, or type them", NextStep(Step.CHECK_WORDS)),
+    )
+    BACKUP_OLD = (
+        "backup-old",
+        Urgency.INFORMATION,
+        "Your last backup by hand is over a week old, and newer writing is only on this computer.",
+        "make a new backup, or set backup_folder for nightly ones",
+    )
+    LEFT_OUT = (
+        "left-out",
+        Urgency.INFORMATION,
+        "The restored backup left out large contents of other people, and some have not come back yet.",
+        "they come when a colleague or friend who has them is online",
     )
     ERRORS_IN_LOG = (
         "errors-in-log",

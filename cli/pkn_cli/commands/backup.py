@@ -6,41 +6,51 @@ import sys
 
 import click
 
-from pkn_cli.backup_process import run_backup
+from pkn_cli.backup_process import MAX_LISTED_NAMES, print_gaps, print_names, run_backup
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.descriptors import output_path_for_daemon
-from pkn_cli.failures import Exit, Failure
-from pkn_cli.output.amounts import count, size
+from pkn_cli.descriptors import input_path_for_daemon, output_path_for_daemon
+from pkn_cli.failures import Exit, Failure, ReportedFailure
+from pkn_cli.output.amounts import count, format_time, size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask, is_terminal
-
-_MAX_LISTED_FILES = 10
+from pkn_cli.recovery_words import call_with_backup_secret
 
 
 @command(
     "backup",
     prints="the number of saved items and the size of the file; without a terminal, only problems.",
-    examples=["pkn backup ~/pkn.backup", "pkn backup --set-passphrase"],
+    examples=["pkn backup ~/pkn.backup", "pkn backup --check", "pkn backup --set-passphrase"],
 )
 @click.argument("file", required=False, type=click.Path())
+@click.option("--check", is_flag=True, help="Try FILE, or the last backup, and say its date and contents.")
 @click.option("--without-files", is_flag=True, help="Leave out large files that lie outside the home.")
 @click.option("--set-passphrase", is_flag=True, help="Set a passphrase that opens later backups too.")
 @click.option("--no-passphrase", is_flag=True, help="Let only your recovery words open later backups.")
 def backup(
-    app: App, file: str | None, without_files: bool, set_passphrase: bool, no_passphrase: bool
+    app: App, file: str | None, check: bool, without_files: bool, set_passphrase: bool, no_passphrase: bool
 ) -> None:
     """Back up everything of yours to one encrypted file.
 
     The backup has your identity, the people you trust, and all your items with their contents, private ones
-    too. It also has other people's items without large contents, which your daemon can fetch again.
+    too. It also has other people's items, without the large contents that your daemon can fetch again.
 
     Your 24 recovery words open it (pkn identity recovery-words), or a passphrase if you have set one. The
     command asks no question, so a timer can run it, and your daemon can keep running. It replaces FILE only
     after it has read back the new backup. A backup that lacks files leaves FILE as it is, and lies beside it
     with "incomplete" in its name.
+
+    --check reads a whole backup and holds each content against its hash. It changes nothing, and asks for the
+    words if the secret of your identity is not on this computer. The exit status is 1 if it lacks content.
     """
+    if check and (without_files or set_passphrase or no_passphrase):
+        raise Failure(
+            "usage", "--check goes with no other option", "run two commands", status=Exit.WRONG_USAGE
+        )
+    if check:
+        _check_backup(app, file)
+        return
     if set_passphrase or no_passphrase:
         _change_passphrase(app, "" if no_passphrase else _read_passphrase())
         if file is None:
@@ -62,18 +72,49 @@ def backup(
         app.say(f"{saved_items_text}, {size(int(result['bytes']))}: {sanitized(result['file'])}")
     if result["words_unseen"]:
         app.note(
-            "pkn: only your recovery words open this backup, and pkn has no note of showing them here; "
+            "pkn: only your recovery words open this backup, and pkn has no note of showing them; "
             f"write them down: {typed('identity recovery-words')}"
         )
-    if result["lost"]:
+    if result["place"] == "home":
+        app.note(
+            "pkn: this backup lies in pkn's own data folder, and would be lost with it; copy it elsewhere"
+        )
+    if result["damaged"]:
+        damaged_count = count(len(result["damaged"]), "item")
+        app.note(f"pkn: the stored content of {damaged_count} is damaged; see {typed('verify')}")
+    elif result["lost"]:
         app.note(
             f"pkn: {count(int(result['lost']), 'item')} saved without the content: its file was changed "
             "or deleted"
         )
-    for name in result["lacking"][:_MAX_LISTED_FILES]:
+    for name in result["lacking"][:MAX_LISTED_NAMES]:
         app.note(f"pkn: the backup lacks {name}")
     if result["earlier"]:
         app.note(f"pkn: the new backup is {result['file']}; {result['earlier']} may hold more, so it is kept")
+
+
+def _check_backup(app: App, file: str | None) -> None:
+    options = [] if file is None else ["--file", input_path_for_daemon(file)]
+    report = call_with_backup_secret(lambda secret: run_backup(app, "check", options, secret=secret))
+    if app.json:
+        app.print_json(report)
+    else:
+        verdict = "opens, but is incomplete" if report["lacking"] else "is whole"
+        app.say(f"The backup of {format_time(report['made'])} {verdict}: {sanitized(report['file'])}")
+        app.say_wrapped(
+            f"It has {count(report['items'], 'item')} of yours, {count(report['drafts'], 'draft')}, "
+            f"{count(report['last_copies'], 'last copy', 'last copies')} and "
+            f"{count(report['others_items'], 'item')} of other people, in {size(report['bytes'])}."
+        )
+        if report["left_out"]:
+            app.say(f"It leaves out {count(report['left_out'], 'large file')} of other people.")
+        print_gaps(app, report)
+        titles = [note["title"] or note["item"] for note in report["notes"] if not note["is_here"]]
+        print_names(app, f"Your pkn does not have {count(len(titles), 'item')} of it:", titles)
+        if titles:
+            app.note(f"to get one back: {typed('restore {} --note TITLE', report['file'])}")
+    if report["lacking"]:
+        raise ReportedFailure("the backup is incomplete")
 
 
 def _change_passphrase(app: App, passphrase: str) -> None:

@@ -22,8 +22,9 @@ from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask
-from pkn_cli.recovery_words import call_with_recovery_words
+from pkn_cli.recovery_words import call_with_recovery_words, print_recovery_words
 from pkn_cli.work import run_with_progress
+from pkn_protocol.control.backups import WORDS_UNSEEN
 from pkn_protocol.control.device_removal import (
     REMOVE_DEVICE,
     RemovedDevice,
@@ -42,6 +43,7 @@ from pkn_protocol.control.devices import (
     RenameDeviceRequest,
 )
 from pkn_protocol.control.invitations import Invitation
+from pkn_protocol.control.status import RECOVERY_WORDS, STATUS, RecoveryWordsRequest
 
 
 @click.group("device", cls=DefaultGroup, default="list")
@@ -77,10 +79,27 @@ def invite(app: App, minutes: int | None, addresses: tuple[str, ...], server: st
     of your identity is off this computer, the command asks for your 24 recovery words, or reads them from
     standard input. Undo: pkn invite remove.
     """
+    _ask_for_words_on_paper(app)
     reply = call_with_recovery_words(
         lambda words: app.client.json(INVITE_DEVICE, InviteDeviceRequest(minutes, addresses, words, server))
     )
     print_invitation(app, app.read_result(Invitation, reply))
+
+
+def _ask_for_words_on_paper(app: App) -> None:
+    """Offer to show the recovery words if they were never shown. A script only gets a warning."""
+    status = app.client.call(STATUS)
+    if status.safety is None or status.safety.words != WORDS_UNSEEN or not status.author_secret_on_disk:
+        return
+    problem = "your recovery words were never shown, and the new computer does not get them"
+    if not can_ask():
+        app.warn(f"{problem}; write them down: {typed('identity recovery-words')}")
+        return
+    app.warn(problem)
+    if click.confirm("Show them now, to write them down?", default=True, err=True):
+        words = app.client.call(RECOVERY_WORDS, RecoveryWordsRequest()).words
+        print_recovery_words(words or "", to_stderr=True)
+        confirm("Are they on paper?", otherwise="no invitation was made")
 
 
 @device.command(

@@ -1,6 +1,8 @@
-"""The command `pkn identity` and its subcommands: show, recovery-words."""
+"""The command `pkn identity` and its subcommands: show, recovery-words, check-words."""
 
 from __future__ import annotations
+
+import sys
 
 import click
 
@@ -10,7 +12,11 @@ from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.terminal import can_ask
+from pkn_cli.recovery_words import print_recovery_words, prompt_recovery_words
+from pkn_protocol.control.backups import CHECK_WORDS, CheckWordsRequest
 from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
+
+_MAX_INPUT_CHARS = 4096
 
 
 @click.group("identity", cls=DefaultGroup, default="show")
@@ -53,14 +59,7 @@ def recovery_words(app: App, confirmed: bool) -> None:
     if confirmed:
         _remove_secret(app)
         return
-    words = (app.call_for_result(RECOVERY_WORDS, RecoveryWordsRequest()).words or "").split()
-    for row_start in range(0, len(words), 4):
-        app.say(
-            "  ".join(
-                f"{row_start + offset + 1:2} {word:10}"
-                for offset, word in enumerate(words[row_start : row_start + 4])
-            ).rstrip()
-        )
+    print_recovery_words(app.call_for_result(RECOVERY_WORDS, RecoveryWordsRequest()).words or "")
     if can_ask():
         confirm(
             "Have you written down the words? The secret then leaves this disk.",
@@ -71,8 +70,25 @@ def recovery_words(app: App, confirmed: bool) -> None:
         app.note(f"after you have written them down: {typed('identity recovery-words --confirm')}")
 
 
+@identity.command(
+    "check-words",
+    prints="that the words are yours, or which is wrong.",
+    examples=["pkn identity check-words"],
+)
+def check_words(app: App) -> None:
+    """Test the recovery words on your paper.
+
+    Type or paste the 24 words, with or without their numbers, or give them on standard input. The test stores
+    and removes no key. Afterwards all your computers count the words as confirmed.
+    """
+    words = prompt_recovery_words() if can_ask() else sys.stdin.read(_MAX_INPUT_CHARS)
+    app.call_for_result(CHECK_WORDS, CheckWordsRequest(words))
+    app.say("Your paper is right: these words restore your identity, and open your backups.")
+
+
 def _remove_secret(app: App) -> None:
-    app.call_for_result(RECOVERY_WORDS, RecoveryWordsRequest(confirm=True))
+    if app.call_for_result(RECOVERY_WORDS, RecoveryWordsRequest(confirm=True)).never_shown:
+        app.warn("pkn has never shown these words; without them, nothing restores your identity")
     app.say_wrapped(
         "The secret of your identity is no longer on this disk. Keep the words: they restore it after "
         "the loss of this computer, and open your backups."

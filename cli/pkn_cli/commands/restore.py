@@ -3,40 +3,44 @@
 from __future__ import annotations
 
 import os
-import sys
-import time
 
 import click
 
 from pkn_cli import options
-from pkn_cli.backup_process import run_backup
+from pkn_cli.backup_process import print_gaps, run_backup
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
 from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
 from pkn_cli.descriptors import input_path_for_daemon
 from pkn_cli.failures import Failure, missing_file_failure
-from pkn_cli.output.amounts import count
+from pkn_cli.output.amounts import count, format_time
 from pkn_cli.output.command_hints import typed
+from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.references import item_ref
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask
+from pkn_cli.recovery_words import call_with_backup_secret
 from pkn_cli.sharing_review import print_sharing_paused
+from pkn_protocol.control.backups import RESTORE_NOTE, RestoredNote, RestoreNoteRequest
 
 
 @command(
     "restore",
     prints="how many items were restored, the date of the backup, and where the earlier data is now.",
-    examples=["pkn restore ~/pkn.backup"],
+    examples=["pkn restore ~/pkn.backup", 'pkn restore ~/pkn.backup --note "Nettle soup"'],
 )
 @click.argument("file", type=click.Path())
+@click.option("--note", metavar="TITLE", help="Get only this note back, as a new private item.")
 @options.yes("Move earlier data aside without asking.")
-def restore(app: App, file: str, yes: bool) -> None:
+def restore(app: App, file: str, note: str | None, yes: bool) -> None:
     """Restore everything from a backup.
 
-    For a page in the trash, use pkn trash restore.
+    For a page in the trash, use pkn trash restore. For one lost note, use --note while your daemon runs;
+    pkn backup --check lists the notes that you no longer have.
 
     Stop your daemon first, and start it afterwards. Your peers then send what is newer than the backup.
-    Your daemon shares nothing by itself until you have run pkn status --review.
+    Your daemon shares nothing by itself, and makes no nightly backup, until you have run pkn status --review.
 
     The command checks the whole file before it changes anything. It asks for your 24 recovery words or the
     passphrase, or reads them from standard input. It needs neither if the secret of your identity is in the
@@ -51,64 +55,55 @@ def restore(app: App, file: str, yes: bool) -> None:
             file, f"to bring a page back from the trash: {trash_command}", noun="backup file"
         )
     path = input_path_for_daemon(file)
-    may_replace = yes
-    secret = ""
-    while True:
-        try:
-            report = _restore(app, path, replace=may_replace, secret=secret)
-            break
-        except Failure as failure:
-            if failure.code == "secret-needed" and not secret:
-                secret = _ask_for_secret(failure.message)
-            elif failure.code == "home-not-empty" and can_ask():
-                confirm(
-                    f"{app.home} is not empty. Move its data aside and restore?",
-                    otherwise="nothing was restored",
-                )
-                may_replace = True
-            elif failure.code == "wrong-words" and can_ask():
-                click.echo(sanitized(f"{failure.message}; {failure.hint}"), err=True)
-                secret = _ask_for_secret("")
-            elif failure.code == "home-in-use":
-                hint = f"stop your daemon first with {typed('down')}, or let the repair end"
-                raise Failure(failure.code, failure.message, hint) from None
-            else:
-                raise
+    if note is not None:
+        _restore_note(app, path, note)
+        return
+    report = call_with_backup_secret(lambda secret: _restore(app, path, replace=yes, secret=secret))
     if app.json:
         app.print_json(report)
         return
-    backup_time = time.strftime("%Y-%m-%d %H:%M", time.localtime(int(report["made"]) / 1000))
-    app.say(f"{count(int(report['items']), 'item')} of yours restored, as of {backup_time}")
+    app.say(f"{count(int(report['items']), 'item')} of yours restored, as of {format_time(report['made'])}")
     if report["aside"]:
         app.say(f"The earlier data is in {sanitized(str(report['aside']))}")
     for folder in report["dropped"]:
         app.say_wrapped(f"{folder} was on another system, so pkn no longer follows it or puts backups there")
-    if report["newer"]:
-        app.say_wrapped(f"There is a newer backup, which lacks some files: {report['newer']}")
+    print_gaps(app, report)
+    if report["left_out"]:
+        app.say_wrapped(
+            f"The backup left out {count(report['left_out'], 'large file')} of other people. "
+            "Your daemon fetches them again when somebody who has them is online."
+        )
     if report["trusted"]:
         app.say_wrapped(
             f"You trusted these people then, which may be out of date: {', '.join(report['trusted'])}"
         )
-    app.say(f"Next: {typed('up')} starts your daemon")
+    app.say(f"Next: {typed('up')} starts your daemon. It makes no nightly backup before your review.")
     print_sharing_paused(app)
 
 
 def _restore(app: App, path: str, *, replace: bool, secret: str) -> JsonObject:
-    return run_backup(app, "restore", ["--file", path, *(["--replace"] if replace else [])], secret=secret)
+    try:
+        return run_backup(
+            app, "restore", ["--file", path, *(["--replace"] if replace else [])], secret=secret
+        )
+    except Failure as failure:
+        if failure.code == "home-in-use":
+            hint = f"stop your daemon first with {typed('down')}, or let the repair end"
+            raise Failure(failure.code, failure.message, hint) from None
+        if failure.code != "home-not-empty" or not can_ask():
+            raise
+    confirm(f"{app.home} is not empty. Move its data aside and restore?", otherwise="nothing was restored")
+    return _restore(app, path, replace=True, secret=secret)
 
 
-def _ask_for_secret(reason: str) -> str:
-    """Ask for the recovery words or the passphrase, on a terminal or from standard input.
+def _restore_note(app: App, path: str, note: str) -> None:
+    def send(secret: str) -> JsonObject:
+        with StatusLine("reading the backup", enabled=not app.json):
+            return app.client.json(RESTORE_NOTE, RestoreNoteRequest(path, note, secret))
 
-    Raises:
-        Failure: standard input is empty.
-    """
-    if not can_ask():
-        stdin_text = sys.stdin.read()
-        if not stdin_text.strip():
-            raise Failure("secret-needed", reason, "give them on standard input")
-        return stdin_text
-    if reason:
-        click.echo(sanitized(reason), err=True)
-    secret: str = click.prompt("Words or passphrase", hide_input=True, err=True)
-    return secret
+    restored = app.read_result(RestoredNote, call_with_backup_secret(send))
+    app.say(f"{item_ref(restored.item)}  {sanitized(restored.title)}")
+    files = f", with {count(len(restored.files), 'file')}" if restored.files else ""
+    app.say(f"It is back as of {format_time(restored.made)}{files}. Only you can read it.")
+    for warning in restored.warnings:
+        app.warn(warning)

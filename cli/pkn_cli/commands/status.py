@@ -30,11 +30,13 @@ from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.readership import note_holders
 from pkn_cli.output.recognition import failure_lines, recognition_line
 from pkn_cli.output.safe_text import sanitized
+from pkn_cli.output.safety import safety_fields
 from pkn_cli.output.tables import print_fields
 from pkn_cli.output.terminal import is_piped
 from pkn_cli.parcels import ask_to_leave_parcels, kept_parcels_line
 from pkn_cli.service.manager import installed_service, system_unit_of
 from pkn_protocol.alerts import urgency_of, without_problems
+from pkn_protocol.control.backups import WORDS_CONFIRMED
 from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, Alert, NightlyBackup, Recovered, Status
 
 _LOOPBACK_PREFIXES = ("127.", "[::1]:")
@@ -89,6 +91,7 @@ def status(app: App, review: bool, yes: bool) -> None:
     if (
         state.author_secret_on_disk
         and state.recovered is None
+        and (state.safety is None or state.safety.words != WORDS_CONFIRMED)
         and claim_hint(app.home, "recovery-words", WEEK_SECONDS)
     ):
         app.say()
@@ -135,6 +138,7 @@ def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:
         ("search model", meaning_state_line(state.meaning)),
         ("scans, speech", recognition_line(state.recognition)),
         ("backup", _describe_backup(state.backup)),
+        *safety_fields(state),
     ]
 
 
@@ -180,6 +184,7 @@ def _piped_fields(app: App, state: Status) -> list[tuple[str, str]]:
         ("meaning", meaning_state_line(state.meaning)),
         ("recognise", recognition_line(state.recognition)),
         ("backup", _describe_backup(state.backup)),
+        *safety_fields(state),
         ("whole home", _describe_home_size(state)),
     ]
 
@@ -232,6 +237,8 @@ def _describe_backup(backup: NightlyBackup | None) -> str:
         return ""
     last_backup = "none yet" if backup.made is None else f"made {ago(backup.made)}"
     problem = f"; a new one failed: {backup.problem}" if backup.problem else ""
+    if backup.awaits_review:
+        problem = f"; a restored home makes and deletes none until {typed('status --review')}"
     return sanitized(f"{last_backup}, in {backup.folder}{problem}")
 
 

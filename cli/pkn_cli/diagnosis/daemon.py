@@ -10,6 +10,7 @@ from pathlib import Path
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.output.amounts import count, format_duration
 from pkn_cli.output.command_hints import mark_unbreakable, typed
+from pkn_cli.output.safety import safety_fields
 from pkn_protocol.control.people import Announcement, Found, Peers, PeerState
 from pkn_protocol.control.status import CLOCK, Status
 from pkn_system import system
@@ -17,7 +18,7 @@ from pkn_system.firewall import firewall_instructions
 
 
 def check_state(status: Status) -> Iterator[Finding]:
-    """Check version, database and clock."""
+    """Check version, database and clock, and say whether the user could come back after a loss."""
     installed_version = version("pknd")
     if status.version != installed_version:
         yield Finding(
@@ -31,6 +32,8 @@ def check_state(status: Status) -> Iterator[Finding]:
         yield Finding("database", "it is damaged, and nothing is written any more", typed("repair"))
     else:
         yield Finding("database", count(status.records, "record"))
+    for name, text in safety_fields(status):
+        yield Finding(name, text)
     # An older daemon has no alert that names the computer.
     if status.clock_off_s is not None and all(alert.code != CLOCK for alert in status.alerts):
         direction = "ahead of" if status.clock_off_s > 0 else "behind"

@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -105,6 +105,13 @@ class WindowsFiles(Files):
             # Network drives flush no folder. `rename` has written its names through.
             if error.winerror not in _FOLDER_SYNC_UNSUPPORTED_ERRORS:
                 raise
+
+    def drop_cached(self, descriptor: int) -> None:
+        # Opening a file without buffering empties its cache. Some network drives refuse that.
+        with suppress(OSError), os_errors(""):
+            handle = msvcrt.get_osfhandle(descriptor)
+            flags = win32file.FILE_FLAG_NO_BUFFERING
+            win32file.ReOpenFile(handle, win32file.GENERIC_READ, _SHARE_MODE, flags).Close()
 
     def rename(self, source: Path, target: Path) -> None:
         @os_errors(target)

@@ -100,6 +100,7 @@ STEP_TEXTS: Mapping[Step, str] = {
     Step.RESTART: "type `{pkn} restart`",
     Step.RECOVER: "`{pkn} up --recover` asks for your 24 recovery words",
     Step.SHOW_WORDS: "`{pkn} identity recovery-words` shows them",
+    Step.CHECK_WORDS: "`{pkn} identity check-words` tests your paper",
     Step.CHANGE_SETTING: "`{pkn} config set {setting} {value}` changes that",
     Step.LIST_ALERTS: "`pkn doctor` lists them all",
     Step.SHOW_LOG: "`{pkn} log` shows more; with the setting log_level = debug it shows where",

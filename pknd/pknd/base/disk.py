@@ -6,6 +6,7 @@ import contextlib
 import itertools
 import os
 from pathlib import Path
+from typing import IO
 
 from pkn_system import system
 
@@ -47,15 +48,24 @@ class FileReplacement:
             self.file.close()
         system.delete(self._temporary_path)
 
+    def reopen(self) -> IO[bytes]:
+        """Sync and close the new file, and open it for reading. A streaming mount cannot read it earlier."""
+        self._close(sync=True)
+        return self._temporary_path.open("rb")
+
     def commit(self, *, sync: bool = True) -> None:
         """Move the new file to `path`. With `sync`, its content and name survive a power cut."""
+        if not self.file.closed:
+            self._close(sync=sync)
+        system.rename(self._temporary_path, self.path)
+        if sync:
+            system.sync_path(self.path.parent)
+
+    def _close(self, *, sync: bool) -> None:
         self.file.flush()
         if sync:
             system.sync_file(self.file.fileno())
         self.file.close()
-        system.rename(self._temporary_path, self.path)
-        if sync:
-            system.sync_path(self.path.parent)
 
 
 def replace_file(

@@ -65,7 +65,13 @@ class SharingReview:
             "feeds, invitations "
             "and keys for the people you trust wait until you have checked them"
         )
+        if self._held_backup_folder() is not None:
+            text += ", and so do nightly backups"
         return [AlertKind.PAUSED.fault(text)]
+
+    def _held_backup_folder(self) -> str | None:
+        nightly = self._services().safety.nightly
+        return nightly.folder if nightly.awaits_review else None
 
     async def review(self) -> Review:
         """List everything that waits to be shared, with a digest of the list for `resume`."""
@@ -128,6 +134,8 @@ class SharingReview:
                 yield ReviewEntry("search", search.name, search.name)
         if await self._env.store.read(lambda db: remarks_to_relay(db, people_view.me, limit=1)):
             yield ReviewEntry("remarks", "", "remarks on what you published go on to its other readers")
+        if (backup_folder := self._held_backup_folder()) is not None:
+            yield ReviewEntry("backups", "", f"they go on in {backup_folder}, and displace the oldest there")
         for setting in (await services.social.settings.settings()).settings:
             if setting.key in _PRIVACY_SETTINGS and setting.source is not SettingSource.COMMAND_LINE:
                 yield ReviewEntry("setting", setting.key, f"{setting.key} is {setting.value}")

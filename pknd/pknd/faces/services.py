@@ -24,6 +24,7 @@ from pknd.library.wiring import LibraryWing
 from pknd.network.wiring import NetworkWing
 from pknd.social.people.newer_releases import NewerReleases
 from pknd.social.wiring import SocialWing
+from pknd.storage.backup.safety import SafetyReport
 from pknd.transfer.wiring import TransferWing
 
 
@@ -99,6 +100,7 @@ class Services:
     transfer: TransferWing
     """The subsystem for imports, exports, followed folders and feeds."""
     status: StatusService
+    safety: SafetyReport
     review: ReviewService
     notifications: Notifications
     mailboxes: MailboxApi

@@ -60,6 +60,8 @@ class StatusReport(AlertList):
         self._started_at = env.monotonic()
         self.add_check(storage.disk_alerts)
         self.add_check(storage.backups.alerts)
+        self.add_check(storage.safety.alerts)
+        self.add_check(storage.safety.reminders, slow=True)
         self.add_check(self._check_team_disputes)
         self.add_check(lambda: crash_alerts(env.monotonic() - self._started_at, env.now()))
         self.add_check(network.devices.alerts)
@@ -194,6 +196,7 @@ class StatusReport(AlertList):
             errors=log.error_count(),
             home_bytes=home_parts.total,
             home_parts=home_parts,
+            safety=None if self._env.store.is_damaged else await self._storage.safety.state(),
         )
 
 

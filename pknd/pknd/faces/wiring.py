@@ -55,6 +55,7 @@ class FacesWing:
             finding=finding,
             transfer=transfer,
             status=self.report,
+            safety=storage.safety,
             review=self.review,
             notifications=self.notifications,
             mailboxes=self.mailboxes,

@@ -13,6 +13,7 @@ from pknd.base.listeners import Listeners
 from pknd.base.tasks import Loop
 from pknd.formats.http_client.routes import RouteChooser
 from pknd.storage.backup.nightly import NightlyBackups
+from pknd.storage.backup.safety import SafetyReport
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
@@ -30,11 +31,17 @@ class StorageWing:
         # Upward: the chooser lies below the settings, so it reads them through a callback.
         self.routes = RouteChooser(lambda: config.config.route_settings)
         self.backups = NightlyBackups(env, config)
+        self.safety = SafetyReport(env, self.backups)
+        config.check_backup_folder = self.safety.check_new_folder
         # Upward: the network, library and finding wings add their reactions to these listeners.
         self.config_changed = Listeners[[Config]](lambda _: env.store.changes.notify(Topic.SETTINGS))
         """Reactions that must be done before a change of a setting is confirmed."""
         config.on_change = self.config_changed.notify
-        self.loops: dict[str, Loop] = {"back up": self.backups.run}
+        self.loops: dict[str, Loop] = {"back up": self._back_up}
+
+    async def _back_up(self) -> None:
+        await self.safety.start()
+        await self.backups.run()
 
     def max_disk(self) -> int:
         """Return the limit on the disk space for other people's items, in bytes."""

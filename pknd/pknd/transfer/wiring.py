@@ -26,6 +26,7 @@ from pknd.transfer.feeds.service import FeedService
 from pknd.transfer.folders.readers.service import FolderReaders
 from pknd.transfer.folders.service import FollowedFolderService
 from pknd.transfer.importing.import_files import Importer
+from pknd.transfer.importing.round_trip.backup_notes import BackupNotes
 from pknd.transfer.importing.uploaded import UploadFolders
 from pknd.transfer.work import LongOperations
 
@@ -73,6 +74,7 @@ class TransferWing:
         env = self._env
         importer = Importer(env, library.publisher, self._config)
         self._importer = importer
+        self.backup_notes = BackupNotes(env.home, library.items.publish)
         self.folders: FollowedFolderService = FollowedFolderService(env, importer, self._config)
         self.folder_readers = FolderReaders(env, importer, library.audience_changer, self.folders)
         bundles = BundleImport(

@@ -11,9 +11,9 @@ from pkn_protocol.values import dataclass
 class ReviewEntry:
     """One thing that the user should check before sharing resumes.
 
-    `kind` is `person`, `circle`, `device`, `folder`, `feed`, `invitation`, `join`, `search`, `remarks` or
-    `setting`. Later releases may add other kinds. `ref` is the reference by which the API's routes for that
-    kind know the thing. For a folder, `files` are the files that would be published.
+    `kind` is `person`, `circle`, `device`, `folder`, `feed`, `invitation`, `join`, `search`, `remarks`,
+    `backups` or `setting`. Later releases may add other kinds. `ref` is the reference by which the API's
+    routes for that kind know the thing. For a folder, `files` are the files that would be published.
     """
 
     kind: str

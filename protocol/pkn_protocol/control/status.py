@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import field
 from enum import StrEnum
 
+from pkn_protocol.control.backups import Safety
 from pkn_protocol.control.deliveries import LastHeard, Undelivered
 from pkn_protocol.control.meaning import MeaningState
 from pkn_protocol.control.reach import Reachability
@@ -50,12 +51,14 @@ class NightlyBackup:
     """The state of the daemon's automatic backups.
 
     `made` is the time of the last backup, in ms since the epoch, or null if there is none yet. `problem` says
-    why there is no newer one.
+    why there is no newer one. `awaits_review` says that a restored home makes none until `/v1/review`.
     """
 
     folder: str
     made: int | None
     problem: str | None = None
+    awaits_review: bool = False
+    is_running: bool = False
 
 
 CLOCK = "clock"
@@ -264,6 +267,8 @@ class Status:
     home_bytes: int = 0
     """The size of all files in the home. Only `held_bytes` counts against `max_disk_bytes`."""
     home_parts: HomeParts | None = None
+    safety: Safety | None = None
+    """Whether the user could come back after a loss. None while the database is damaged."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -294,6 +299,8 @@ class RecoveryWords:
 
     words: str | None
     removed: bool
+    never_shown: bool = False
+    """Whether the key was removed although no computer of the user has shown the words."""
 
 
 class LogLevel(StrEnum):

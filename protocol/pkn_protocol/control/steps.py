@@ -91,6 +91,7 @@ class Step(StrEnum):
     STOP = "stop"  # stop the daemon
     RECOVER = "recover"  # enter the 24 recovery words
     SHOW_WORDS = "show-words"  # see the 24 recovery words
+    CHECK_WORDS = "check-words"  # type the 24 recovery words, to test the paper
     CHANGE_SETTING = "change-setting"  # give `setting` another value, of the form `value`
     RESTART = "restart"  # stop the daemon, and start it again
     LIST_ALERTS = "list-alerts"  # see all alerts, of which the status names only the first

@@ -115,7 +115,7 @@ def test_a_backup_returns_and_the_lost_computer_is_removed(chromium: Browser, tm
         words = ada.pkn("identity", "recovery-words")["words"]
         ada.pkn("identity", "recovery-words", "--confirm")
         page = Visit(chromium, ada).page
-        page.goto(urljoin(page.url, "/machine"))
+        page.goto(urljoin(page.url, "/backup"))
         backup = download(page, "Download a backup", tmp_path)
         ada.stop()
         film.unlink()

@@ -32,7 +32,7 @@ API_EXCEPTIONS = {
     "it runs or configures this computer; the store refuses a new name": """
         deliveries.DELIVER feeds.SERVE_FEED invitations.OPEN_INVITATION meaning.OFFER_MODEL people.CONNECT
         phones.PAIR_PHONE phones.UNPAIR_PHONE review.RESUME status.CLOSE_BROWSER status.OPEN_BROWSER
-        status.RECOVERY_WORDS status.SET_SETTING status.SHUT_DOWN status.UNSET_SETTING""",
+        status.RECOVERY_WORDS backups.CHECK_WORDS status.SET_SETTING status.SHUT_DOWN status.UNSET_SETTING""",
     "it changes a list or a mark that no other person sees": """
         circles.SET_SEARCHES drafts.DISCARD_DRAFT feeds.MARK_ENTRIES looking.KEEP_LOOKING looking.OPEN_SEARCH
         looking.STOP_LOOKING news.BEGIN_WATCHING news.END_WATCHING news.MARK_SEEN news.REMOVE_WATCH
@@ -46,11 +46,13 @@ API_EXCEPTIONS = {
 FORM_EXCEPTIONS = {
     "it only reads, or exports what the user still owns": """
         /complete/mentions /drafts/difference /items/{item}/live/merge /items/{item}/live/shared
-        /items/{item}/passages /items/{item}/quotable /machine/backup /machine/export /preview /signatures""",
+        /items/{item}/passages /items/{item}/quotable /machine/backup /machine/export /preview /signatures
+        /backup/check""",
     "it runs, configures or restores this computer; the store refuses a new name": """
         /machine /machine/defaults /machine/leads /machine/login /machine/nightly /machine/skip-release
         /machine/words /meaning /meaning/offer /notifications /phones /phones/address /phones/{number}/remove
-        /recognition /restore/cancel /restore/file /restore/state /restore/{way} /review /tor""",
+        /recognition /restore/cancel /restore/file /restore/state /restore/{way} /review /tor
+        /backup/later /backup/words""",
     "it changes a list, a mark or a draft that no other person sees": """
         /circles/searches /drafts/discard /drafts/save /entries /items/{item}/favourite /items/{item}/unsent
         /looking /looking/{number}/remove /news/seen /searches /searches/{name}/remove /watched""",

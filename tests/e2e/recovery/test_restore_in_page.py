@@ -33,7 +33,6 @@ async def test_only_a_whole_backup_with_its_words_and_a_yes_replaces_a_home(tmp_
         words, bens_words = (node.pkn("identity", "recovery-words")["words"] for node in (ada, ben))
         ada.pkn("backup", str(file))
         ada.stop()
-        (ben.home / "words-shown").unlink()
         data, entrance = file.read_bytes(), ben.pkn("web")["url"]
         async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session:
             browser = Browser(session, entrance.partition("/enter/")[0])

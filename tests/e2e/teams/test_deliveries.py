@@ -13,7 +13,7 @@ from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside
-from tests.support.inside_node import InsideNode, settle
+from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.machines import befriend, join, meet, write
 from tests.support.released import ReleasedNode
 from tests.support.settling import settle as settled
@@ -154,6 +154,7 @@ def test_the_marks_go_without_a_reload(apart, chromium):
     anna, bruno, page = apart
     anna.pkn("edit", page, "--title", "Long wings")
     anna.pkn("comment", page, "Too much?")
+    Background.current().run(anna.inside.daemon.faces.services.safety.put_off_notice())
     with closing(Visit(chromium, anna)) as visit:
         site = "/".join(visit.page.url.split("/")[:3])
         visit.page.goto(f"{site}/circle?name=aero")

@@ -9,6 +9,7 @@ from pkn_protocol.control.routes import all_routes
 
 EXEMPT = {
     "POST shutdown": "ends a process; the life stops and kills its daemons from outside",
+    "POST backups/note": "publishes a private copy from a backup, which may rightly hold erased words",
     "POST watch": "writes nothing, and waits without end",
     "POST phones": "listens in the local network, and a life keeps to loopback",
     "DELETE phones/{number}": "needs a paired phone",

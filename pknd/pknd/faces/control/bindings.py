@@ -14,6 +14,7 @@ from cachetools import FIFOCache
 
 from pkn_protocol.control import (
     assistants,
+    backups,
     bookmarks,
     circles,
     collections,
@@ -116,7 +117,9 @@ def _bind_daemon_routes(router: Router, services: Services) -> None:
     async def recovery_words(request: status.RecoveryWordsRequest) -> status.RecoveryWords:
         if request.confirm:
             await services.library.identity.remove_author_secret()
-            return status.RecoveryWords(None, True)
+            return status.RecoveryWords(
+                None, True, await services.library.identity.are_recovery_words_unseen()
+            )
         return status.RecoveryWords(await services.library.identity.recovery_words(), False)
 
     async def open_browser() -> status.BrowserAddress:
@@ -146,6 +149,8 @@ def _bind_daemon_routes(router: Router, services: Services) -> None:
     bind(status.ALERTS, alerts)
     bind(status.IDENTITY, services.library.identity.identity)
     bind(status.RECOVERY_WORDS, recovery_words)
+    bind(backups.CHECK_WORDS, services.safety.check_words)
+    bind(backups.RESTORE_NOTE, services.transfer.backup_notes.restore_note)
     bind(status.LOG, lambda request: LogHistory().entries(lines=request.lines, follow=request.follow))
     bind(status.SETTINGS, services.social.settings.settings)
     bind(status.SETTING, services.social.settings.setting)

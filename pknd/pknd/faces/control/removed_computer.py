@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from pkn_protocol.control import (
+    backups,
     circles,
     deliveries,
     device_removal,
@@ -49,6 +50,7 @@ _READING_AND_EXPORTING = (
     work.VERIFY,
 )
 _RUNNING_THIS_COMPUTER = (
+    backups.CHECK_WORDS,
     deliveries.DELIVER,
     feeds.SERVE_FEED,
     invitations.OPEN_INVITATION,

@@ -17,6 +17,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescap
 from multidict import MultiMapping
 
 from pkn_protocol import amounts
+from pkn_protocol.control.backups import describe_backup, describe_only_here, describe_words
 from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle, CircleMember
 from pkn_protocol.control.deliveries import stage_mark, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
@@ -364,6 +365,9 @@ class Face:
             "admin_could_hide": ADMIN_COULD_HIDE,
             "colleagues_see": COLLEAGUES_SEE,
             "rating_words": RATING_WORDS,
+            "safety_words": describe_words,
+            "safety_backup": lambda safety: describe_backup(safety, self._templates.filters["when"]),
+            "safety_only_here": describe_only_here,
             "sharing_paused": SHARING_PAUSED,
             "guest_waits": GUEST_WAITS,
             "range_explanation": range_explanation,

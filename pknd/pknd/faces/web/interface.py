@@ -90,6 +90,7 @@ class WebInterface:
         from pknd.faces.web.face import Face
         from pknd.faces.web.server import build_application
         from pknd.faces.web.settings.next_home import NEXT_HOME, NextHome
+        from pknd.faces.web.settings.trial_session import TRIAL, TrialSession
 
         sign_in_gate = Gate(secret, random_bytes=self._env.random_bytes, monotonic=self._env.monotonic)
         face = Face(
@@ -106,6 +107,8 @@ class WebInterface:
         app = build_application(face, self._mutation_shield)
         app[NEXT_HOME] = next_home = NextHome(self._env, face.services.stop)
         app.on_cleanup.append(lambda _: next_home.close())
+        app[TRIAL] = trial = TrialSession(self._env.home, face.transfer.backup_notes)
+        app.on_cleanup.append(lambda _: trial.close())
         runner, face.port = await listen(app, HOST, self._candidate_ports(last_port))
         self._runner = runner
         self._face = face

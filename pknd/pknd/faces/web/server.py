@@ -50,7 +50,7 @@ from pknd.faces.web.questions import asking, enclosures, listing
 from pknd.faces.web.routing import ROUTES, RouteTable, WebRoute, get
 from pknd.faces.web.search import looking, model_offer, searching, typing_help
 from pknd.faces.web.sent_forms import FormDeduplicator
-from pknd.faces.web.settings import devices, machine, own_data, restoring, review, tor, welcome
+from pknd.faces.web.settings import backups, devices, machine, own_data, restoring, review, tor, welcome
 from pknd.faces.web.teams import circles, collections, folders, invitations, mailboxes, people
 
 COOKIE_SECONDS = 400 * 24 * 3600
@@ -136,6 +136,7 @@ def all_routes() -> list[WebRoute]:
         machine,
         tor,
         own_data,
+        backups,
         restoring,
         signature_check,
         review,

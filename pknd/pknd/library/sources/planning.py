@@ -44,6 +44,7 @@ from pknd.social.trust.audiences import audience_label, choose_audience, clamp_a
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.settings import CONVERTS_SINCE
@@ -384,7 +385,11 @@ def draft_file_version(
         next_step = NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
         warning = Notice("its earlier version still names the place", next_step)
     elif parsed.text is not None and (
-        plan.as_page or plan.is_exported or not is_own(state, people.me) or merges_edits(db, item)
+        plan.as_page
+        or plan.is_exported
+        or not is_own(state, people.me)
+        or merges_edits(db, item)
+        or _has_returned_version(db, file_version, own_versions)
     ):
         if plan.is_exported and title == body_of(file_version).title:
             # An export states every title, so only a changed one is the user's choice.
@@ -408,6 +413,14 @@ def draft_file_version(
         *(() if state.heads else (current.record.id,)),
     ]
     return replace(draft, parsed=parsed, replaces=find_replaced_ids(db, bases)), warning
+
+
+def _has_returned_version(db: sqlite3.Connection, file_version: Record, heads: list[Record]) -> bool:
+    """Tell whether peers have returned a version that a restore had lost, and that the file may lack."""
+    rollback = last_rollback(db)
+    return rollback is not None and any(
+        head.id != file_version.id and rollback.as_of < head.time <= rollback.time for head in heads
+    )
 
 
 def plan_as_page(db: sqlite3.Connection, plan: FilePlan) -> FilePlan:

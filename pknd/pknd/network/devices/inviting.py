@@ -23,8 +23,8 @@ from pknd.network.invitations.admission import Guest, InvitationUnusable, MarkUs
 from pknd.network.invitations.service import InvitationService
 from pknd.network.peers.service import parse_address
 from pknd.social.people.devices import name_if_unnamed
+from pknd.storage.backup.words_state import unlock_author_key
 from pknd.storage.environment import Environment
-from pknd.storage.keys.author_key import load_author_key
 from pknd.storage.own_records import OwnRecords
 from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.social.people import device_block, devices_of
@@ -83,7 +83,7 @@ class DeviceInvitations:
                 f"you already have {MAX_DEVICES} devices, the maximum",
                 "remove one of them",
             )
-        key = await self._load_author_key(request.words)
+        key = await unlock_author_key(env, request.words)
         invitation = await self._create_invitation(request, minutes)
         self._author_keys[invitation.number] = key
         asyncio.get_running_loop().call_later(
@@ -144,12 +144,7 @@ class DeviceInvitations:
 
     async def _author_key_for(self, guest: Guest) -> Ed25519Key:
         try:
-            return self._author_keys.get(guest.invitation_number) or await self._load_author_key(None)
+            return self._author_keys.get(guest.invitation_number) or await unlock_author_key(self._env, None)
         except DomainError:
             # The daemon was restarted, and no longer has the recovery words.
             raise InvitationUnusable(JoinState.UNKNOWN) from None
-
-    async def _load_author_key(self, recovery_words: str | None) -> Ed25519Key:
-        return await asyncio.to_thread(
-            load_author_key, self._env.home / "keys", self._env.keys.author, recovery_words
-        )

@@ -94,14 +94,14 @@ class OwnState:
         return topics
 
     def _apply_kept_settings(self, settings: Mapping[str, StoredSetting]) -> dict[str, StoredSetting]:
-        """Apply the feeds and saved searches that an earlier release has kept without understanding them.
+        """Apply the settings that an earlier release has kept without understanding them.
 
         Return the saved searches' new states. One that had to be renamed must not be applied again.
         """
         kept = [
             stored.setting
             for stored in settings.values()
-            if stored.setting.topic in ("feed", "watch")
+            if stored.setting.topic in ("feed", "watch", "words")
             and stored.last_local_value == UNSET != stored.setting.value
         ]
         applied = {}

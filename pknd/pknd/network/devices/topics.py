@@ -8,6 +8,7 @@ from dataclasses import replace
 from hashlib import blake2b
 from itertools import count
 
+from pkn_protocol.control.backups import WORDS_CONFIRMED, WORDS_SHOWN, WORDS_UNSEEN
 from pkn_protocol.control.people import Found
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import KEY_BYTES
@@ -41,6 +42,7 @@ from pknd.storage.store.settings import (
     SENDS_QUERIES_TO_TEAM,
     SKIPPED_QUESTION,
     TEAM_OF_TWO,
+    WORDS_FACT,
 )
 from pknd.storage.store.settings import (
     Setting as StoredSetting,
@@ -234,6 +236,18 @@ def _default_topic(flag: StoredSetting[bytes]) -> Topic:
         flag.put(db, b"")
 
     return Topic(read, write)
+
+
+def _read_words_facts(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    """Read the facts about the recovery words. They only grow, and `shown` outweighs `unseen`."""
+    facts = WORDS_FACT.members(db).keys() or ([] if keys.author_key is None else [WORDS_UNSEEN])
+    return dict.fromkeys(facts, b"1")
+
+
+def _write_words_fact(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    if name not in (WORDS_UNSEEN, WORDS_SHOWN, WORDS_CONFIRMED):
+        raise ValueError("not a fact about the recovery words")
+    WORDS_FACT.of(name).put(db, b"")
 
 
 def _read_chosen_log_roots(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
@@ -453,6 +467,7 @@ TOPICS: Mapping[str, Topic] = {
     "skipped": Topic(_read_skipped_questions, _write_skipped_question, can_unset=True),
     "leads": _default_topic(LEADS_BY_DEFAULT),
     "helpers": _default_topic(PARCELS_BY_DEFAULT),
+    "words": Topic(_read_words_facts, _write_words_fact),
     "continued": Topic(_read_chosen_log_roots, _write_chosen_log_root, can_unset=True),
     "forgotten": Topic(_read_forgotten_changes, _write_forgotten_change),
     "epoch": Topic(_read_epochs, _write_epoch),

@@ -26,8 +26,8 @@ from pknd.social.people.devices import Devices, find_device
 from pknd.social.people.removal_plan import Cutoff, RemovalPlan, choose_cutoff, plan_removal
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
+from pknd.storage.backup.words_state import unlock_author_key
 from pknd.storage.environment import Environment
-from pknd.storage.keys.author_key import load_author_key
 from pknd.storage.own_records import OwnRecords
 from pknd.storage.store.records.admission.removed_devices import ids_listed_as_valid, removed_at
 from pknd.storage.store.records.admission.void_records import delete_void_records
@@ -98,7 +98,7 @@ class DeviceRemoval:
         if request.dry_run:
             plan = await env.store.read(lambda db: plan_removal(db, env.keys, device, cutoff))
         else:
-            key = await asyncio.to_thread(load_author_key, env.home / "keys", env.keys.author, request.words)
+            key = await unlock_author_key(env, request.words)
             plan, written = await env.store.write(lambda db: self._write_removal(db, key, device, cutoff))
             log.event("people.device_removed", device=device_to_remove.id[:16], kept=plan.kept.count)
             await self._people.on_circles_changed(written)

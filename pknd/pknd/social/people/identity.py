@@ -5,19 +5,20 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
+from pkn_protocol.control.backups import WORDS_CONFIRMED, WORDS_SHOWN, WORDS_UNSEEN
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import Identity as IdentityShape
 from pkn_protocol.records.ids import Cid, did_key
 from pkn_protocol.records.model import Body, Profile, Record
 from pknd.base.errors import DomainError
 from pknd.social.trust.view import CurrentView
+from pknd.storage.backup.words_state import note_words, read_words_state
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import has_author_secret, read_author_seed, remove_author_secret
-from pknd.storage.keys.words import are_words_unseen, fingerprint, mark_words_shown, recovery_words
+from pknd.storage.keys.words import fingerprint, recovery_words
 from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.settings import STARTED_WITHOUT_NAME
 
@@ -85,24 +86,25 @@ class Identity:
         """Return the 24 recovery words, and record that the user has seen them."""
         seed = await asyncio.to_thread(read_author_seed, self._keys_folder)
         if seed is None:
-            raise _secret_removed_error()
-        # A full disk must not withhold the words. It only leaves the reminder on.
-        with suppress(OSError):
-            await asyncio.to_thread(mark_words_shown, self._env.home)
+            raise await self._secret_removed_error()
+        await note_words(self._env, WORDS_SHOWN)
         return recovery_words(seed)
 
     async def are_recovery_words_unseen(self) -> bool:
-        return await asyncio.to_thread(are_words_unseen, self._env.home, self._keys_folder)
+        return await read_words_state(self._env) == WORDS_UNSEEN
 
     async def remove_author_secret(self) -> None:
+        """Remove the secret from the disk, by which the user confirms the words, if they were ever shown."""
         if not await self.has_secret_on_disk():
-            raise _secret_removed_error()
+            raise await self._secret_removed_error()
+        await note_words(
+            self._env, WORDS_UNSEEN if await self.are_recovery_words_unseen() else WORDS_CONFIRMED
+        )
         await asyncio.to_thread(remove_author_secret, self._keys_folder)
 
-
-def _secret_removed_error() -> DomainError:
-    return DomainError(
-        ErrorCode.CONFLICT,
-        "the author's secret is no longer on this computer",
-        "the 24 words on your paper are the only copy",
-    )
+    async def _secret_removed_error(self) -> DomainError:
+        if await read_words_state(self._env) == WORDS_CONFIRMED:
+            problem = "the author's secret is no longer on this computer"
+            return DomainError(ErrorCode.CONFLICT, problem, "you have the 24 words on your paper")
+        problem = "the author's secret is not on this computer"
+        return DomainError(ErrorCode.CONFLICT, problem, "show the 24 words on your first computer")

@@ -10,6 +10,7 @@ import argparse
 import json
 import sqlite3
 import sys
+from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 
@@ -26,8 +27,11 @@ from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.envelope import SALT_BYTES, passphrase_key
+from pknd.storage.backup.last_backup import read_last_backup
+from pknd.storage.backup.places import mount_point_of
 from pknd.storage.backup.restore import restore
 from pknd.storage.backup.rotation import add_backup
+from pknd.storage.backup.words_state import read_words_facts
 from pknd.storage.home import Home, open_home
 from pknd.storage.keys.secrets import (
     read_author_id,
@@ -36,6 +40,7 @@ from pknd.storage.keys.secrets import (
 )
 from pknd.storage.keys.words import locked_backup_alerts
 from pknd.storage.store.engine.lock import HomeLock
+from pknd.storage.store.errors import DiskFull, translate_error
 
 _PROGRESS_INTERVAL_S = 0.2
 _MAX_SECRET_CHARS = 4096
@@ -49,38 +54,70 @@ def main() -> int:
     log.configure(LogLevel.ERROR, LogFormat.LOGFMT, file=None)
     folder = home_folder(arguments.home)
     try:
-        if arguments.act == "restore":
-            _print_event("result", _restore(open_home(folder), arguments))
-        elif arguments.act == "add":
+        _print_event("result", _run_action(Home(folder), arguments))
+    except (DomainError, OSError, sqlite3.Error) as error:
+        _print_event("error", _error_fields(error, folder))
+        return 1
+    return 0
+
+
+def _run_action(home: Home, arguments: argparse.Namespace) -> dict[str, object]:
+    match arguments.act:
+        case "restore":
+            return _restore(open_home(home.folder), arguments)
+        case "check" | "extract":
+            return _try_backup(home, arguments)
+        case "add":
             # The daemon runs this while the user may be working.
             system.lower_priority(10)
-            added_backup_report = add_backup(
-                Home(folder),
-                Path(arguments.file),
+            folder = Path(arguments.file)
+            report = add_backup(
+                home,
+                folder,
                 now=machine.now(),
                 random_bytes=machine.random_bytes,
                 progress=_ProgressPrinter(),
             )
-            _print_event("result", asdict(added_backup_report))
-        elif arguments.act == "make":
+            return asdict(report) | {"mount": str(mount_point_of(folder))}
+        case "make":
             report = make_backup(
-                Home(folder),
+                home,
                 Path(arguments.file),
                 with_files=not arguments.without_files,
                 now=machine.now(),
                 random_bytes=machine.random_bytes,
                 progress=_ProgressPrinter(),
+                is_download=arguments.download,
             )
-            _print_event("result", asdict(report) | _recovery_words_unseen_field(Home(folder)))
-        else:
-            _print_event(
-                "result",
-                {"passphrase": _set_passphrase(Home(folder))} | _recovery_words_unseen_field(Home(folder)),
-            )
-    except (DomainError, OSError, sqlite3.Error) as error:
-        _print_event("error", _error_fields(error))
-        return 1
-    return 0
+            return asdict(report) | _recovery_words_unseen_field(home)
+        case _:
+            return {"passphrase": _set_passphrase(home), **_recovery_words_unseen_field(home)}
+
+
+def _try_backup(home: Home, arguments: argparse.Namespace) -> dict[str, object]:
+    from pknd.storage.backup.trial import check_backup, extract_note
+
+    secret = sys.stdin.read(_MAX_SECRET_CHARS)
+    source = Path(arguments.file or _find_last_backup(home))
+    if arguments.act == "extract":
+        target = Path(arguments.into)
+        return extract_note(home, source, arguments.note, target, secret=secret, progress=_ProgressPrinter())
+    is_new_computer = not home.folder.exists()
+    if is_new_computer:
+        open_home(home.folder)
+    try:
+        return asdict(check_backup(home, source, secret=secret, progress=_ProgressPrinter()))
+    finally:
+        if is_new_computer:
+            with suppress(OSError):
+                home.folder.rmdir()
+
+
+def _find_last_backup(home: Home) -> str:
+    last_backup = read_last_backup(home.folder)
+    if not last_backup.file:
+        raise DomainError("bad-request", "pkn knows of no backup file", "name the file")
+    return last_backup.file
 
 
 def _recovery_words_unseen_field(home: Home) -> dict[str, bool]:
@@ -88,7 +125,7 @@ def _recovery_words_unseen_field(home: Home) -> dict[str, bool]:
 
     The field is true if the backups have no passphrase and the user has never seen the recovery words.
     """
-    return {"words_unseen": bool(locked_backup_alerts(home.folder, home.keys))}
+    return {"words_unseen": bool(locked_backup_alerts(home.folder, home.keys, read_words_facts(home)))}
 
 
 def _restore(home: Home, arguments: argparse.Namespace) -> dict[str, object]:
@@ -142,7 +179,10 @@ class _ProgressPrinter:
             _print_event("progress", {"done": done, "total": total, "what": what})
 
 
-def _error_fields(error: DomainError | OSError | sqlite3.Error) -> dict[str, str]:
+def _error_fields(error: DomainError | OSError | sqlite3.Error, home: Path) -> dict[str, str]:
+    # The drive of a backup has errors of its own, so a full disk here is the home's.
+    if isinstance(translated := translate_error(error, home), DiskFull):
+        error = translated
     if isinstance(error, DomainError):
         return {"code": error.code, "message": error.message, "hint": with_advice(error.hint)}
     if isinstance(error, sqlite3.Error):
@@ -157,10 +197,13 @@ def _print_event(event: str, content: object) -> None:
 
 def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m pknd.storage.backup", allow_abbrev=False)
-    parser.add_argument("act", choices=["make", "add", "restore", "passphrase"])
+    parser.add_argument("act", choices=["make", "add", "restore", "check", "extract", "passphrase"])
     parser.add_argument("--home")
     parser.add_argument("--file")
     parser.add_argument("--without-files", action="store_true")
+    parser.add_argument("--download", action="store_true")
+    parser.add_argument("--note")
+    parser.add_argument("--into")
     parser.add_argument("--replace", action="store_true")
     return parser
 

@@ -3,26 +3,35 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
-from pkn_protocol.records.ids import AuthorId
-from pknd.base.disk import (
-    replace_file,
-)
+from pkn_protocol.records.ids import AuthorId, Cid
+from pknd.base.disk import replace_file
+from pknd.storage.backup.contents import Lack, names_of
 from pknd.storage.backup.envelope import BackupDamaged, read_header
 from pknd.storage.store.pause import Rollback
 
 INCOMPLETE_SUFFIX = ".incomplete"
-_MISSING_CONTENTS_FILE_NAME = "backup-lacks.json"
+LACKS_FILE_NAME = "backup-lacks.json"
 """Name of the file that lists what the last backup lacks.
 
 The list is not in the database, because backups run in another process and only the daemon writes to the
 database.
 """
 _MAX_LISTED_NAMES = 3
+_MAX_LISTED_BLOCKS = 1000
+
+
+class Lacks(NamedTuple):
+    """The times at which the contents that the last backup lacks were stored, and its damaged blocks."""
+
+    times: Mapping[int, int]
+    """For each such time, the time of the first backup that lacked the content."""
+    blocks: Sequence[Cid]
 
 
 def incomplete_backup_path(path: Path) -> Path:
@@ -46,27 +55,66 @@ def may_hold_unique_data(path: Path, author: AuthorId | None, rollback: Rollback
     return header.author != author or is_from_undone_period
 
 
-def record_missing_contents(home: Path, backup: Path, missing_names: Sequence[str]) -> None:
-    """Save the names of the items whose content the last backup lacks, so that the status can show them."""
-    list_file = home / _MISSING_CONTENTS_FILE_NAME
-    if not missing_names:
+def time_of_backup(path: Path) -> int | None:
+    """Read the time in a backup's header. Return None if there is no such backup."""
+    try:
+        with path.open("rb") as file:
+            return read_header(file).time
+    except (FileNotFoundError, BackupDamaged):
+        return None
+
+
+def may_hold_lacking_content(path: Path, home: Path, lacks: Sequence[Lack]) -> bool:
+    """Tell whether a backup was made after one of the contents was stored, and before it was missed."""
+    if not lacks or (made_at := time_of_backup(path)) is None:
+        return False
+    first_seen = read_lacks(home).times
+    return any(lack.received <= made_at < first_seen.get(lack.received, made_at + 1) for lack in lacks)
+
+
+def record_lacks(
+    home: Path, backup: Path, lacks: Sequence[Lack], damaged_blocks: Collection[Cid], *, now: int
+) -> None:
+    """Save what the last backup lacks, for the status and for the rotation of backups."""
+    list_file = home / LACKS_FILE_NAME
+    if not lacks:
         list_file.unlink(missing_ok=True)
         return
-    summary = {"file": str(backup), "count": len(missing_names), "names": missing_names[:_MAX_LISTED_NAMES]}
+    names = names_of(sorted(lacks, key=lambda lack: not lack.is_damaged))
+    first_seen = read_lacks(home).times
+    summary = {
+        "file": str(backup),
+        "count": len(names),
+        "names": names[:_MAX_LISTED_NAMES],
+        "damaged": any(lack.is_damaged for lack in lacks),
+        "times": sorted({(lack.received, first_seen.get(lack.received, now)) for lack in lacks}),
+        "blocks": sorted(cid.hex() for cid in damaged_blocks)[:_MAX_LISTED_BLOCKS],
+    }
     replace_file(list_file, json.dumps(summary).encode())
+
+
+def read_lacks(home: Path) -> Lacks:
+    try:
+        summary = json.loads((home / LACKS_FILE_NAME).read_bytes())
+    except (FileNotFoundError, ValueError):
+        return Lacks({}, ())
+    return Lacks(
+        dict(summary.get("times", ())), [Cid(bytes.fromhex(cid)) for cid in summary.get("blocks", ())]
+    )
 
 
 def incomplete_backup_alerts(home: Path) -> list[Alert]:
     """Return an alert if the last backup lacks the content of some items. This does blocking file I/O."""
+    advice = "connect the drive, import changed files again, or delete them in pkn; then make a new backup"
     try:
-        summary = json.loads((home / _MISSING_CONTENTS_FILE_NAME).read_bytes())
+        summary = json.loads((home / LACKS_FILE_NAME).read_bytes())
     except FileNotFoundError:
         return []
     except (OSError, ValueError):
-        text = "the last backup lacks some files"
-    else:
-        unlisted_count = summary["count"] - len(summary["names"])
-        names = ", ".join(summary["names"]) + (f" and {unlisted_count} more" if unlisted_count else "")
-        text = f"the last backup, {summary['file']}, lacks {names}"
-    advice = "connect the drive, import changed files again, or delete them in pkn; then make a new backup"
+        return [AlertKind.BACKUP.fault("the last backup lacks some files", advice)]
+    unlisted_count = summary["count"] - len(summary["names"])
+    names = ", ".join(summary["names"]) + (f" and {unlisted_count} more" if unlisted_count else "")
+    text = f"the last backup, {summary['file']}, lacks {names}"
+    if summary.get("damaged"):
+        return [AlertKind.BACKUP_DAMAGE.fault(f"stored contents are damaged on this computer, so {text}")]
     return [AlertKind.BACKUP.fault(text, advice)]

@@ -1,6 +1,7 @@
 """Creation of a backup.
 
-A backup has a snapshot of the database, the keys, the settings, and the contents of the user's own items.
+A backup has a snapshot of the database, the keys, the settings, the last copies, and the contents that could
+not be fetched again.
 """
 
 from __future__ import annotations
@@ -11,45 +12,65 @@ import os
 import sqlite3
 import tarfile
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from pathlib import Path
 from typing import IO
 
+from pkn_protocol.amounts import size
+from pkn_protocol.control.backups import DOWNLOAD, CheckedBackup
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.base.disk import FileReplacement, set_aside
 from pknd.base.errors import DomainError
 from pknd.storage.backup.completeness import (
     incomplete_backup_path,
+    may_hold_lacking_content,
     may_hold_unique_data,
-    record_missing_contents,
+    record_lacks,
 )
-from pknd.storage.backup.envelope import MAGIC, DecryptingReader, EncryptingWriter, read_header
+from pknd.storage.backup.contents import (
+    Lack,
+    Progress,
+    count_own_items,
+    find_damage,
+    list_blocks_to_save,
+    list_lacks,
+    list_last_copies,
+    names_of,
+    rows_using,
+)
+from pknd.storage.backup.envelope import MAGIC, BackupDamaged, DecryptingReader, EncryptingWriter, read_header
+from pknd.storage.backup.last_backup import note_backup, read_last_backup, save_last_backup
+from pknd.storage.backup.places import FULL_DRIVE_ERRNOS, IN_HOME, explain_drive_error, place_of
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import KEY_FILES, read_author_id, read_backup_passphrase, read_device_key
 from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.originals import OriginalChanged, has_own_files
 from pknd.storage.store.engine.backups import remove_orphaned_snapshots, snapshot_prefix
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.engine.traces import erase_from_copy
-from pknd.storage.store.errors import BackupFailed
+from pknd.storage.store.errors import BackupFailed, DiskFull, translate_error
 from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.records.deleting.kept_records import has_kept_tables
-from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.social.people import device_block
 
-Progress = Callable[[int, int, str], None]
-"""Callback that gets the bytes done, the total bytes (0 if unknown), and the name of the current step."""
-_BLOCK_IN_DATABASE_ROW = 0
-"""Value of the column `block.place` for a block that is stored inside the database."""
-_BLOCK_IN_USERS_FILE = 2
-"""Value of the column `block.place` for a block that is read from the user's original file."""
+_BYTES_PER_ENTRY = 1200
+"""Most bytes that the archive and its encryption add to a block."""
+_FIXED_OVERHEAD_BYTES = 64 * 1024
+"""Allowance for the header, the keys and the settings."""
+_BYTES_PER_OVERHEAD_BYTE = 10_000
+
+
+class DriveFull(DomainError):
+    """The drive that should get the backup has no room for it."""
+
+    missing_bytes = 0
+    """The part of the backup that was not yet written."""
 
 
 @value_class
@@ -65,6 +86,10 @@ class BackupReport:
     """Names of the current items whose content is not in the backup."""
     earlier: str | None = None
     """Path of an earlier backup that was kept instead of being replaced."""
+    damaged: tuple[str, ...] = ()
+    """Those of `lacking` whose stored bytes do not match their hashes."""
+    place: str = ""
+    """The kind of place where the backup lies, as in `CheckedBackup`, or `home`."""
 
 
 def make_backup(
@@ -76,6 +101,8 @@ def make_backup(
     random_bytes: Callable[[int], bytes],
     progress: Progress,
     mark_incomplete: bool = False,
+    is_download: bool = False,
+    make_room: Callable[[int, Collection[Lack]], None] = lambda needed_bytes, lacks: None,
 ) -> BackupReport:
     """Write a backup, verify it by reading it back, and only then move it to `target`.
 
@@ -84,8 +111,12 @@ def make_backup(
     If the backup lacks some contents and `target` exists, the backup gets ".incomplete" in its name. With
     `mark_incomplete`, it gets that name even if `target` does not exist.
 
+    A download is not yet the home's last backup, so its note is written beside `target` instead. `make_room`
+    is called before anything is written, with the backup's size and the lacks that are known by then.
+
     Raises:
-        DomainError: there is nothing to back up, or the database is damaged. OSError, sqlite3.Error.
+        DomainError: there is nothing to back up, the database is damaged, or the drive refuses the file.
+            OSError, sqlite3.Error.
     """
     author = read_author_id(home.keys)
     device_key = read_device_key(home.keys)
@@ -94,161 +125,223 @@ def make_backup(
             "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)
         )
     _check_target(target)
-    # It is encrypted, so its folder's rights will do.
-    with FileReplacement(target, private=system.private_files_are_portable) as file_replacement:
-        file = file_replacement.file
-        with _snapshot_database(home, progress) as (db, snapshot_file):
-            device_record = device_block(db, DeviceId(device_key.public))
-            if device_record is None:
-                raise DomainError(
-                    "nothing-to-back-up",
-                    "this device does not belong to its author yet",
-                    NextStep(Step.START),
-                )
-            writer = EncryptingWriter(
-                file,
-                author=author,
-                device_record=device_record,
-                device_key=device_key,
-                time=now,
-                passphrase=read_backup_passphrase(home.keys),
-                random_bytes=random_bytes,
-            )
-            lost_rows = _write_archive(
-                writer, home, db, snapshot_file, author, with_files=with_files, progress=progress
-            )
-            writer.finish()
-            size = file.tell()
-            file.flush()
-            system.sync_file(file.fileno())
-            system.drop_cached(file.fileno())
-            file.seek(0)
-            DecryptingReader(file, read_header(file), writer.key).verify_to_end(
-                lambda done: progress(done, size, "checking")
-            )
-            items = _count_own_items(db, author)
-            missing_names = _name_missing_items(db, author, lost_rows)
-            rollback = last_rollback(db)
-        earlier_backup = None
-        if missing_names and (mark_incomplete or target.exists()):
-            earlier_backup = target if target.exists() else None
-            target = incomplete_backup_path(target)
-        if may_hold_unique_data(target, author, rollback, now=now):
-            earlier_backup = set_aside(target)
-        file_replacement.path = target
-        file_replacement.commit()
-    if with_files:
-        record_missing_contents(home.folder, target, missing_names)
-    return BackupReport(
-        str(target),
-        size,
-        items,
-        len(lost_rows),
-        missing_names,
-        None if earlier_backup is None else str(earlier_backup),
-    )
+    with _snapshot_database(home, progress) as (db, snapshot_file):
+        archive = _Archive(home, db, snapshot_file, author, with_files=with_files, now=now, progress=progress)
+        with _explaining_drive_errors(home, target.parent, archive):
+            make_room(archive.file_bytes, archive.list_lacks())
+            # It is encrypted, so its folder's rights will do.
+            with FileReplacement(target, private=system.private_files_are_portable) as replacement:
+                key = archive.write(replacement.file, device_key, random_bytes)
+                file_bytes = _read_back(replacement, key, progress)
+                lacks = archive.list_lacks()
+                earlier_backup = None
+                if lacks and (mark_incomplete or target.exists()):
+                    earlier_backup = target if target.exists() else None
+                    target = incomplete_backup_path(target)
+                is_unique = may_hold_unique_data(target, author, last_rollback(db), now=now)
+                if is_unique or may_hold_lacking_content(target, home.folder, lacks):
+                    earlier_backup = set_aside(target)
+                replacement.path = target
+                replacement.commit()
+            place = DOWNLOAD if is_download else place_of(target.parent, home.folder)
+        checked = CheckedBackup(now, "" if is_download else str(target), place)
+        last_backup = note_backup(read_last_backup(home.folder), checked, db, is_whole=not lacks)
+        has_all_files = with_files or not has_own_files(db)
+        report = BackupReport(
+            file=str(target),
+            bytes=file_bytes,
+            items=count_own_items(db, author),
+            lost=len(rows_using(db, archive.changed_blocks | archive.damage.blocks)),
+            lacking=names_of(lacks),
+            earlier=None if earlier_backup is None else str(earlier_backup),
+            damaged=names_of(lack for lack in lacks if lack.is_damaged),
+            place=place,
+        )
+    if has_all_files or report.damaged:
+        record_lacks(
+            home.folder, Path(target.name) if is_download else target, lacks, archive.damage.blocks, now=now
+        )
+    if has_all_files and place != IN_HOME:
+        save_last_backup(target.parent if is_download else home.folder, last_backup)
+    return report
+
+
+@contextlib.contextmanager
+def _explaining_drive_errors(home: Home, folder: Path, archive: _Archive) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        failed_path = Path(os.fsdecode(error.filename)) if isinstance(error.filename, str | Path) else folder
+        if failed_path.is_relative_to(home.folder) and not failed_path.is_relative_to(folder):
+            raise
+        explained = explain_drive_error(error, folder, archive.file_bytes)
+        if error.errno in FULL_DRIVE_ERRNOS:
+            refusal = DriveFull(explained.code, explained.message, explained.hint)
+            refusal.missing_bytes = archive.unsaved_bytes
+            raise refusal from error
+        raise explained from error
+
+
+def _read_back(replacement: FileReplacement, key: bytes, progress: Progress) -> int:
+    """Authenticate the written file as the drive returns it, and return its size."""
+    file_bytes = replacement.file.tell()
+    with replacement.reopen() as file:
+        system.drop_cached(file.fileno())
+        try:
+            stream = DecryptingReader(file, read_header(file), key)
+            stream.verify_to_end(lambda done: progress(done, file_bytes, "checking"))
+        except BackupDamaged:
+            problem = f"the drive of {replacement.path.parent} returned other bytes than were written"
+            raise DomainError("backup-damaged", problem, "replace it, or choose another folder") from None
+    return file_bytes
 
 
 @contextlib.contextmanager
 def _snapshot_database(home: Home, progress: Progress) -> Iterator[tuple[sqlite3.Connection, IO[bytes]]]:
     """Copy and check the database. Yield a connection to the copy, and the copy as an open file."""
     remove_orphaned_snapshots(home.folder)
-    with tempfile.TemporaryDirectory(prefix=snapshot_prefix(), dir=home.folder) as folder:
-        path = Path(folder) / DATABASE_NAME
-        path.touch(mode=0o600)
-        progress(0, 0, "reading the database")
-        with (
-            contextlib.closing(open_reader(home.database)) as source,
-            contextlib.closing(sqlite3.connect(path, isolation_level=None)) as copy,
-        ):
-            source.backup(copy, pages=-1)
-            copy.execute("PRAGMA journal_mode = DELETE").fetchall()
-            progress(0, 0, "checking the database")
-            check_result = str(copy.execute("PRAGMA quick_check(1)").fetchone()[0])
-            if check_result != "ok":
-                raise DomainError(
-                    ErrorCode.STORE_DAMAGED,
-                    f"the database {home.database} is damaged, and was not backed up",
-                    NextStep(Step.REPAIR, {"home": str(home.folder)}),
-                )
-        if problem := erase_from_copy(path):
-            raise BackupFailed(home.folder, problem)
+    with contextlib.ExitStack() as stack:
+        try:
+            folder = stack.enter_context(
+                tempfile.TemporaryDirectory(prefix=snapshot_prefix(), dir=home.folder)
+            )
+            path = Path(folder) / DATABASE_NAME
+            _copy_database(home, path, progress)
+        except (OSError, sqlite3.Error) as error:
+            if not isinstance(translate_error(error, home.database), DiskFull):
+                raise
+            needed = size(home.database.stat().st_size)
+            problem = f"the disk of {home.folder} is full, and a backup needs {needed} there while it is made"
+            raise DomainError(ErrorCode.NO_ROOM, problem, "free some space on this computer") from error
         with path.open("rb") as file, contextlib.closing(open_reader(path)) as db:
             yield db, file
 
 
-def _write_archive(
-    writer: EncryptingWriter,
-    home: Home,
-    db: sqlite3.Connection,
-    copy: IO[bytes],
-    author: AuthorId,
-    *,
-    with_files: bool,
-    progress: Progress,
-) -> set[int]:
-    """Write the keys, the settings, the database and the blocks of the user's items to the archive.
+def _copy_database(home: Home, path: Path, progress: Progress) -> None:
+    path.touch(mode=0o600)
+    progress(0, 0, "reading the database")
+    with (
+        contextlib.closing(open_reader(home.database)) as source,
+        contextlib.closing(sqlite3.connect(path, isolation_level=None)) as copy,
+    ):
+        source.backup(copy, pages=-1)
+        copy.execute("PRAGMA journal_mode = DELETE").fetchall()
+        progress(0, 0, "checking the database")
+        check_result = str(copy.execute("PRAGMA quick_check(1)").fetchone()[0])
+        if check_result != "ok":
+            raise DomainError(
+                ErrorCode.STORE_DAMAGED,
+                f"the database {home.database} is damaged, and was not backed up",
+                NextStep(Step.REPAIR, {"home": str(home.folder)}),
+            )
+    if problem := erase_from_copy(path):
+        raise BackupFailed(home.folder, problem)
 
-    Return the rowids of the records for which a block could not be read.
-    """
-    blocks = _own_blocks(db, author, with_files=with_files)
-    database_size = os.fstat(copy.fileno()).st_size
-    total_bytes = database_size + sum(size for _, size in blocks)
-    written_bytes = database_size
-    lost_rows = set[int]()
-    files = BlockFiles(home.blocks)
-    # Streaming keeps memory constant, however large the backup is.
-    with tarfile.open(fileobj=writer, mode="w|", bufsize=64 * 1024) as archive:
-        for path in (*(home.keys / name for name in KEY_FILES), home.config):
-            if path.exists():
-                _add_to_archive(archive, path.relative_to(home.folder).as_posix(), path.read_bytes())
-        tar_info = tarfile.TarInfo(DATABASE_NAME)
-        tar_info.size = database_size
+
+class _Archive:
+    """The files of one backup, with the contents that turn out to be damaged or changed."""
+
+    def __init__(
+        self,
+        home: Home,
+        db: sqlite3.Connection,
+        snapshot_file: IO[bytes],
+        author: AuthorId,
+        *,
+        with_files: bool,
+        now: int,
+        progress: Progress,
+    ) -> None:
+        self._home = home
+        self._db = db
+        self._snapshot_file = snapshot_file
+        self._author = author
+        self._now = now
+        self._progress = progress
+        self._blocks = list_blocks_to_save(db, author, with_files=with_files, now=now)
+        self._last_copies = list_last_copies(home.folder)
+        self._saved_bytes = 0
+        self.damage = find_damage(db, progress)
+        self.changed_blocks = set[Cid]()
+        """The blocks in the user's original files that have changed or are gone."""
+        sizes = [
+            os.fstat(snapshot_file.fileno()).st_size,
+            *(block_bytes for _, block_bytes in self._blocks),
+            *(path.stat().st_size for path in self._last_copies),
+        ]
+        self._content_bytes = sum(sizes)
+        overhead = len(sizes) * _BYTES_PER_ENTRY + self._content_bytes // _BYTES_PER_OVERHEAD_BYTE
+        self.file_bytes = self._content_bytes + overhead + _FIXED_OVERHEAD_BYTES
+        """An upper estimate of the backup's size."""
+
+    @property
+    def unsaved_bytes(self) -> int:
+        return self._content_bytes - self._saved_bytes
+
+    def list_lacks(self) -> list[Lack]:
+        return list_lacks(self._db, self._author, rows_using(self._db, self.changed_blocks), self.damage)
+
+    def write(self, file: IO[bytes], device_key: Ed25519Key, random_bytes: Callable[[int], bytes]) -> bytes:
+        """Write the encrypted backup, and return its stream's key."""
+        home = self._home
+        device_record = device_block(self._db, DeviceId(device_key.public))
+        if device_record is None:
+            raise DomainError(
+                "nothing-to-back-up", "this device does not belong to its author yet", NextStep(Step.START)
+            )
+        # macOS keeps only those bytes out of its cache that are written afterwards.
+        system.drop_cached(file.fileno())
+        writer = EncryptingWriter(
+            file,
+            author=self._author,
+            device_record=device_record,
+            device_key=device_key,
+            time=self._now,
+            passphrase=read_backup_passphrase(home.keys),
+            random_bytes=random_bytes,
+        )
+        # Streaming keeps memory constant, however large the backup is.
+        with tarfile.open(fileobj=writer, mode="w|", bufsize=64 * 1024) as archive:
+            for path in (*(home.keys / name for name in KEY_FILES), home.config):
+                if path.exists():
+                    _add_to_archive(archive, path.relative_to(home.folder).as_posix(), path.read_bytes())
+            self._add_file(archive, DATABASE_NAME, self._snapshot_file)
+            self._add_blocks(archive)
+        # Releases up to 0.12 refuse these names, but read only the first archive.
+        with tarfile.open(fileobj=writer, mode="w|", bufsize=64 * 1024) as archive:
+            for path in self._last_copies:
+                with path.open("rb") as last_copy:
+                    self._add_file(archive, path.relative_to(home.folder).as_posix(), last_copy)
+        writer.finish()
+        return writer.key
+
+    def _add_file(self, archive: tarfile.TarFile, name: str, file: IO[bytes]) -> None:
+        tar_info = tarfile.TarInfo(name)
+        tar_info.size = os.fstat(file.fileno()).st_size
         tar_info.mode = 0o600
-        archive.addfile(tar_info, _ProgressReader(copy, lambda read: progress(read, total_bytes, "saving")))
-        for cid, size in blocks:
+        archive.addfile(tar_info, _ProgressReader(file, self._count_saved))
+
+    def _add_blocks(self, archive: tarfile.TarFile) -> None:
+        files = BlockFiles(self._home.blocks)
+        for cid, block_bytes in self._blocks:
+            self._count_saved(block_bytes)
             try:
-                block = get_block(db, files, cid)
+                block = get_block(self._db, files, cid)
             except OriginalChanged:
-                block = None
+                self.changed_blocks.add(cid)
+                continue
             if block is None:
-                lost_rows.update(
-                    row for (row,) in db.execute("SELECT record FROM block_use WHERE cid = ?", (cid,))
-                )
+                self.damage.blocks.add(cid)
             else:
-                _add_to_archive(archive, files.path(cid).relative_to(home.folder).as_posix(), block)
-            written_bytes += size
-            progress(written_bytes, total_bytes, "saving")
-    return lost_rows
+                _add_to_archive(archive, files.path(cid).relative_to(self._home.folder).as_posix(), block)
 
-
-def _name_missing_items(db: sqlite3.Connection, author: AuthorId, lost_rows: set[int]) -> tuple[str, ...]:
-    """List the user's current items whose content is missing from the backup.
-
-    An item is named by the path that it was imported from, or else by its title. An item is not listed if its
-    content is on another of the user's machines and never was on this machine.
-    """
-    rows = db.execute(
-        "SELECT record.rowid, record.block, payload.complete, source.path FROM record"
-        " JOIN payload ON payload.record = record.rowid LEFT JOIN source ON source.item = record.item"
-        " WHERE record.author = ? AND record.head AND record.shown",
-        (author,),
-    )
-    (device_count,) = db.execute(
-        "SELECT count(*) FROM record WHERE kind = 'device' AND author = ?", (author,)
-    ).fetchone()
-    names = []
-    for row, block, is_payload_complete, path in rows:
-        if row in lost_rows or (not is_payload_complete and (path is not None or device_count == 1)):
-            if path is not None:
-                names.append(path.decode("utf-8", "replace"))
-            elif isinstance(item := decode_stored(block).body, Item):
-                names.append(item.title)
-    return tuple(sorted(names))
+    def _count_saved(self, byte_count: int) -> None:
+        self._saved_bytes += byte_count
+        self._progress(self._saved_bytes, self._content_bytes, "saving")
 
 
 class _ProgressReader(io.RawIOBase):
-    """A file wrapper that reports its position after each read."""
+    """A file wrapper that reports the number of bytes of each read."""
 
     def __init__(self, file: IO[bytes], on_progress: Callable[[int], None]) -> None:
         self._file = file
@@ -256,7 +349,7 @@ class _ProgressReader(io.RawIOBase):
 
     def read(self, size: int = -1, /) -> bytes:
         data = self._file.read(size)
-        self._on_progress(self._file.tell())
+        self._on_progress(len(data))
         return data
 
 
@@ -265,24 +358,6 @@ def _add_to_archive(archive: tarfile.TarFile, name: str, content: bytes) -> None
     tar_info.size = len(content)
     tar_info.mode = 0o600
     archive.addfile(tar_info, io.BytesIO(content))
-
-
-def _own_blocks(db: sqlite3.Connection, author: AuthorId, *, with_files: bool) -> list[tuple[Cid, int]]:
-    """List (CID, size) for the blocks of the user's items, except the blocks stored inside the database."""
-    # The command may read a database that an earlier program wrote.
-    kept_blocks_sql = "UNION SELECT cid FROM kept_block" if has_kept_tables(db) else ""
-    rows = db.execute(
-        "SELECT cid, size FROM block WHERE cid IN"  # noqa: S608
-        " (SELECT cid FROM record JOIN block_use ON block_use.record = record.rowid WHERE author = ?"
-        f" {kept_blocks_sql}) AND place <> ? AND (? OR place <> ?)",
-        (author, _BLOCK_IN_DATABASE_ROW, with_files, _BLOCK_IN_USERS_FILE),
-    )
-    return [(Cid(cid), size) for cid, size in rows]
-
-
-def _count_own_items(db: sqlite3.Connection, author: AuthorId) -> int:
-    row = db.execute("SELECT count(*) FROM record WHERE author = ? AND head AND shown", (author,)).fetchone()
-    return int(row[0])
 
 
 def _check_target(target: Path) -> None:

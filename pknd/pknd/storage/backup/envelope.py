@@ -23,11 +23,12 @@ from pkn_protocol.records.model import Device
 from pkn_protocol.records.signing import SIGNATURE_BYTES, Ed25519Key, SigningKey, verify
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.formats.capture.files.clutter import BACKUP_MAGIC
 
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer, WriteableBuffer
 
-MAGIC = b"pkn backup 1\n"
+MAGIC = BACKUP_MAGIC
 FRAME_BYTES = 256 * 1024
 """Plaintext bytes in each encrypted frame. Only the last frame may be shorter."""
 SALT_BYTES = nacl.pwhash.argon2id.SALTBYTES

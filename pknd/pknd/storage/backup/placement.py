@@ -6,18 +6,26 @@ After a crash, the next start or restore does the remaining steps.
 
 from __future__ import annotations
 
+import filecmp
 import os
 import shutil
 from datetime import UTC, datetime
 from pathlib import Path
 
 from pkn_system import system
+from pknd.base.disk import set_aside
+from pknd.storage.backup.completeness import LACKS_FILE_NAME
+from pknd.storage.backup.contents import LAST_COPIES_FOLDER, list_last_copies
+from pknd.storage.backup.last_backup import LAST_BACKUP_FILE_NAME
+from pknd.storage.keys.words import WORDS_SHOWN_FILE
+from pknd.storage.store.engine.backups import snapshot_prefix
 from pknd.storage.store.engine.replacement import REPAIRED_DATABASE_NAME
 
 UNPACKING_FOLDER = "restoring"
 """The folder that a backup is unpacked into. Its contents may be incomplete."""
 SCRATCH_PREFIX = "restoring-"
 """Prefix of the folders in which a running daemon prepares a restore. They may hold keys."""
+_TRIAL_MARK = "scratch-"
 _STAGED_HOME_FOLDER_PREFIX = "restored-"
 """Prefix of the folder of a staged home, which is completely unpacked and waits to be installed.
 
@@ -35,7 +43,15 @@ _HOME_ENTRY_NAMES = (
     "blocks",
     "config.toml",
     "backups",
+    LAST_BACKUP_FILE_NAME,
+    LACKS_FILE_NAME,
+    WORDS_SHOWN_FILE,
 )
+
+
+def trial_prefix() -> str:
+    """Return the prefix of a scratch folder that goes when its process has ended, or at the next start."""
+    return f"{snapshot_prefix()}{_TRIAL_MARK}"
 
 
 def install_restored_home(home: Path, *, now: int) -> Path | None:
@@ -70,11 +86,11 @@ def has_staged_home(home: Path) -> bool:
 def finish_restore(home: Path) -> None:
     """Install a staged (completely unpacked) home, or finish an installation that was interrupted.
 
-    Also delete the folders of homes that were only partly unpacked.
+    Also delete the folders of homes that were only partly unpacked, and those of trials.
     """
     if (home / UNPACKING_FOLDER).exists():
         shutil.rmtree(home / UNPACKING_FOLDER)
-    for scratch_folder in home.glob(f"{SCRATCH_PREFIX}*"):
+    for scratch_folder in (*home.glob(f"{SCRATCH_PREFIX}*"), *home.glob(f"backup-*-{_TRIAL_MARK}*")):
         # A file that another program holds open must not prevent the start. The next one tries again.
         shutil.rmtree(scratch_folder, ignore_errors=True)
     installing_folder = home / _INSTALLING_FOLDER
@@ -89,8 +105,21 @@ def finish_restore(home: Path) -> None:
             # An opened store leaves working files, of which the home has its own.
             if entry.name in _HOME_ENTRY_NAMES:
                 system.rename(entry, home / entry.name)
+        _add_last_copies(installing_folder, home)
         system.sync_path(home)
         shutil.rmtree(installing_folder)
+
+
+def _add_last_copies(restored_home: Path, home: Path) -> None:
+    """Move a backup's last copies beside those that the home has, since each may be the only one."""
+    folder = home / LAST_COPIES_FOLDER
+    for path in list_last_copies(restored_home):
+        folder.mkdir(mode=0o700, exist_ok=True)
+        target = folder / path.name
+        if target.exists() and not filecmp.cmp(path, target, shallow=False):
+            set_aside(target)
+        system.rename(path, target)
+        system.sync_path(folder)
 
 
 def _move_old_home_aside(home: Path, old_home: Path) -> None:

@@ -2,22 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from contextlib import closing
+import os
+import shutil
+from collections.abc import Callable, Collection
+from contextlib import closing, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pkn_protocol.control.errors import ErrorCode
-from pknd.base.errors import DomainError
-from pknd.storage.backup.completeness import INCOMPLETE_SUFFIX, may_hold_unique_data
-from pknd.storage.backup.create import BackupReport, Progress, make_backup
+from pknd.storage.backup.completeness import (
+    INCOMPLETE_SUFFIX,
+    may_hold_unique_data,
+    read_lacks,
+    time_of_backup,
+)
+from pknd.storage.backup.contents import Lack, Progress
+from pknd.storage.backup.create import BackupReport, DriveFull, make_backup
+from pknd.storage.backup.places import check_drive, explain_drive_error
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import read_author_id, read_device_key
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.settings import NIGHTLY_BACKUP
 
 KEPT_NIGHTLY_BACKUPS = 7
 """Number of one home's backups that the folder keeps, which covers a week."""
+_TIME_FORMAT = "%Y%m%dT%H%M%SZ"
 
 
 def add_backup(
@@ -25,48 +34,146 @@ def add_backup(
 ) -> BackupReport:
     """Add a backup to a folder, and delete the oldest backups once the new one is verified.
 
-    The folder is never created, since it may be on a drive that is not connected. After any error, the
-    earlier backups are still there.
+    The folder is never created, since it may be on a drive that is not connected. On a full drive, older
+    backups make room for the new one, but never the last good one.
 
     Raises:
         DomainError, sqlite3.Error: for the same reasons as in `make_backup`, or because the folder is missing
             or cannot be written.
     """
-    device_key = read_device_key(home.keys)
-    if not folder.is_dir():
-        raise DomainError(
-            ErrorCode.BAD_VALUE, f"the folder {folder} is not there", "connect its drive, or make the folder"
-        )
-    # Homes can share a folder. Each deletes its own backups alone.
-    prefix = f"pkn-{'' if device_key is None else device_key.public.hex()[:8]}-"
-    for unfinished_file in folder.glob(f".{prefix}*.new"):
-        unfinished_file.unlink(missing_ok=True)
-    name = f"{prefix}{datetime.fromtimestamp(now / 1000, UTC):%Y%m%dT%H%M%SZ}.backup"
-    try:
-        report = make_backup(
+    series = _BackupSeries(home, folder, now)
+
+    def make() -> BackupReport:
+        return make_backup(
             home,
-            folder / name,
+            series.new_path,
             with_files=True,
             now=now,
             random_bytes=random_bytes,
             progress=progress,
             mark_incomplete=True,
+            make_room=series.make_room,
         )
+
+    try:
+        check_drive(folder, series.earlier_mount_point)
+        series.delete_unfinished()
     except OSError as error:
-        problem = (error.strerror or str(error)).lower()
-        raise DomainError("system", problem, "check the free space and the permissions there") from error
-    # An incomplete backup displaces only other incomplete backups.
-    backups = sorted(folder.glob(f"{prefix}*{INCOMPLETE_SUFFIX if report.lacking else ''}.backup"))
-    with closing(open_reader(home.database)) as db:
-        author = read_author_id(home.keys)
-        rollback = last_rollback(db)
-    unique_backups = [backup for backup in backups if may_hold_unique_data(backup, author, rollback, now=now)]
-    complete_unique_backups = [
-        backup for backup in unique_backups if not backup.stem.endswith(INCOMPLETE_SUFFIX)
-    ]
-    # Backups dated by a clock that was ahead would otherwise displace all later ones.
-    backups.sort(key=lambda backup: backup.name <= Path(report.file).name)
-    for old_backup in backups[:-KEPT_NIGHTLY_BACKUPS]:
-        if old_backup not in (Path(report.file), *unique_backups[-1:], *complete_unique_backups[-1:]):
-            old_backup.unlink()
+        raise explain_drive_error(error, folder, 0) from error
+    try:
+        report = make()
+    except DriveFull as refusal:
+        if not series.make_room_under_quota(refusal.missing_bytes):
+            raise
+        report = make()
+    series.delete_oldest(report)
     return report
+
+
+class _BackupSeries:
+    """The backups of one home in a folder. Homes can share a folder, and each deletes only its own."""
+
+    def __init__(self, home: Home, folder: Path, now: int) -> None:
+        self._home = home
+        self._folder = folder
+        self._now = now
+        device_key = read_device_key(home.keys)
+        self._prefix = f"pkn-{'' if device_key is None else device_key.public.hex()[:8]}-"
+        self.new_path = (
+            folder / f"{self._prefix}{datetime.fromtimestamp(now / 1000, UTC):{_TIME_FORMAT}}.backup"
+        )
+        with closing(open_reader(home.database)) as db:
+            self._rollback = last_rollback(db)
+            last_night = NIGHTLY_BACKUP.get(db) or {}
+        is_same_folder = last_night.get("folder") == str(folder)
+        self.earlier_mount_point: str | None = last_night.get("mount") if is_same_folder else None
+        self._needed_bytes = 0
+        self._known_lacks: Collection[Lack] = ()
+
+    def delete_unfinished(self) -> None:
+        for unfinished_file in self._folder.glob(f".{self._prefix}*.new"):
+            unfinished_file.unlink(missing_ok=True)
+
+    def make_room(self, needed_bytes: int, lacks: Collection[Lack]) -> None:
+        """Delete old backups if the drive lacks room for the new one. `lacks` are those known so far."""
+        self._needed_bytes = needed_bytes
+        self._known_lacks = lacks
+        usage = shutil.disk_usage(self._folder)
+        # Some mounts report no size at all.
+        if usage.total and usage.free < needed_bytes:
+            self._free(needed_bytes - usage.free)
+
+    def make_room_under_quota(self, missing_bytes: int) -> bool:
+        """Delete old backups on a drive that is full, although it reports enough room."""
+        usage = shutil.disk_usage(self._folder)
+        if usage.total and usage.free < self._needed_bytes:
+            return False
+        # A network drive may refuse only at the end, and not say how much is missing.
+        return self._free(max(missing_bytes, 1))
+
+    def _free(self, wanted_bytes: int) -> bool:
+        """Delete the oldest spare backups, and tell whether that was done. None goes if all are too few."""
+        sizes = {backup: backup.stat().st_size for backup in self._list_spare()}
+        if not sizes or sum(sizes.values()) < wanted_bytes:
+            return False
+        for backup, backup_bytes in sizes.items():
+            if wanted_bytes > 0:
+                backup.unlink()
+                wanted_bytes -= backup_bytes
+        return True
+
+    def _list_spare(self) -> list[Path]:
+        backups = self._list()
+        lack_times = [*read_lacks(self._home.folder).times, *(lack.received for lack in self._known_lacks)]
+        kept = {*backups[-1:], *_only_complete(backups)[-1:], *self._find_irreplaceable(backups, lack_times)}
+        # After a clock was set back, the newest backups are dated in the future.
+        by_name = sorted(backups)
+        kept |= {*by_name[-1:], *_only_complete(by_name)[-1:]}
+        return [backup for backup in backups if backup not in kept]
+
+    def delete_oldest(self, report: BackupReport) -> None:
+        backups = self._list()
+        kept = {Path(report.file), *self._find_irreplaceable(backups, read_lacks(self._home.folder).times)}
+        if report.lacking:
+            # An incomplete backup displaces only other incomplete backups.
+            backups = [backup for backup in backups if _is_incomplete(backup)]
+        for old_backup in backups[:-KEPT_NIGHTLY_BACKUPS]:
+            if old_backup not in kept:
+                # Another program may hold it open. The new backup is good, and the next night tries again.
+                with suppress(OSError):
+                    old_backup.unlink()
+
+    def _list(self) -> list[Path]:
+        """List the backups, the oldest first."""
+        names = sorted(name for name in os.listdir(self._folder) if self._is_own_name(name))  # noqa: PTH208
+        # Backups dated by a clock that was ahead would otherwise displace all later ones.
+        names.sort(key=lambda name: name.partition(".")[0] <= self.new_path.stem)
+        return [self._folder / name for name in names]
+
+    def _is_own_name(self, name: str) -> bool:
+        return name.startswith(self._prefix) and name.endswith(".backup")
+
+    def _find_irreplaceable(self, backups: list[Path], lack_times: Collection[int]) -> set[Path]:
+        """Find the backups that may hold something which the home has lost.
+
+        A content was intact when it was stored, at one of `lack_times`. So if any backup still has it, the
+        first backup after that time does.
+        """
+        by_name = sorted(backups)
+        author = read_author_id(self._home.keys)
+        undone = [
+            path for path in by_name if may_hold_unique_data(path, author, self._rollback, now=self._now)
+        ]
+        irreplaceable = {*undone[-1:], *_only_complete(undone)[-1:]}
+        dated = sorted((time, path) for path in by_name if (time := time_of_backup(path)) is not None)
+        for lack_time in set(lack_times):
+            irreplaceable.update([path for time, path in dated if time >= lack_time][:1])
+        return irreplaceable
+
+
+def _is_incomplete(backup: Path) -> bool:
+    return backup.stem.endswith(INCOMPLETE_SUFFIX)
+
+
+def _only_complete(backups: list[Path]) -> list[Path]:
+    return [backup for backup in backups if not _is_incomplete(backup)]

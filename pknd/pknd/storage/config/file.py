@@ -71,6 +71,8 @@ class ConfigFile:
         """
         self.computed_default: Callable[[str], str | None] = lambda key: None
         """Callback that returns the effective value of an unset setting, if another service knows it."""
+        self.check_backup_folder: Callable[[], Awaitable[list[Alert]]] = self._check_words_without_daemon
+        """Callback that lists the warnings for the reply to a new `backup_folder`."""
 
     async def settings(self) -> Settings:
         return Settings(tuple(self._describe_setting(key) for key in SETTINGS))
@@ -89,14 +91,23 @@ class ConfigFile:
         parsed = parse_value(key, value)
         if key == "tor" and parsed:
             return await self._turn_on_tor()
-        changed = await self._change(key, parsed)
-        return replace(changed, alerts=await self.backup_alerts()) if key == "backup_folder" else changed
+        if key == "backup_folder":
+            return await self._set_backup_folder(str(parsed))
+        return await self._change(key, parsed)
 
-    async def backup_alerts(self) -> tuple[Alert, ...]:
-        if self.config.backup_folder is None:
-            return ()
+    async def _set_backup_folder(self, folder: str) -> Setting:
+        # The path alone decides, since a look at its drive could hang.
+        if folder != self.config.backup_folder and Path(os.path.normpath(folder)).is_relative_to(
+            self._path.parent
+        ):
+            problem = f"{folder} lies in pkn's own data folder, and would be lost with it"
+            raise DomainError(ErrorCode.BAD_VALUE, problem, "choose a folder on another drive")
+        changed = await self._change("backup_folder", folder)
+        return replace(changed, alerts=tuple(await self.check_backup_folder()))
+
+    async def _check_words_without_daemon(self) -> list[Alert]:
         home = Home(self._path.parent)
-        return tuple(await asyncio.to_thread(locked_backup_alerts, home.folder, home.keys))
+        return await asyncio.to_thread(locked_backup_alerts, home.folder, home.keys)
 
     async def unset(self, key: str) -> Setting:
         """Reset one setting to its default. As with `set`, any value from the command line stops applying."""

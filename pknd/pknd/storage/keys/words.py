@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Collection
 from contextlib import suppress
+from datetime import UTC, datetime
 from difflib import get_close_matches
 from functools import cache
 from hashlib import blake2b
@@ -11,14 +14,14 @@ from pathlib import Path
 from mnemonic import Mnemonic
 
 from pkn_protocol.alerts import AlertKind
+from pkn_protocol.control.backups import WORDS_CONFIRMED, WORDS_SHOWN, WORDS_UNKNOWN, WORDS_UNSEEN
 from pkn_protocol.control.status import Alert
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.disk import replace_file
 from pknd.base.errors import DomainError
-from pknd.storage.keys.secrets import has_backup_passphrase, read_author_seed
+from pknd.storage.keys.secrets import has_author_secret, has_backup_passphrase, is_recovering, read_author_id
 
-_WORDS_SHOWN_FILE = "words-shown"
+WORDS_SHOWN_FILE = "words-shown"
 """Name of a file in the home that exists once the user has seen the recovery words.
 
 This matters because a backup is useless without those words.
@@ -56,7 +59,7 @@ def seed_from_words(words: str) -> bytes:
     Raises:
         WrongWords: a word is missing or not of the list, or the checksum is wrong.
     """
-    typed_words = [word for word in words.lower().replace(",", " ").split() if not word.strip(".:").isdigit()]
+    typed_words = re.sub(r"(?<!\S)[.:]?\d+[.:)]*", " ", words.lower().replace(",", " ")).split()
     valid_words = _valid_words()
     unknown_words = [
         (position, word) for position, word in enumerate(typed_words, 1) if word not in valid_words
@@ -119,30 +122,41 @@ def fingerprint(author: AuthorId) -> str:
 
 
 def mark_words_shown(home: Path) -> None:
-    replace_file(home / _WORDS_SHOWN_FILE, b"")
+    replace_file(home / WORDS_SHOWN_FILE, b"")
 
 
-def mark_words_shown_if_typed(home: Path, secret: str, author: AuthorId | None) -> None:
-    """Mark the recovery words as shown if the typed `secret` is the author's recovery words.
+def words_state(home: Path, keys: Path, facts: Collection[str] = ()) -> str:
+    """Tell what is known of the recovery words, from a home's files and the `facts` in its database.
 
-    A user who typed the words evidently has them. A typed passphrase or invitation is no such proof.
+    A missing secret key proves nothing, since a computer that joined by invitation never had it.
     """
-    with suppress(DomainError):
-        if Ed25519Key.from_seed(seed_from_words(secret)).public == author:
-            mark_words_shown(home)
+    has_secret = has_author_secret(keys)
+    was_shown_here = _was_shown_here(home, keys)
+    if WORDS_CONFIRMED in facts or is_recovering(keys) or (was_shown_here and not has_secret):
+        return WORDS_CONFIRMED
+    if WORDS_SHOWN in facts or was_shown_here:
+        return WORDS_SHOWN
+    return WORDS_UNSEEN if has_secret or WORDS_UNSEEN in facts else WORDS_UNKNOWN
 
 
-def are_words_unseen(home: Path, keys: Path) -> bool:
-    """Tell whether the author's secret key is on this disk and its recovery words were never shown.
+def _was_shown_here(home: Path, keys: Path) -> bool:
+    marker = home / WORDS_SHOWN_FILE
+    if not marker.exists():
+        return False
+    # Releases up to 0.12 left the file behind when another identity replaced the home's.
+    shown_at = datetime.fromtimestamp(marker.stat().st_mtime, UTC)
+    for old_home in home.glob("before-restore-*"):
+        with suppress(DomainError):
+            is_later = old_home.name > f"before-restore-{shown_at:%Y%m%dT%H%M%S}+"
+            if is_later and read_author_id(old_home / "keys") not in (None, read_author_id(keys)):
+                return False
+    return True
 
-    The disk may then hold the only copy of the key.
-    """
-    return not (home / _WORDS_SHOWN_FILE).exists() and read_author_seed(keys) is not None
 
-
-def locked_backup_alerts(home: Path, keys: Path) -> list[Alert]:
+def locked_backup_alerts(home: Path, keys: Path, facts: Collection[str] = ()) -> list[Alert]:
     """Return an alert if backups have no passphrase, and the user has never seen the recovery words."""
-    if has_backup_passphrase(keys) or not are_words_unseen(home, keys):
+    if has_backup_passphrase(keys) or words_state(home, keys, facts) != WORDS_UNSEEN:
         return []
-    text = "only your recovery words open your backups, and they were not shown on this computer"
-    return [AlertKind.BACKUP_WORDS.fault(text)]
+    text = "only your recovery words open your backups, and they were never shown"
+    advice = None if has_author_secret(keys) else "show them on your first computer, and write them down"
+    return [AlertKind.BACKUP_WORDS.fault(text, advice)]

@@ -20,6 +20,7 @@ from pknd.storage.store.settings import (
     SENDS_QUERIES_TO_TEAM,
     SHARED_WATCH,
     SKIPPED_QUESTION,
+    WORDS_FACT,
 )
 
 
@@ -99,6 +100,8 @@ class Topic(IntEnum):
     """A search that keeps looking has stored a result."""
     SYNC = auto()
     """Synchronisation with peers has made progress, and may now be complete."""
+    BACKUPS = auto()
+    """The daemon has made a backup, or has failed to."""
 
 
 _RECORD_TAKES_EFFECT_TRIGGERS = ("INSERT ON record", "UPDATE OF understood ON record")
@@ -182,6 +185,7 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
                 FORGOTTEN_CHANGE.key,
                 SKIPPED_QUESTION.key,
                 SHARED_WATCH.key,
+                WORDS_FACT.key,
             )
         ),
         f"DELETE ON setting WHEN old.key GLOB '{SHARED_WATCH.key}*' OR old.key GLOB "

@@ -86,6 +86,7 @@ RECOVERY_RECORDS_READ = Setting(
 OWN_STATE_RESTORED_AT = Setting("own-state-came-back", DIGITS)  # the time of the last restoration
 ROLLBACK = Setting("rollback", JSON)  # the last restore or repair
 NIGHTLY_BACKUP = Setting("nightly-backup", JSON)  # the folder and time of the last one
+WORDS_FACT = Setting("words:", BYTES)  # by unseen, shown or confirmed, empty: true of the recovery words once
 PEER_REACHABILITY = Setting("reach", JSON)  # ways to friends and colleagues
 FEED_ID_SECRET = Setting("feed-id-secret", BYTES)  # hides the names in the filters of the user's feeds
 FEED_HISTORY = Setting("feed-history:", CBOR)  # by followed feed: marks of the entries that it has listed
@@ -98,6 +99,7 @@ DEFAULTS_NOTICE_READ = Setting("web:defaults-told", BYTES)  # empty: the user ha
 LEADS_NOTICE_READ = Setting(
     "web:leads-told", BYTES
 )  # empty: the user has read that partners learn of friends
+SAFETY_NOTICE_PUT_OFF = Setting("web:safety-put-off", DIGITS)  # when the user put the notice off
 WEB_SECRET = Setting("web:secret", BYTES)
 STARTED_WITHOUT_NAME = Setting(
     "web:asks-name", _flag_codec(b"1")
@@ -188,6 +190,9 @@ DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted 
 
 # Files
 REQUESTED_CONTENT = Setting("requested:", DIGITS)  # by version: when the user tried to open its content
+LEFT_OUT_CONTENT = Setting("left-out:", BYTES)  # by version, empty: the restored backup left it out
+LOST_CONTENT = Setting("lost-content:", BYTES)  # by own version, empty: the restore found no intact copy
+CONTENTS_SETTLED = Setting("contents-settled", DIGITS)  # the time of the restore whose gaps are noted
 RECOGNISED_WITH = Setting("recognised-with:", TEXT)  # by kind: the language packs, or the model
 RETRACTED_SOURCE = Setting("retracted-source:", BYTES)  # by a file's mark: empty, or its text's fingerprint
 DOUBTED_SOURCE = Setting("doubted-source:", BYTES)  # by a file's mark, empty: it may have been retracted

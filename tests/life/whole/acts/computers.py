@@ -97,7 +97,8 @@ def change_settings(life: Life, at: Computer) -> None:
 
 @act(0.3)
 def check_home(life: Life, at: Computer) -> None:
-    life.send(at, "POST", "identity/recovery-words")
+    words = life.send(at, "POST", "identity/recovery-words")["words"]
+    life.send(at, "POST", "identity/check-words", words=words)
     life.send(at, "POST", "devices/duplicates")
     if damaged := life.send(at, "POST", "verify")["bad"]:
         life.story.report(f"error: {at} is damaged", damaged)

@@ -72,6 +72,7 @@ async def test_home_has_one_notice_and_consent_comes_with_its_facts(anna, browse
     async with ben.running():
         await befriend(anna, ben)
     await published(anna, "# Kites", "trusted")
+    await browser.send("/backup/later")
 
     [notice] = part_of((await browser.get("/"))[1], "live-notices")
     assert notice.get("data-alert") == "leads" and not notice.xpath(".//button")

@@ -338,6 +338,7 @@ async def test_a_refused_note_leaves_the_same_picture_in_an_earlier_one(
 
 
 async def test_a_machine_is_invited_and_renamed_in_the_page(anna: Inside, browser: Browser) -> None:
+    assert "Write them on paper" in (await browser.send("/devices/invite"))[1]
     found = re.search(r"pkn up --join (PKN\w+)", (await browser.send("/devices/invite"))[1])
     assert found is not None
     await join(another_machine(anna), anna, found[1])

@@ -90,7 +90,7 @@ async def test_start_at_login_and_nightly_backups(
     await browser.send("/machine/nightly", backup_folder=str(drive))
     await settle()
     assert list(drive.glob("pkn*"))
-    assert '<a href="/machine#recovery">See your recovery words' in (await browser.get("/"))[1]
+    assert '<a href="/backup#recovery">See your recovery words' in (await browser.get("/"))[1]
 
 
 async def test_the_bookmarklet_only_fills_in_the_form(browser: Browser) -> None:

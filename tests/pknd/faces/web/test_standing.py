@@ -107,24 +107,24 @@ async def test_copies_are_safe_only_once_a_colleague_has_them(tmp_path: Path) ->
         await settle()
         async with browser_of(anna.daemon) as browser:
             _, page = await browser.get("/drafts")
-            assert "not all copied" in page and "all copies safe" not in page
+            assert "not all copied" in page and "team pages safe" not in page
             await office.start(bruno)
             await meet(anna, bruno)
             await settle(seconds=10)
-            assert "all copies safe" in (await browser.get(part_of(page, "places").attrib["data-again"]))[1]
+            assert "team pages safe" in (await browser.get(part_of(page, "places").attrib["data-again"]))[1]
             await circles(anna).remove("aero", CircleRequest((key(bruno),)))
             await settle()
-            assert "all copies safe" not in (await browser.get("/drafts"))[1], "only the leaver had the rota"
+            assert "team pages safe" not in (await browser.get("/drafts"))[1], "only the leaver had the rota"
             await office.start(chiara)
             await meet(anna, chiara)
             await settle(seconds=10)
             await office.stop(chiara)
             await settle()
-            assert "all copies safe" in (await browser.get("/drafts"))[1]
+            assert "team pages safe" in (await browser.get("/drafts"))[1]
             # As after a repair, or for a page from another computer of hers.
             await write(anna, "Menu", "aero")
             await anna.env.store.write(lambda db: db.execute("UPDATE undelivered SET stage = 0").rowcount)
-            assert "all copies safe" not in (await browser.get("/drafts"))[1]
+            assert "team pages safe" not in (await browser.get("/drafts"))[1]
 
 
 async def test_a_firewall_matters_only_on_a_network(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -254,10 +254,12 @@ async def _render_sidebar(
     branch = list(levels) or (default_branch if open_folders.branch is None else open_folders.branch)
     favourites: list[Shelved] = []
     delivery_stage = None
+    safety = None
     lists_in_use = ListsInUse()
     try:
         if any(face.social.people.view.colleagues.values()):
             delivery_stage = await face.network.deliveries.stage_in_teams()
+        safety = await face.services.safety.recent_state()
         lists_in_use = await face.library.collections.used_lists()
         favourites = await face.library.shelf.favourites()
         levels |= await _load_folder_listings(
@@ -291,6 +293,8 @@ async def _render_sidebar(
         favourites=favourites,
         online=_count_online_people(face),
         copies=delivery_stage,
+        safety=safety,
+        are_backups_failing=face.services.safety.nightly.error is not None,
         used=lists_in_use,
         root_of=TreeRoot,
     )

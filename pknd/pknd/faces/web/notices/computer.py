@@ -24,6 +24,7 @@ from pknd.faces.web.common.advice import StepLink, link_for_hint
 from pknd.faces.web.common.words import as_sentence
 from pknd.faces.web.face import FACE, ON_PHONE
 from pknd.faces.web.notices.board import Answer, PageNotice
+from pknd.faces.web.notices.safety import safety_notices
 
 _ALWAYS_SHOWN_ALERTS = (AlertKind.PAUSED.code, AlertKind.CIRCLE_DISPUTED.code, AlertKind.EARLIER_KEY.code)
 _SETTING_LABELS = {"hidden": "Hide from strangers", "open_port": "Ask the router to open a port"}
@@ -42,6 +43,7 @@ async def start_page_notices(request: web.Request) -> list[PageNotice]:
     ]
     is_removed = face.social.people.is_this_device_removed
     notices = fault_notices(services.problems(), alerts, back="/", is_removed=is_removed)
+    notices += await safety_notices(face, {alert.code for alert in alerts})
     if defaults := await services.status.undismissed_defaults():
         notices.append(_defaults_notice(defaults))
     if leads := await services.status.undismissed_leads():

@@ -72,6 +72,7 @@ async def _show_devices(
             if invitation.kind == "device" and invitation.state == "open"
         ],
         has_secret=(await face.library.identity.identity()).author_secret_on_disk,
+        are_words_unseen=await face.library.identity.are_recovery_words_unseen(),
         trouble=failure,
         words=recovery_words,
     )
@@ -82,6 +83,10 @@ async def _invite_device(request: web.Request) -> web.StreamResponse:
     fields = await face.read_form(request)
     recovery_words = form_field(fields, "words")
     server = form_field(fields, "server").strip()
+    identity = face.library.identity
+    if await identity.has_secret_on_disk() and await identity.are_recovery_words_unseen():
+        words = (await identity.recovery_words()).split()
+        return face.render(request, "recovery.html", recovery=words, then_invite=True, server=server)
     try:
         invitation = await face.network.device_invitations.invite_device(
             InviteDeviceRequest(words=recovery_words or None, server=server or None)

@@ -39,7 +39,7 @@ _NON_CHECKBOX_SETTINGS = (
     *("reach", "open_port", GIVE_LEADS, "lead_texts", LEAVE_PARCELS),
 )
 _CHECKBOX_SETTINGS = ("mdns", "hidden")
-_SETTINGS_BLANK_IF_DEFAULT = ("max_disk", "backup_folder")
+_SETTINGS_BLANK_IF_DEFAULT = ("max_disk",)
 # The limits keep the address within the 8 KiB of a request line.
 _BOOKMARKLET = (
     "javascript:void(open('http://HOST/bookmarks?'+new URLSearchParams({url:location.href,"
@@ -54,7 +54,6 @@ def routes() -> list[WebRoute]:
         get("/machine/notices", _show_notices),
         post("/machine", _save_settings, when_removed=True),
         post("/machine/login", _set_start_at_login, when_removed=True),
-        post("/machine/nightly", _set_backup_folder, when_removed=True),
         post("/machine/skip-release", _skip_release, when_removed=True),
         post("/machine/defaults", _dismiss_defaults_notice, when_removed=True),
         post("/machine/leads", _answer_leads_notice, when_removed=True),
@@ -119,7 +118,6 @@ async def _show_settings(
         login_risk=system.login_risk,
         has_usual_port=face.port == PAGE_PORT,
         no_login=login_problem,
-        words_unseen=await services.library.identity.are_recovery_words_unseen(),
         bookmarklet=_BOOKMARKLET.replace("HOST", request.host),
     )
 
@@ -135,7 +133,7 @@ async def _gather_notices(face: Face, status: Status, firewall_advice: str) -> N
     notices = fault_notices(status.problems, status.alerts, back="/machine", is_removed=status.removed)
     if await face.library.identity.are_recovery_words_unseen():
         advice = "You need them if this computer is lost."
-        link = StepLink("Show them", "/machine#recovery")
+        link = StepLink("Show them", "/backup#recovery")
         notices.append(PageNotice("words", Urgency.FAULT, "Write down your recovery words.", advice, link))
     if firewall_advice and face.team_names() and not status.peers_online:
         link = StepLink("Let them in", "/machine#firewall")
@@ -188,17 +186,6 @@ async def _set_start_at_login(request: web.Request) -> web.StreamResponse:
     except DomainError as error:
         return await _show_settings(request, error_text=error.message)
     return redirect_to("/machine#login")
-
-
-async def _set_backup_folder(request: web.Request) -> web.StreamResponse:
-    face = request.app[FACE]
-    folder = form_field(await face.read_form(request), "backup_folder").strip()
-    config = face.social.settings
-    try:
-        await (config.set("backup_folder", folder) if folder else config.unset("backup_folder"))
-    except DomainError as error:
-        return await _show_settings(request, error_text=error.message, form_values={"backup_folder": folder})
-    return redirect_to("/machine#backup")
 
 
 async def _skip_release(request: web.Request) -> web.StreamResponse:

@@ -13,6 +13,7 @@ import shutil
 import sqlite3
 import tempfile
 from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
 from dataclasses import field, replace
 from pathlib import Path
 from typing import Any
@@ -27,12 +28,14 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.storage.backup.envelope import Header, read_header
+from pknd.storage.backup.neighbours import list_backups_in
 from pknd.storage.backup.placement import SCRATCH_PREFIX, has_staged_home, stage_restored_home
+from pknd.storage.backup.places import probe, suggest_folders
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.home import Home
-from pknd.storage.keys.secrets import read_author_id, read_joining_seed, recover_keys, save_joining_seed
-from pknd.storage.keys.words import RECOVERY_WORD_COUNT, mark_words_shown_if_typed, seed_from_words
+from pknd.storage.keys.secrets import read_joining_seed, recover_keys, save_joining_seed
+from pknd.storage.keys.words import RECOVERY_WORD_COUNT, seed_from_words
 from pknd.storage.store.settings import WEB_PORT, WEB_RESTORE_REPORT, WEB_SECRET
 from pknd.storage.store.store import Store
 
@@ -69,9 +72,15 @@ class NextHome:
         self._is_closed = False
         self._seed_by_invitation_secret: dict[bytes, bytes | None] = {}
         self.backup: Header | None = None
+        self.newer_backups: list[str] = []
+        """The paths of the backups that are known to be newer than the uploaded one."""
         self.progress: tuple[int, int, str] | None = None
         """The restore's state as (steps done, total steps, stage name), or None if no restore runs."""
         self.failure: tuple[RestoreRequest, DomainError] | None = None
+
+    @property
+    def upload(self) -> Path | None:
+        return None if self._upload_folder is None else self._upload_folder / _UPLOAD_FILE_NAME
 
     async def receive_backup(self, chunks: AsyncIterator[bytes], size: int) -> None:
         """Store an uploaded backup, and read its header. Raises DomainError."""
@@ -88,6 +97,7 @@ class NextHome:
             await self.cancel()
             self._upload_folder = folder
             self.backup = header
+            self.newer_backups = await asyncio.to_thread(self._find_newer_backups, header)
         except OSError as error:
             raise _to_domain_error(error) from None
         finally:
@@ -179,9 +189,7 @@ class NextHome:
                 self._set_progress(0, 0, "starting")
                 runner.run(_open_home_before_replacing(home, admit_browser))
             self._set_progress(0, 0, "starting")
-            author = read_author_id(home.keys)
             stage_restored_home(env.home, home.folder, now=env.now())
-            mark_words_shown_if_typed(env.home, restore.secret, author)
         finally:
             shutil.rmtree(scratch, ignore_errors=True)
 
@@ -207,8 +215,22 @@ class NextHome:
             "made": unpacked_backup.made,
             "count": unpacked_backup.items,
             "dropped": unpacked_backup.dropped,
+            "lacking": unpacked_backup.lacking,
+            "left_out": unpacked_backup.left_out,
+            "newer": self._find_newer_backups(self.backup, home),
             "new_key": restore.new_key,
         }
+
+    def _find_newer_backups(self, chosen: Header, *other_homes: Home) -> list[str]:
+        """Look in the likely folders, since a browser does not tell where its file lies. This blocks."""
+        folders = {suggestion.folder for suggestion in suggest_folders(self._env.home)}
+        for home in (Home(self._env.home), *other_homes):
+            with suppress(DomainError):
+                if (folder := ConfigFile(home.config, {}).config.backup_folder) is not None:
+                    folders.add(Path(folder))
+        listings = probe(lambda folder: list_backups_in(folder, chosen.author), folders)
+        backups = sorted({backup for listing in listings for backup in listing}, reverse=True)
+        return [backup.path for backup in backups if backup.time > chosen.time]
 
     def _recover_keys(self, home: Home, words: str) -> None:
         seed = seed_from_words(words)

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import shutil
-import tempfile
 import zipfile
-from collections.abc import AsyncIterator
-from contextlib import aclosing, asynccontextmanager
+from contextlib import aclosing
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
@@ -16,12 +13,13 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportRequest, ExportSummary
+from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
 from pknd.faces.web.routing import WebRoute, post
 from pknd.storage.backup.completeness import incomplete_backup_path
-from pknd.storage.backup.program import run_backup
-from pknd.storage.store.engine.backups import snapshot_prefix
+from pknd.storage.backup.last_backup import LAST_BACKUP_FILE_NAME
+from pknd.storage.backup.program import run_backup, scratch_folder
 
 _CHUNK_BYTES = 1024 * 1024
 
@@ -46,18 +44,23 @@ async def _show_recovery_words(request: web.Request) -> web.StreamResponse:
     if "".join(char if char.isalpha() else " " for char in typed_words).split() != words:
         return face.render(request, "recovery.html", status=422, recovery=words, is_wrong=True)
     await identity.remove_author_secret()
-    return redirect_to("/machine#recovery")
+    return redirect_to("/backup?tested")
 
 
 async def _download_backup(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.read_form(request)
-    async with _scratch_folder(face) as folder:
+    async with scratch_folder(face.home) as folder:
         file = folder / f"pkn-{_today(face)}.backup"
-        report = await run_backup("make", folder.parent, file)
-        return await _send_file(
-            request, file, (incomplete_backup_path(file) if report["lacking"] else file).name
+        report = await run_backup("make", face.home, file, "--download")
+        name = (incomplete_backup_path(file) if report["lacking"] else file).name
+        response = await _send_file(request, file, name)
+        # It counts as the last backup only once the browser has all of it.
+        await asyncio.to_thread(
+            system.rename, folder / LAST_BACKUP_FILE_NAME, face.home / LAST_BACKUP_FILE_NAME
         )
+        face.services.safety.forget_recent_state()
+        return response
 
 
 async def _download_export(request: web.Request) -> web.StreamResponse:
@@ -65,7 +68,7 @@ async def _download_export(request: web.Request) -> web.StreamResponse:
     fields = await face.read_form(request)
     includes_all_authors = bool(form_field(fields, "everybody"))
     team = form_field(fields, "team") or None
-    async with _scratch_folder(face) as folder:
+    async with scratch_folder(face.home) as folder:
         export_folder = folder / f"pkn-{'wiki' if team else 'notes'}-{_today(face)}"
         export_request = ExportRequest(str(export_folder), includes_all_authors, circle=team)
         async with aclosing(face.transfer.exports.export_markdown(export_request)) as steps:
@@ -95,19 +98,6 @@ def _zip_export(folder: Path, summary: ExportSummary) -> Path:
             if notes:
                 archive.writestr(name, "".join(f"{note.path}: {note.note}\n" for note in notes))
     return file
-
-
-@asynccontextmanager
-async def _scratch_folder(face: Face) -> AsyncIterator[Path]:
-    """Provide a temporary folder inside the data folder, during an `async with` block.
-
-    If the daemon is killed, the store later finds the leftover folder by its name's prefix, and deletes it.
-    """
-    folder = await asyncio.to_thread(tempfile.mkdtemp, None, snapshot_prefix(), face.home)
-    try:
-        yield Path(folder)
-    finally:
-        await asyncio.to_thread(shutil.rmtree, folder)
 
 
 async def _send_file(request: web.Request, path: Path, name: str) -> web.StreamResponse:

@@ -62,6 +62,7 @@ async def _render_form(
         tried=last_attempt,
         trouble=failure,
         backup=backup,
+        newer_backups=request.app[NEXT_HOME].newer_backups,
         me=me,
         is_mine=backup is not None and did_key(backup.author) == me.id,
         is_used=await _is_home_in_use(face),

@@ -25,6 +25,9 @@ NEVER_IMPORTED_NAMES = frozenset(
 )
 """Names that an import skips silently: metadata of version control, file managers and `pkn export`."""
 
+BACKUP_MAGIC = b"pkn backup 1\n"
+"""The first bytes of a backup. If a followed folder took in backups, each would hold all earlier ones."""
+
 _CLUTTER_FOLDERS = {
     "node_modules": "installed packages",
     "bower_components": "installed packages",

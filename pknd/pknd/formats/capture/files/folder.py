@@ -16,6 +16,7 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.files.clutter import (
+    BACKUP_MAGIC,
     CONFLICT_COPY_REASON,
     MAILBOX_FOLDER,
     NEVER_IMPORTED_NAMES,
@@ -30,6 +31,7 @@ from pknd.formats.capture.files.clutter import (
 )
 from pknd.formats.capture.files.ignore_rules import IgnoreRules, read_parent_rules
 from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.files.unreadable import find_read_error, suppress_missing, unreadable_error
 from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.secrets.files import (
@@ -369,6 +371,8 @@ class _FolderWalker:
         Raises:
             OSError: the file or an ignore file cannot be read, so the answer is unknown.
         """
+        if entry.path not in self.named_paths and _is_backup(entry):
+            return _SkipReason("a backup of pkn")
         if self._is_force_included(entry.path):
             return None
         file_attribute = system.entry_mark(entry)
@@ -395,6 +399,19 @@ class _FolderWalker:
         if reason is None and not is_wanted and (error := rules.read_error):
             raise error.with_traceback(None)
         return reason
+
+
+def _is_backup(entry: os.DirEntry[str]) -> bool:
+    """Tell whether a file is a backup of pkn, under any name, or a nightly one that is being written."""
+    if entry.name.startswith(".pkn-") and entry.name.endswith(".backup.new"):
+        return True
+    if entry.name.lower().endswith(NOTE_SUFFIXES) or system.entry_mark(entry) == "cloud":
+        return False
+    try:
+        with open_regular(entry.path) as file:
+            return file.read(len(BACKUP_MAGIC)) == BACKUP_MAGIC
+    except OSError:
+        return False  # The later checks report it.
 
 
 def _skip_reason_by_rules(

@@ -6,6 +6,7 @@ A content with such a block is marked as missing, so that it is fetched again.
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Iterable
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
@@ -53,18 +54,25 @@ def forget_lost_files(db: sqlite3.Connection, files: BlockFiles) -> int:
 
     Return the number of those blocks.
     """
+    lost_cids = list_lost_files(db, files)
+    forget_blocks(db, lost_cids)
+    return len(lost_cids)
+
+
+def list_lost_files(db: sqlite3.Connection, files: BlockFiles) -> list[Cid]:
     stored_cids = set(files.stored_cids())
-    lost = [
-        (cid,)
-        for (cid,) in db.execute("SELECT cid FROM block WHERE place = ?", (IN_FILE,))
-        if cid not in stored_cids
-    ]
+    rows = db.execute("SELECT cid FROM block WHERE place = ?", (IN_FILE,))
+    return [cid for (cid,) in rows if cid not in stored_cids]
+
+
+def forget_blocks(db: sqlite3.Connection, cids: Iterable[Cid]) -> None:
+    """Delete the rows of blocks, and mark the affected contents as missing."""
+    lost = [(cid,) for cid in cids]
     db.executemany(
         "UPDATE payload SET complete = 0 WHERE record IN (SELECT record FROM block_use WHERE cid = ?)", lost
     )
     db.executemany("DELETE FROM block_use WHERE cid = ?", lost)
     db.executemany("DELETE FROM block WHERE cid = ?", lost)
-    return len(lost)
 
 
 def _block_matches_record_filter(

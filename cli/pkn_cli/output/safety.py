@@ -1,0 +1,32 @@
+"""The lines that say whether the user could come back after losing this computer."""
+
+from __future__ import annotations
+
+from pkn_cli.output.amounts import ago
+from pkn_cli.output.command_hints import typed
+from pkn_protocol.control.backups import (
+    WORDS_CONFIRMED,
+    WORDS_UNSEEN,
+    describe_backup,
+    describe_only_here,
+    describe_words,
+)
+from pkn_protocol.control.status import Status
+
+
+def safety_fields(status: Status) -> list[tuple[str, str]]:
+    """List the state's parts with their names. An older daemon does not tell it."""
+    safety = status.safety
+    if safety is None:
+        return []
+    words = describe_words(safety)
+    if safety.words == WORDS_UNSEEN and status.author_secret_on_disk:
+        words += f": {typed('identity recovery-words')}"
+    elif safety.words == WORDS_UNSEEN:
+        words += "; show them on your first computer"
+    elif safety.words != WORDS_CONFIRMED:
+        words += f": {typed('identity check-words')}"
+    backup = describe_backup(safety, ago)
+    if safety.backup is None and status.backup is None:
+        backup += f"; for nightly ones: {typed('config set backup_folder FOLDER')}"
+    return [("24 words", words), ("last backup", backup), ("only here", describe_only_here(safety))]

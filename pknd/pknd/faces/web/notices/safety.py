@@ -1,0 +1,37 @@
+"""The notice that the user could not come back after losing this computer."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from pkn_protocol.alerts import AlertKind, Urgency
+from pkn_protocol.control.backups import WORDS_UNKNOWN, WORDS_UNSEEN, describe_only_here
+from pknd.faces.web.common.advice import StepLink
+from pknd.faces.web.face import Face
+from pknd.faces.web.notices.board import Answer, PageNotice
+from pknd.storage.backup.safety import PUT_OFF_DAYS
+
+
+async def safety_notices(face: Face, alert_codes: Collection[str]) -> list[PageNotice]:
+    """Return the one notice, unless it is put off, or an alert about the words stands in its place."""
+    if (
+        AlertKind.BACKUP_WORDS.code in alert_codes
+        or (safety := await face.services.safety.due_notice()) is None
+    ):
+        return []
+    losses = []
+    if safety.only_here.total and face.services.safety.nightly.folder is None:
+        losses.append(f"Only this computer has {describe_only_here(safety)} of yours, with no backup.")
+    if safety.words == WORDS_UNSEEN:
+        losses.append("Your recovery words are on no paper, and you need them if this computer is lost.")
+    elif safety.words == WORDS_UNKNOWN:
+        losses.append("This computer cannot tell whether you have your recovery words.")
+    notice = PageNotice(
+        "safety",
+        Urgency.DECISION,
+        " ".join(losses),
+        link=StepLink("Set up a way back", "/backup"),
+        answers=(Answer(f"Remind me in {PUT_OFF_DAYS} days"),),
+        answer_address="/backup/later",
+    )
+    return [notice]

@@ -1,0 +1,205 @@
+"""The one state that says whether the user could come back, and the trial of a backup."""
+
+from __future__ import annotations
+
+import io
+import os
+import re
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+from PIL import Image
+
+from pkn_protocol.control.backups import CheckWordsRequest, OnlyHere
+from pknd.base.errors import DomainError
+from pknd.storage.keys.words import words_state
+from pknd.storage.store.settings import WORDS_FACT
+from tests.support.backups import DAY, alerts, status
+from tests.support.chain import on_terminal
+from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.homes import back_up
+from tests.support.inside import Inside
+from tests.support.machines import another_machine, join, meet, write
+from tests.support.page import Browser, anna, browser, part_of
+from tests.support.settling import settle
+
+__all__ = ["anna", "browser"]
+pytestmark = pytest.mark.slow
+
+
+async def safety(person: Inside) -> Any:
+    return (await status(person)).safety
+
+
+async def home_notices(browser: Browser) -> list[str]:
+    return [notice.get("data-alert") for notice in part_of((await browser.get("/"))[1], "live-notices")]
+
+
+async def test_one_notice_leads_to_the_words_and_a_folder(
+    anna: Inside, browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for variable in ("HOME", "USERPROFILE"):
+        monkeypatch.setenv(variable, str(tmp_path))
+    (cloud := tmp_path / "Nextcloud").mkdir()
+    assert await home_notices(browser) == []
+    await write(anna, "Diary", "private")
+    assert await home_notices(browser) == ["safety"]
+    assert "No backup · 1 only here" in (await browser.get("/drafts"))[1]
+    assert not [alert for alert in await anna.daemon.faces.report.alerts(thorough=True) if alert.next]
+    await browser.send("/backup/later")
+    assert "safety" not in await home_notices(browser)
+    anna.pass_time(15 * DAY)
+    assert await home_notices(browser) == ["safety"]
+
+    assert "Back up to Nextcloud" in (await browser.get("/backup"))[1] and not list(cloud.iterdir())
+    assert (await browser.send("/machine/nightly", suggested=str(tmp_path / "elsewhere")))[0] == 422
+    words = " ".join(re.findall(r"<li>([a-z]+)</li>", (await browser.send("/machine/words"))[1]))
+    assert (await safety(anna)).words == "shown"
+    assert "Your paper is right" in (await browser.send("/backup/words", words=words))[1]
+    await browser.send("/machine/nightly", suggested=str(cloud / "pkn backups"))
+    await settle()
+    state = await safety(anna)
+    assert (state.words, state.only_here, state.is_at_risk) == ("confirmed", OnlyHere(), False)
+    assert Path(state.backup.file).parent == cloud / "pkn backups"
+    assert "Passed its check" in (await browser.get("/machine"))[1]
+    await write(anna, "Letter", "private")
+    assert (await safety(anna)).only_here.items == 1 and "safety" not in await home_notices(browser)
+
+
+def test_the_words_of_a_replaced_identity_prove_nothing(tmp_path: Path) -> None:
+    """Releases up to 0.12 left the file `words-shown` behind when a computer joined another identity."""
+    old_keys = tmp_path / "before-restore-20260102T000000" / "keys"
+    for folder, author in ((old_keys, "11"), (tmp_path / "keys", "22")):
+        folder.mkdir(parents=True)
+        (folder / "author.pub").write_text(author * 32, "ascii")
+    (tmp_path / "words-shown").touch()
+    for day, state in ((1, "unknown"), (3, "confirmed")):
+        shown_at = datetime(2026, 1, day, tzinfo=UTC).timestamp()
+        os.utime(tmp_path / "words-shown", (shown_at, shown_at))
+        assert words_state(tmp_path, tmp_path / "keys") == state
+
+
+async def test_a_backup_by_hand_counts_for_a_week_and_its_age_is_no_fault(anna: Inside) -> None:
+    await anna.daemon.library.identity.recovery_words()
+    await back_up(anna)
+    await write(anna, "Diary", "private")
+    assert not (await safety(anna)).is_at_risk
+    anna.pass_time(8 * DAY)
+    assert (await safety(anna)).is_at_risk and "8 days old" in (await alerts(anna))["backup-old"]
+
+
+async def test_every_computer_warns_until_one_has_shown_the_words(anna: Inside, tmp_path: Path) -> None:
+    laptop = another_machine(anna)
+    await write(anna, "Diary", "private")
+    await join(laptop, anna)
+    async with laptop.running() as daemon:
+        await meet(laptop, anna)
+        await settle(seconds=10)
+        assert (await safety(laptop)).words == "unseen" and "words-unseen" in await alerts(laptop)
+        assert (await safety(anna)).only_here.items == 0, "the laptop has the diary"
+        with pytest.raises(DomainError) as refusal:
+            await daemon.library.identity.recovery_words()
+        assert "paper" not in refusal.value.line()
+        setting = await laptop.config.set("backup_folder", str(tmp_path))
+        assert [alert.code for alert in setting.alerts] == ["backup-words"]
+        await anna.daemon.library.identity.recovery_words()
+        await settle()
+        assert (await safety(laptop)).words == "shown"
+        assert not {"backup-words", "words-unseen"} & (await alerts(laptop)).keys()
+
+
+async def test_a_computer_that_cannot_know_says_so_until_the_words_are_typed(tmp_path: Path) -> None:
+    anna = Inside("Anna", tmp_path)
+    laptop = another_machine(anna)
+    async with anna.running() as first:
+        words = await first.library.identity.recovery_words()
+        await join(laptop, anna)
+    async with laptop.running() as daemon:
+        assert not await laptop.env.store.read(WORDS_FACT.members)
+        await laptop.config.set("backup_folder", str(tmp_path))
+        await settle()
+        found = {alert.code: alert for alert in await daemon.faces.report.alerts(thorough=True)}
+        assert not found["words-unknown"].next and "backup-words" not in found
+        keys = {path: path.read_bytes() for path in (laptop.folder / "keys").iterdir()}
+        assert (await daemon.faces.services.safety.check_words(CheckWordsRequest(words))).words == "confirmed"
+        assert keys == {path: path.read_bytes() for path in (laptop.folder / "keys").iterdir()}
+        async with anna.running():
+            await meet(laptop, anna)
+            await settle()
+            assert (await safety(anna)).words == "confirmed"
+
+
+def test_commands_show_the_state_and_take_the_words_as_printed(tmp_path: Path) -> None:
+    ada, new, file = Node("Ada", tmp_path), Node("New", tmp_path), tmp_path / "ada.backup"
+    with running(ada):
+        ada.publish("# Nettle soup", "--to", "private")
+        for command in ("status", "doctor"):
+            assert re.search(r"only here +1 item", ada.run(command).stdout)
+        script = ada.run("device", "invite")
+        assert script.returncode == 0 and "never shown" in script.stderr
+        assert " 1 " in on_terminal(ada, "device", "invite", typed="y\ny\n")
+        paper = ada.run("identity", "recovery-words").stdout
+        assert "23 words" in ada.run("identity", "check-words", text=paper.rsplit(maxsplit=2)[0]).stderr
+        assert ada.pkn("identity", "check-words", text=paper)["words"] == "confirmed"
+        assert ada.pkn("identity")["author_secret_on_disk"]
+        ada.pkn("backup", str(file))
+    assert new.pkn("backup", "--check", str(file), text=paper)["items"] == 1 and not new.home.exists()
+    assert "1 item of yours restored" in on_terminal(new, "restore", str(file), typed=paper)
+
+
+def test_a_trial_changes_nothing_and_a_lost_note_comes_back_private(tmp_path: Path) -> None:
+    ada, notes, file = Node("Ada", tmp_path), tmp_path / "notes", tmp_path / "ada.backup"
+    notes.mkdir()
+    Image.new("RGB", (40, 40), "green").save(picture := io.BytesIO(), "PNG")
+    (notes / "leaf.png").write_bytes(picture.getvalue())
+    (notes / "Soup.md").write_text(
+        "---\naudience: public\n---\n# Soup\n\nNettles.\n\n![](leaf.png)\n", "utf-8"
+    )
+    with running(ada):
+        ada.pkn("import", str(notes), "--to", "public", "--yes")
+        ada.publish("# Soup stock", "--to", "private")
+        ada.pkn("backup", str(file))
+        ada.pkn("retract", "Soup", "--yes")
+        before = ada.pkn("status")["safety"]
+        report = ada.pkn("backup", "--check")
+        assert {note["title"] for note in report["notes"] if not note["is_here"]} >= {"Soup"}
+        assert "is whole" in ada.run("backup", "--check", str(file)).stdout
+        assert ada.pkn("status")["safety"] == before
+        assert "several items" in ada.run("restore", str(file), "--note", "sou").stderr
+        back = ada.pkn("restore", str(file), "--note", "soup")
+        shown = ada.pkn("show", back["item"])
+        assert shown["audience"] == "private" and "Nettles" in shown["text"] and len(back["files"]) == 1
+        assert {item["audience"] for item in ada.pkn("list")["items"]} == {"private"}
+        assert len(shown["links"]) == 1, "the picture is in its place"
+        assert not list(ada.home.glob("backup-*-*"))
+        file.write_bytes(file.read_bytes()[:-1])
+        assert "cut short" in ada.run("backup", "--check").stderr
+        assert not list(ada.home.glob("backup-*-*"))
+
+
+def test_an_outdated_file_does_not_replace_the_text_that_friends_returned(tmp_path: Path) -> None:
+    ada, ben, file = Node("Ada", tmp_path), Node("Ben", tmp_path), tmp_path / "ada.backup"
+    note, old_text = tmp_path / "Soup.md", "# Soup\n\nNettles.\n\nWater.\n\nSalt.\n"
+
+    def text_at(node: Node) -> str:
+        return node.run("show", "Soup").stdout
+
+    with running(ada, ben):
+        trust_each_other(ada, ben)
+        ada.connect(ben)
+        note.write_text(old_text, "utf-8")
+        ada.pkn("import", str(note), "--to", "public")
+        ada.pkn("backup", str(file))
+        note.write_text(old_text.replace("Nettles", "Young nettles"), "utf-8")
+        ada.pkn("import", str(note))
+        wait_for("Ben to have the new text", lambda: "Young" in text_at(ben))
+        ada.stop()
+        ada.pkn("restore", str(file), "--yes")
+        ada.start().connect(ben)
+        wait_for("the new text to return", lambda: "Young" in text_at(ada))
+        ada.pkn("status", "--review", "--yes")
+        note.write_text(old_text.replace("Salt", "Pepper"), "utf-8")
+        ada.pkn("import", str(note))
+        assert "Young nettles" in text_at(ada) and "Pepper" in text_at(ada)
