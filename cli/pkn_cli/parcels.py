@@ -40,5 +40,5 @@ def ask_to_leave_parcels(app: App, parcels: ParcelsState | None, *, may_ask: boo
 def kept_parcels_line(parcels: ParcelsState | None) -> str:
     if parcels is None or not parcels.kept:
         return ""
-    kept = count(parcels.kept, "sealed parcel")
+    kept = count(parcels.kept, "encrypted parcel")
     return f"{kept} for others, {size(parcels.kept_bytes)} (limit {size(parcels.max_bytes)})"

@@ -32,7 +32,6 @@ SYNONYM = re.compile(
 KEPT_SYNONYMS = {
     "Reached this machine (UTC)": "a released column of a CSV file",
     "A compiler turns source code into machine instructions.": "a probe of the language model",
-    "not a default for leads": "an error in a peer's bytes",
     **dict.fromkeys(
         (
             "no known way to this machine",
