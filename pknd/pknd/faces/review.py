@@ -31,7 +31,15 @@ _TEXT_BY_PAUSE_CAUSE = {
     RECOVERY: "your identity was recovered",
     COPY: "an earlier copy of the database came back",
 }
-_PRIVACY_SETTINGS = ("default_audience", "keep_metadata", "mdns", "open_port", "reach", "helper")
+_PRIVACY_SETTINGS = (
+    "default_audience",
+    "keep_metadata",
+    "mdns",
+    "open_port",
+    "reach",
+    "helper",
+    "leave_parcels",
+)
 """The settings that decide what other people learn about the user."""
 _MAX_NAMED_PEOPLE = 12
 _MAX_WARNING_CHARS = 600

@@ -118,12 +118,13 @@ def has_due(parcel: LeftParcel, due: Due) -> bool:
 def plan_parcels(due: Due, left: Sequence[LeftParcel], device: DeviceId, *, is_tight: bool = False) -> Plan:
     """Plan the parcels for one reader, beside those that lie at the helper for her.
 
-    `is_tight` says that the helper has refused one. Short records then go into parcels that fit its reserve.
+    `is_tight` says that the helper has refused one. Short named records then get parcels for its reserve.
     """
     waiting = [parcel for parcel in left if parcel.device == device and not parcel.confirmed_by]
     replaced = {parcel.name for parcel in waiting if not due.devices <= parcel.label.devices}
-    small = {parcel.name for parcel in waiting if _is_small(parcel)}
-    if len(small) >= _PARCELS_TO_MERGE and not is_tight:
+    small_bytes = _TIGHT_PARCEL_BYTES // 4 if is_tight else SMALL_BYTES
+    small = {parcel.name for parcel in waiting if _is_small(parcel, small_bytes)}
+    if len(small) >= _PARCELS_TO_MERGE:
         replaced |= small
     labels = [parcel.label for parcel in left if parcel.name not in replaced]
     labels = [label for label in labels if due.devices <= label.devices]
@@ -134,9 +135,9 @@ def plan_parcels(due: Due, left: Sequence[LeftParcel], device: DeviceId, *, is_t
     return Plan(parcels, sorted(replaced))
 
 
-def _is_small(parcel: LeftParcel) -> bool:
+def _is_small(parcel: LeftParcel, small_bytes: int) -> bool:
     """Tell whether a parcel is worth merging. The bounds keep merged parcels from being merged for ever."""
-    return parcel.size <= SMALL_BYTES and 0 < len(parcel.label.records) < _PARCELS_TO_MERGE
+    return parcel.size <= small_bytes and 0 < len(parcel.label.records) < _PARCELS_TO_MERGE
 
 
 def _group_records(records: Collection[DueRecord], *, is_tight: bool) -> Iterator[list[DueRecord]]:
@@ -148,7 +149,7 @@ def _group_records(records: Collection[DueRecord], *, is_tight: bool) -> Iterato
     group: list[DueRecord] = []
     size = 0
     for record in sorted(records, key=lambda record: (rank(record), record.size, record.id)):
-        limit = _TIGHT_PARCEL_BYTES if is_tight and record.size <= SMALL_BYTES else FULL_PARCEL_BYTES
+        limit = _TIGHT_PARCEL_BYTES if is_tight and rank(record) == (False, False) else FULL_PARCEL_BYTES
         is_full = len(group) == MAX_RECORDS or size + record.size > limit
         if group and (is_full or record.is_large or group[-1].is_large or rank(record) != rank(group[-1])):
             yield group

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from pkn_protocol.records.ids import did_key
-from tests.support.helpers import awake, marks, parcels_at, second_computer
+from pknd.storage.store.records.sync.only_here import ComparedSerials, count_items_only_here
+from tests.support.helpers import awake, key_of, marks, parcels_at, second_computer
 from tests.support.inside_node import Background, settle
 from tests.support.named_readers import reads
 from tests.support.people import Person
@@ -91,6 +92,21 @@ def test_an_untrust_holds_when_the_name_goes_to_somebody_else(friends):
         anna.pkn("trust", did_key(Person("The right Ben").author), "Ben", "--yes")
         settle()
         assert parcels_at(server, ben) == 0
+
+
+def test_a_helper_that_is_no_longer_trusted_keeps_nothing(friends):
+    server, anna, _ = friends
+    with awake(anna):
+        anna.publish(NOTE, "--to", "Ben")
+        settle()
+        assert parcels_at(server) == 1
+        only_here = anna.inside.env.store.read_blocking(
+            lambda db: count_items_only_here(db, key_of(anna), ComparedSerials(0, 0), after=0)
+        )
+        assert only_here == 1, "a parcel is no copy of the note"
+        anna.pkn("untrust", "Server")
+        settle()
+        assert parcels_at(server) == 0
 
 
 def test_a_computer_that_lacks_a_note_leaves_its_parcel_alone(friends, laptop):

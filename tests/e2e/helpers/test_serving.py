@@ -69,6 +69,18 @@ def test_a_reader_who_has_ended_her_trust_looks_absent(friends, decision):
         assert marks(anna) == LEFT
 
 
+def test_an_untrusted_sender_gets_no_receipt_although_a_friend_vouches_for_her(friends):
+    server, anna, ben = friends
+    server.pkn("vouch", "Anna")
+    with awake(ben):
+        ben.pkn("untrust", "Anna")
+    with awake(anna):
+        anna.publish(NOTE, "--to", "Ben")
+    with awake(ben):
+        assert reads(ben, "sorrel")
+    assert not server.asked_of_disk("SELECT 1 FROM parcel_receipt WHERE sender = ?", key_of(anna))
+
+
 def test_nothing_is_left_with_a_helper_that_is_only_a_colleague(tmp_path):
     server = new_helper(tmp_path)
     anna, ben = (InsideNode(name, tmp_path) for name in ("Anna", "Ben"))

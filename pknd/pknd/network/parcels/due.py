@@ -26,6 +26,9 @@ from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.social.circles import circles_of
 from pknd.storage.store.social.people import devices_of, untrust_times
 
+_MAX_UNNAMED_BYTES = 32 * 1024 * 1024
+"""Largest content for `trusted` that is copied for each friend. They fetch no larger one unasked."""
+
 
 class Dues(NamedTuple):
     by_reader: dict[AuthorId, Due]
@@ -138,6 +141,8 @@ def _read_candidates(db: sqlite3.Connection, env: Environment, circle: str) -> I
             is_recent = time > now - LIFETIME_MS
             # This device has no marks for what readers got from the user's other devices.
             if not (is_from_here or is_undelivered or is_recent):
+                continue
+            if circle == TRUSTED and (size or 0) > _MAX_UNNAMED_BYTES:
                 continue
             if is_head and is_complete == 0 and size <= MAX_PAYLOAD_BYTES:
                 continue

@@ -119,7 +119,8 @@ class ParcelKeeper:
 
     def _serves(self, person: AuthorId) -> bool:
         view = self._people.view
-        is_known = person in view.trusted or any(person in people for people in view.colleagues.values())
+        teams = (people for team, people in view.colleagues.items() if team not in view.introduction_teams)
+        is_known = person in view.trusted or any(person in people for people in teams)
         return self._config.config.helper and is_known
 
     def _serves_peer(self, connection: Connection) -> bool:

@@ -27,6 +27,7 @@ from pknd.network.parcels.link import FrameReader, HelperLink, ParcelGone
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.social.circles import epoch_of
+from pknd.storage.store.social.people import untrust_times
 
 _MAX_IDENTITY_RECORDS = 256
 _MAX_TEXT_BYTES = BACKGROUND_BYTES + SEAL_BYTES
@@ -102,6 +103,9 @@ async def _store(deps: ParcelDependencies, opened: OpenedParcel, frames: FrameRe
         with_payload = set(contents.records)
         if takes_files:
             await _store_blocks(deps, opened.body_key, frames, with_payload)
+    # Receipts that went on for short texts alone would show the sender that the user has untrusted her.
+    if not is_close and cover.author in await store.read(untrust_times):
+        return False
     return await store.write(partial(_is_all_stored, contents=contents, with_payload=with_payload))
 
 

@@ -23,7 +23,7 @@ _RETRY_SECONDS = 60.0
 _DEBOUNCE_SECONDS = 0.2
 _CATCH_UP_SECONDS = 10.0
 _PAUSE_SECONDS_PER_RECORD = 0.0001
-"""Pause after a round for each record and reader, so that rounds take a small share of a large home's time."""
+"""Pause after a round for each record and reader, so that rounds leave a large home time for others."""
 
 
 class Visit:
@@ -67,8 +67,10 @@ class Visit:
         while True:
             began_at = clock()
             judged_count = await self._try_round()
-            await asyncio.sleep((judged_count or 0) * _PAUSE_SECONDS_PER_RECORD)
-            next_round_at = min([relist_at, *(time for time in self.outbox.resume_times.values() if time > began_at)])
+            await self._pause((judged_count or 0) * _PAUSE_SECONDS_PER_RECORD)
+            next_round_at = min(
+                [relist_at, *(time for time in self.outbox.resume_times.values() if time > began_at)]
+            )
             seconds = _RETRY_SECONDS if judged_count is None else next_round_at - clock()
             await self._round_due.wait(max(seconds, 0), debounce=_DEBOUNCE_SECONDS)
             if clock() >= relist_at:
@@ -76,17 +78,25 @@ class Visit:
                 self._is_list_stale = True
                 self._tried.clear()
 
-    async def _try_round(self) -> int | None:
+    async def _pause(self, seconds: float) -> None:
+        """Let time pass between two rounds. Withdrawals do not wait."""
+        clock = self._deps.env.monotonic
+        end = clock() + seconds
+        decided = self._store.changes.wakeup(*DECISION_TOPICS)
+        while clock() < end and await decided.wait(end - clock()):
+            await self._try_round(is_leaving=False)
+
+    async def _try_round(self, *, is_leaving: bool = True) -> int | None:
         """Run a round. If it fails, nobody knows what the helper has done, so the next one asks again."""
         judged_count = None
         try:
             with suppress(ConnectionClosed, TimeoutError):
-                judged_count = await self._run_round()
+                judged_count = await self._run_round(is_leaving=is_leaving)
         finally:
             self._is_list_stale |= judged_count is None
         return judged_count
 
-    async def _run_round(self) -> int:
+    async def _run_round(self, *, is_leaving: bool) -> int:
         async with self._round_lock:
             if self.link.helper not in self._deps.people.view.known_people:
                 return 0
@@ -106,7 +116,7 @@ class Visit:
                 )
                 self._is_caught_up.set()
                 await self.outbox.withdraw_outdated()
-            return await self.outbox.leave_due() if self.is_served else 0
+            return await self.outbox.leave_due() if self.is_served and is_leaving else 0
 
     def _has_helper_records(self) -> bool:
         return self._deps.sync.has_caught_up_with(self.link.connection)
@@ -124,7 +134,10 @@ class Visit:
             waiting = self._waiting
             self._tried.intersection_update(waiting)
             for parcel in [parcel for parcel in waiting if parcel not in self._tried]:
-                if self.link.helper not in self._deps.people.view.known_people or waiting is not self._waiting:
+                if (
+                    self.link.helper not in self._deps.people.view.known_people
+                    or waiting is not self._waiting
+                ):
                     break
                 self._tried.add(parcel)
                 with suppress(ConnectionClosed, TimeoutError):

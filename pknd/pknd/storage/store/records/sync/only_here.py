@@ -42,7 +42,8 @@ def count_items_only_here(
 ) -> int:
     """Count the user's items above the rowid `after`, except those that another computer has.
 
-    Entries of feeds do not count, since they can be fetched again.
+    Entries of feeds do not count, since they can be fetched again. A parcel at a helper is no copy,
+    since a new computer could not open it.
     """
     # After a backup, the few later rows are found sooner than all of the user's.
     author = "+author" if after else "author"
@@ -51,13 +52,17 @@ def count_items_only_here(
         " LEFT JOIN undelivered ON undelivered.record = record.rowid"
         f" WHERE {author} = :me AND record.rowid > :after AND head AND shown AND NOT has_feed"
         " AND expires IS NULL AND complete IS NOT 0"
-        " AND CASE WHEN audience <> 'private' THEN stage = :local"
+        " AND CASE WHEN audience <> 'private' THEN stage = :local OR (stage = :helper"
+        "  AND NOT (record.rowid <= :own AND coalesce(size, 0) <= :own_bytes) AND NOT EXISTS (SELECT 1"
+        "  FROM record AS sealed CROSS JOIN left_record ON left_record.record = sealed.rowid"
+        "  WHERE sealed.inner = record.rowid AND reader IS NULL))"
         " ELSE NOT (record.rowid <= :own AND coalesce(size, 0) <= :own_bytes) AND NOT"
         " (audience IS NULL AND record.rowid <= :public AND coalesce(size, 0) <= :public_bytes) END",
         {
             "me": me,
             "after": after,
             "local": DeliveryStage.LOCAL,
+            "helper": DeliveryStage.HELPER,
             "own_bytes": _MAX_OWN_FOLLOWING_BYTES,
             "public_bytes": _MAX_PUBLIC_FOLLOWING_BYTES,
             **serials._asdict(),
