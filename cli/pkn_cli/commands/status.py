@@ -36,7 +36,7 @@ from pkn_cli.output.terminal import is_piped
 from pkn_cli.parcels import ask_to_leave_parcels, kept_parcels_line
 from pkn_cli.service.manager import installed_service, system_unit_of
 from pkn_protocol.alerts import urgency_of, without_problems
-from pkn_protocol.control.backups import WORDS_CONFIRMED
+from pkn_protocol.control.backups import WORDS_CONFIRMED, WORDS_SHOWN
 from pkn_protocol.control.status import CLOCK, NEWER_RELEASE, STATUS, Alert, NightlyBackup, Recovered, Status
 
 _LOOPBACK_PREFIXES = ("127.", "[::1]:")
@@ -95,9 +95,10 @@ def status(app: App, review: bool, yes: bool) -> None:
         and claim_hint(app.home, "recovery-words", WEEK_SECONDS)
     ):
         app.say()
+        was_shown = state.safety is not None and state.safety.words == WORDS_SHOWN
         app.say_wrapped(
-            "You have not written down your recovery words. If this disk is lost, they are the only way back "
-            f"to your identity: {typed('identity recovery-words')}"
+            f"You have not {'confirmed' if was_shown else 'written down'} your recovery words. If this disk "
+            f"is lost, they are the only way back to your identity: {typed('identity recovery-words')}"
         )
 
 

@@ -225,6 +225,7 @@ def test_every_page_fits_and_can_be_read_by_all(
     ]
     addresses += [
         "/machine",
+        "/backup",
         "/notices",
         "/tags",
         "/who?q=hedges",
