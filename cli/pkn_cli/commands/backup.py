@@ -41,8 +41,9 @@ def backup(
     after it has read back the new backup. A backup that lacks files leaves FILE as it is, and lies beside it
     with "incomplete" in its name.
 
-    --check reads a whole backup and holds each content against its hash. It changes nothing, and asks for the
-    words if the secret of your identity is not on this computer. The exit status is 1 if it lacks content.
+    --check reads a whole backup and holds each content against its hash. It asks for the words if the secret
+    of your identity is not on this computer, and exits with 1 if content is lacking. It changes nothing,
+    except that pkn stops counting on a last backup that does not open.
     """
     if check and (without_files or set_passphrase or no_passphrase):
         raise Failure(

@@ -23,7 +23,7 @@ def safety_fields(status: Status) -> list[tuple[str, str]]:
     if safety.words == WORDS_UNSEEN and status.author_secret_on_disk:
         words += f": {typed('identity recovery-words')}"
     elif safety.words == WORDS_UNSEEN:
-        words += "; show them on your first computer"
+        words += "; show them on a computer that has them"
     elif safety.words != WORDS_CONFIRMED:
         words += f": {typed('identity check-words')}"
     backup = describe_backup(safety, ago)

@@ -32,7 +32,7 @@ from pknd.base.errors import DomainError
 from pknd.storage.home import open_home
 from pknd.storage.keys.device_record import read_device_record
 from pknd.storage.keys.secrets import read_author_id, read_device_key
-from pknd.storage.store.contents.damaged_blocks import forget_lost_files
+from pknd.storage.store.contents.damaged_blocks import forget_lost_files, note_lost_own_contents
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.backups import backup_time, intact_backups
 from pknd.storage.store.engine.damaged_database import open_damaged_database
@@ -197,6 +197,7 @@ def _fill_new_database(
         save_rollback(target, Rollback(REPAIR, report.backup or 0, now))
         # A backup has the rows of blocks that lay in files, and not the files.
         forget_lost_files(target, files)
+        note_lost_own_contents(target, me)
         if report.set_up_as_of_backup:
             if me is not None:
                 # The backup's key may be known to a person whom the user no longer trusts.

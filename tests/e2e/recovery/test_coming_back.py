@@ -176,6 +176,7 @@ def test_a_trial_changes_nothing_and_a_lost_note_comes_back_private(tmp_path: Pa
         assert not list(ada.home.glob("backup-*-*"))
         file.write_bytes(file.read_bytes()[:-1])
         assert "cut short" in ada.run("backup", "--check").stderr
+        assert ada.pkn("status")["safety"]["backup"] is None
         assert not list(ada.home.glob("backup-*-*"))
 
 

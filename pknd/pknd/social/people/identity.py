@@ -107,4 +107,4 @@ class Identity:
             problem = "the author's secret is no longer on this computer"
             return DomainError(ErrorCode.CONFLICT, problem, "you have the 24 words on your paper")
         problem = "the author's secret is not on this computer"
-        return DomainError(ErrorCode.CONFLICT, problem, "show the 24 words on your first computer")
+        return DomainError(ErrorCode.CONFLICT, problem, "show the 24 words on a computer that has them")

@@ -26,8 +26,8 @@ from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
 from pknd.storage.backup.create import make_backup
-from pknd.storage.backup.envelope import SALT_BYTES, passphrase_key
-from pknd.storage.backup.last_backup import read_last_backup
+from pknd.storage.backup.envelope import SALT_BYTES, BackupDamaged, passphrase_key
+from pknd.storage.backup.last_backup import note_failed_check, read_last_backup
 from pknd.storage.backup.places import mount_point_of
 from pknd.storage.backup.restore import restore
 from pknd.storage.backup.rotation import add_backup
@@ -107,6 +107,9 @@ def _try_backup(home: Home, arguments: argparse.Namespace) -> dict[str, object]:
         open_home(home.folder)
     try:
         return asdict(check_backup(home, source, secret=secret, progress=_ProgressPrinter()))
+    except BackupDamaged:
+        note_failed_check(home.folder, source)
+        raise
     finally:
         if is_new_computer:
             with suppress(OSError):

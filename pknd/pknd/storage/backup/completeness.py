@@ -96,7 +96,7 @@ def record_lacks(
 def read_lacks(home: Path) -> Lacks:
     try:
         summary = json.loads((home / LACKS_FILE_NAME).read_bytes())
-    except (FileNotFoundError, ValueError):
+    except (OSError, ValueError):
         return Lacks({}, ())
     return Lacks(
         dict(summary.get("times", ())), [Cid(bytes.fromhex(cid)) for cid in summary.get("blocks", ())]

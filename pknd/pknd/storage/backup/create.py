@@ -161,7 +161,8 @@ def make_backup(
         record_lacks(
             home.folder, Path(target.name) if is_download else target, lacks, archive.damage.blocks, now=now
         )
-    if has_all_files and place != IN_HOME:
+    # The daemon could not read the note of an administrator who backs up this home.
+    if has_all_files and place != IN_HOME and system.is_own(home.folder):
         save_last_backup(target.parent if is_download else home.folder, last_backup)
     return report
 

@@ -62,11 +62,21 @@ def save_last_backup(folder: Path, last_backup: LastBackup) -> None:
     replace_file(folder / LAST_BACKUP_FILE_NAME, json.dumps(asdict(last_backup)).encode())
 
 
+def note_failed_check(home: Path, file: Path) -> None:
+    """Stop counting on the last backup, if that is the file which a trial has found damaged."""
+    last_backup = read_last_backup(home)
+    if last_backup.file and Path(last_backup.file) == file:
+        is_same = last_backup.passed is not None and last_backup.passed.file == last_backup.file
+        save_last_backup(
+            home, LastBackup(0, last_backup.file, Reach(), None if is_same else last_backup.passed)
+        )
+
+
 def read_last_backup(home: Path) -> LastBackup:
     """Read the note. A damaged one counts as missing, so that nothing is called backed up without proof."""
     try:
         fields = json.loads((home / LAST_BACKUP_FILE_NAME).read_bytes())
         passed = fields["passed"] and CheckedBackup(**fields["passed"])
         return LastBackup(int(fields["time"]), str(fields["file"]), Reach(**fields["reach"]), passed)
-    except (FileNotFoundError, ValueError, KeyError, TypeError):
+    except (OSError, ValueError, KeyError, TypeError):
         return NO_BACKUP

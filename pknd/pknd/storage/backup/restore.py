@@ -18,7 +18,7 @@ from pknd.base.disk import set_aside
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.storage.backup.archive import read_archive, unlock_backup
-from pknd.storage.backup.contents import LAST_COPIES_FOLDER, Progress
+from pknd.storage.backup.contents import LAST_COPIES_FOLDER, Progress, list_last_copies
 from pknd.storage.backup.envelope import DecryptingReader, Header
 from pknd.storage.backup.foreign_paths import convert_foreign_paths
 from pknd.storage.backup.last_backup import NO_BACKUP, note_backup, save_last_backup
@@ -107,6 +107,9 @@ def unpack_backup(
                 DecryptingReader(file, header, key), unpacked, lambda done: progress(done, size, "restoring")
             )
             check_schema_version(unpacked)
+            for last_copy in list_last_copies(unpacked):
+                # A later time would make it look newer than the backup.
+                os.utime(last_copy, (header.time // 1000, header.time // 1000))
             dropped_folders = convert_foreign_paths(Home(unpacked))
             contents = settle_contents(Home(unpacked), home, header.author, progress)
             trusted_names = _pause_sharing(unpacked, header, now)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from contextlib import closing, suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -124,7 +124,8 @@ class _BackupSeries:
 
     def _list_spare(self) -> list[Path]:
         backups = self._list()
-        lack_times = [*read_lacks(self._home.folder).times, *(lack.received for lack in self._known_lacks)]
+        lack_times = {lack.received: self._now for lack in self._known_lacks}
+        lack_times |= read_lacks(self._home.folder).times
         kept = {*backups[-1:], *_only_complete(backups)[-1:], *self._find_irreplaceable(backups, lack_times)}
         # After a clock was set back, the newest backups are dated in the future.
         by_name = sorted(backups)
@@ -153,11 +154,12 @@ class _BackupSeries:
     def _is_own_name(self, name: str) -> bool:
         return name.startswith(self._prefix) and name.endswith(".backup")
 
-    def _find_irreplaceable(self, backups: list[Path], lack_times: Collection[int]) -> set[Path]:
+    def _find_irreplaceable(self, backups: list[Path], lack_times: Mapping[int, int]) -> set[Path]:
         """Find the backups that may hold something which the home has lost.
 
-        A content was intact when it was stored, at one of `lack_times`. So if any backup still has it, the
-        first backup after that time does.
+        `lack_times` maps the time at which a lacking content was stored to the time at which it was first
+        missed. The last backup before that has it, unless a release without the check of contents made that
+        backup. So the first one after it was stored is kept too.
         """
         by_name = sorted(backups)
         author = read_author_id(self._home.keys)
@@ -166,8 +168,10 @@ class _BackupSeries:
         ]
         irreplaceable = {*undone[-1:], *_only_complete(undone)[-1:]}
         dated = sorted((time, path) for path in by_name if (time := time_of_backup(path)) is not None)
-        for lack_time in set(lack_times):
-            irreplaceable.update([path for time, path in dated if time >= lack_time][:1])
+        for stored_at, missed_at in lack_times.items():
+            later = [(time, path) for time, path in dated if time >= stored_at]
+            irreplaceable.update(path for _, path in later[:1])
+            irreplaceable.update([path for time, path in later if time < missed_at][-1:])
         return irreplaceable
 
 

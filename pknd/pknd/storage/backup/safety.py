@@ -22,7 +22,7 @@ from pkn_protocol.control.status import Alert
 from pknd.base.errors import DomainError
 from pknd.storage.backup.contents import list_last_copies
 from pknd.storage.backup.last_backup import LastBackup, read_last_backup
-from pknd.storage.backup.nightly import DAY_MS, NightlyBackups
+from pknd.storage.backup.nightly import DAY_MS, MAX_AGE_MS, NightlyBackups
 from pknd.storage.backup.places import check_drive, probe
 from pknd.storage.backup.restored_contents import settle_earlier_restore
 from pknd.storage.backup.words_state import note_words, read_words_state, unlock_author_key
@@ -98,6 +98,12 @@ class SafetyReport:
             if is_fresh and stamp == self._env.store.changes.count(*_STATE_TOPICS):
                 return safety
         return await self.state()
+
+    def do_backups_need_attention(self, safety: Safety) -> bool:
+        """Tell whether nightly backups fail, wait for a review, or have long not passed their check."""
+        nightly = self.nightly
+        is_old = safety.backup is not None and self._env.now() - safety.backup.time > MAX_AGE_MS
+        return nightly.folder is not None and (nightly.error is not None or nightly.awaits_review or is_old)
 
     def forget_recent_state(self) -> None:
         self._cached = None

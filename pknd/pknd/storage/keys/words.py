@@ -158,5 +158,5 @@ def locked_backup_alerts(home: Path, keys: Path, facts: Collection[str] = ()) ->
     if has_backup_passphrase(keys) or words_state(home, keys, facts) != WORDS_UNSEEN:
         return []
     text = "only your recovery words open your backups, and they were never shown"
-    advice = None if has_author_secret(keys) else "show them on your first computer, and write them down"
+    advice = None if has_author_secret(keys) else "write them down at a computer that has them"
     return [AlertKind.BACKUP_WORDS.fault(text, advice)]

@@ -191,7 +191,7 @@ DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted 
 # Files
 REQUESTED_CONTENT = Setting("requested:", DIGITS)  # by version: when the user tried to open its content
 LEFT_OUT_CONTENT = Setting("left-out:", BYTES)  # by version, empty: the restored backup left it out
-LOST_CONTENT = Setting("lost-content:", BYTES)  # by own version, empty: the restore found no intact copy
+LOST_CONTENT = Setting("lost-content:", BYTES)  # by own version, empty: a restore or repair lost it
 CONTENTS_SETTLED = Setting("contents-settled", DIGITS)  # the time of the restore whose gaps are noted
 RECOGNISED_WITH = Setting("recognised-with:", TEXT)  # by kind: the language packs, or the model
 RETRACTED_SOURCE = Setting("retracted-source:", BYTES)  # by a file's mark: empty, or its text's fingerprint

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -18,7 +19,8 @@ from pknd.storage.backup.rotation import KEPT_NIGHTLY_BACKUPS
 from pknd.storage.backup.trial import check_backup
 from pknd.storage.home import Home, open_home
 from tests.support.backups import DAY, alerts, back_up_night, content, ignore_progress, lose_computer, status
-from tests.support.homes import back_up, go_back
+from tests.support.harness import Node
+from tests.support.homes import back_up, damage, go_back
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, key, meet
 from tests.support.office import circles, open_office
@@ -80,6 +82,19 @@ async def test_a_damaged_record_makes_a_backup_incomplete(tmp_path: Path) -> Non
         await published(anna, "# Diary\n\nThe otter swam home.", "private")
     flip_a_bit(anna, "Diary", "record")
     assert "incomplete" in back_up_night(anna, 1).name
+
+
+async def test_a_repair_does_not_make_backups_forget_a_damaged_text(tmp_path: Path) -> None:
+    anna = Inside("Anna", tmp_path)
+    async with anna.running():
+        await published(anna, "# Diary\n\nThe otter swam home.", "private")
+        await join(another_machine(anna), anna)
+    flip_a_bit(anna, "Diary")
+    shutil.rmtree(anna.folder / "backups", ignore_errors=True)
+    damage(node := Node("Anna", tmp_path), "peer")
+    node.pkn("repair", "--yes")
+    node.run("down")
+    assert lacking(anna, back_up_night(anna, 1)) == ("Diary",)
 
 
 async def test_a_restore_takes_the_copy_that_matches(tmp_path: Path) -> None:

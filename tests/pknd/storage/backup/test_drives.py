@@ -18,6 +18,7 @@ from pknd.base.disk import FileReplacement
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.folder import walk
 from pknd.storage.backup import places, program
+from pknd.storage.backup.placement import finish_restore, trial_prefix
 from pknd.storage.backup.places import check_drive, explain_drive_error, probe, suggest_folders
 from pknd.storage.store.changes import Topic
 from tests.support.backups import DAY, alerts, back_up_night, status
@@ -115,6 +116,12 @@ def test_a_hanging_drive_hides_no_other(monkeypatch: pytest.MonkeyPatch) -> None
     assert looks.count("nas") <= 1
 
 
+def test_each_start_deletes_a_trials_folder_although_its_process_id_is_in_use(tmp_path: Path) -> None:
+    (tmp_path / f"{trial_prefix()}left").mkdir()
+    finish_restore(tmp_path)
+    assert not list(tmp_path.iterdir())
+
+
 def test_an_import_skips_backups_under_any_name(tmp_path: Path) -> None:
     for name in ("pkn.backup", "copy.bin", "nameless"):
         (tmp_path / name).write_bytes(b"pkn backup 1\n" + bytes(100))
@@ -175,7 +182,7 @@ async def test_a_hanging_drive_blocks_neither_the_next_attempt_nor_another_folde
         await anna.config.set("backup_folder", str(stick))
         await until("the first attempt", lambda: attempts.read_text() == "x")
         anna.pass_time(4 * DAY)
-        assert "backup" in await alerts(anna), "its age alone tells"
+        assert "overdue" in (await alerts(anna))["backup"], "its age alone tells"
         anna.env.store.changes.notify(Topic.SETTINGS)
         await until("the next attempt", lambda: attempts.read_text() == "xx")
         assert "does not answer" in (await alerts(anna))["backup"]

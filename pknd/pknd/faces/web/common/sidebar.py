@@ -294,7 +294,7 @@ async def _render_sidebar(
         online=_count_online_people(face),
         copies=delivery_stage,
         safety=safety,
-        are_backups_failing=face.services.safety.nightly.error is not None,
+        are_backups_failing=safety is not None and face.services.safety.do_backups_need_attention(safety),
         used=lists_in_use,
         root_of=TreeRoot,
     )

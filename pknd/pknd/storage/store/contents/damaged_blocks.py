@@ -11,9 +11,10 @@ from collections.abc import Iterable
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pknd.base import log
-from pknd.storage.store.contents.blocks import get_block, has_block, is_in_own_file
+from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, get_block, has_block, is_in_own_file
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.erasure import IN_FILE
+from pknd.storage.store.settings import DEVICE, LOST_CONTENT
 
 
 def mark_damaged_as_missing(
@@ -57,6 +58,20 @@ def forget_lost_files(db: sqlite3.Connection, files: BlockFiles) -> int:
     lost_cids = list_lost_files(db, files)
     forget_blocks(db, lost_cids)
     return len(lost_cids)
+
+
+def note_lost_own_contents(db: sqlite3.Connection, me: AuthorId | None) -> None:
+    """Note the user's missing contents after a repair, so that backups keep an earlier one with them.
+
+    A large content from another of the user's computers may never have been here.
+    """
+    versions = db.execute(
+        "SELECT id FROM payload JOIN record ON record.rowid = payload.record"
+        " WHERE NOT complete AND head AND shown AND author = ? AND (signer = ? OR size <= ?)",
+        (me, DEVICE.get(db), MAX_IN_ROW_BYTES),
+    )
+    for (version,) in versions.fetchall():
+        LOST_CONTENT.of(version).put(db, b"")
 
 
 def list_lost_files(db: sqlite3.Connection, files: BlockFiles) -> list[Cid]:
