@@ -90,6 +90,8 @@ def test_a_name_in_read_only_settings_renames_nobody_and_synced_settings_apply(t
         joining.pkn("up", "--join", invitation, "--no-mdns", "--listen", "127.0.0.1:0")
         laptop.pkn("config", "set", "default_audience", "private")
         wait_for("the setting", lambda: audience_at(joining) == "private")
+        joining.pkn("config", "set", "lang", "de")
+        wait_for("its own setting", lambda: laptop.pkn("config", "get", "lang")["value"] == "de")
         joining.pkn("down")
         server.mount_settings(settings, "ro")
         with running(server):
@@ -97,6 +99,7 @@ def test_a_name_in_read_only_settings_renames_nobody_and_synced_settings_apply(t
             wait_for("the note", lambda: bool(laptop.titles("quince", "--local")))
             assert laptop.pkn("id")["name"] == server.pkn("id")["name"] == "Anna"
             assert audience_at(laptop) == audience_at(server) == "private"
+            assert server.pkn("config", "get", "lang")["value"] == "de"
             laptop.pkn("config", "set", "default_audience", "public")
             wait_for("the new value", lambda: audience_at(server) == "public")
             laptop.pkn("config", "unset", "default_audience")

@@ -145,3 +145,20 @@ def test_a_served_link_keeps_its_addresses(anna, tmp_path):
     anna.pkn("export", "feed", str(link), "--base", "https://example.org/")
     feed = target.read_text()
     assert "Again" in feed and "example.org/feed-files/" in feed and "show" not in feed
+
+
+@pytest.mark.needs("posix")
+def test_neither_a_twins_name_nor_a_linked_folder_hides_a_retracted_file(anna, tmp_path):
+    notes, site = tmp_path / "notes", tmp_path / "site"
+    plan = anna.publish("# Plan\n\nA scoundrel.", "--to", "private")
+    recording = publish_file(anna, put(tmp_path / "gulls.wav", sound(1)))
+    anna.pkn("export", "markdown", str(notes))
+    anna.pkn("export", "site", str(site))
+    (site / "files").symlink_to((site / "files").rename(tmp_path / "larger disk"))
+    for item in (plan, recording):
+        anna.pkn("retract", item, "--yes")
+    anna.publish("# plan\n\nAnother.", "--to", "private")
+    anna.pkn("export", "markdown", str(notes))
+    assert not files_with(notes, b"scoundrel")
+    for _ in range(2):
+        assert "files/gulls.wav: a link leads out" in anna.run("export", "site", str(site)).stderr

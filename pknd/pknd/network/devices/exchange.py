@@ -220,12 +220,15 @@ class StateExchange:
         return OwnState(db, self._env, self._config.personal_settings() if self._config.is_writable else {})
 
     def _settings_for_this_run(self, db: sqlite3.Connection) -> dict[str, str | None]:
-        """Return the settings from the user's other devices, which a read-only file cannot take."""
+        """Return the shared settings, which a read-only file cannot take."""
         shared = stored_settings(db)
         settings: dict[str, str | None] = {}
         for key, text_in_file in self._config.personal_settings().items():
             stored = shared.get(f"{CONFIG}/{key}")
-            if stored is None or stored.setting.record.by == self._env.keys.device:
+            if stored is None:
+                continue
+            is_given_here = self._config.is_set(key) and key not in self._keys_for_this_run
+            if is_given_here and stored.setting.record.by == self._env.keys.device:
                 continue
             if stored.setting.value:
                 self._keys_for_this_run.add(key)

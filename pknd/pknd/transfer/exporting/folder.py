@@ -354,17 +354,29 @@ class ExportFolder:
         """
         try:
             (self.root / _TEMP_FILE_NAME).unlink(missing_ok=True)
-            folded_current_paths = {path.casefold() for path in self._current_files}
+            current_by_folded_path = {path.casefold(): path for path in self._current_files}
             for path in self._previous_files:
-                if path not in self._current_files and path.casefold() not in folded_current_paths:
+                twin = current_by_folded_path.get(path.casefold())
+                if path not in self._current_files and not (twin and self._is_same_file(path, twin)):
                     self._remove_stale_file(path)
             self._write_manifests()
         except OSError as error:
             raise _write_error(self.root, error) from error
 
+    def _is_same_file(self, path: str, other_path: str) -> bool:
+        """Tell whether two names that differ in case are one file, as they are on Windows and macOS."""
+        with suppress(FileNotFoundError):
+            return (self.root / path).samefile(self.root / other_path)
+        return False
+
     def _remove_stale_file(self, path: str) -> None:
         target = self.root / path
-        disk_digest = None if self._crosses_symlink(path) else _hash_file(target)
+        if self._crosses_symlink(path):
+            if target.exists():
+                self.keep_previous(path)
+                self.untouched_files.append(FileNote(path, _SYMLINK_MESSAGE))
+            return
+        disk_digest = _hash_file(target)
         if disk_digest is None:
             return
         listed = self._previous_files[path]
@@ -403,6 +415,8 @@ class ExportFolder:
                 self._prune_empty_folders(folder)
         folders = tuple(sorted(folder for folder in by_folder if folder))
         for folder, files in by_folder.items():
+            if folder and self._crosses_symlink(f"{folder}/"):
+                continue
             manifest_path = self.root / folder / MANIFEST_NAME
             manifest = ExportManifest(files, () if folder else folders, self._last_copy_checker.exporter)
             data = serialise_manifest(manifest).encode()
