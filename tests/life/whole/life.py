@@ -15,7 +15,7 @@ from tests.life.whole.ledger import PUBLIC, Group, Ledger, Role, Word, friends_o
 from tests.life.whole.story import Story
 from tests.life.whole.view import audience_of, shown_text, whole_text
 from tests.life.whole.wire import Wire
-from tests.life.whole.world import World
+from tests.life.whole.world import HELPER, World
 from tests.life.wiki.tabs import Tab
 
 T = TypeVar("T")
@@ -105,7 +105,7 @@ class Life:
     def contacts(self, at: Computer) -> list[str]:
         teams, opinions = self.world.beliefs(at)
         friends = {person for person, opinion in opinions.items() if opinion == "trusted"}
-        return sorted(friends.union(*teams.values()) - {at.person})
+        return sorted(friends.union(*teams.values()) - {at.person, HELPER})
 
     def named_readers(self, item: Any) -> list[str]:
         return [self.world.people[reader["author"]] for reader in item["named_readers"]]

@@ -1,7 +1,8 @@
-"""Six people on seven computers, with two teams and a section.
+"""Six people on seven computers, with two teams, a section and a helper.
 
 Anna and Bea are Carla's friends, and Carla has a laptop too. Dora's team "lab" has Anna, Carla and Eve, and
 its section "board" lacks Anna. Bea's team "works" has Carla. Sam knows Anna's address, and has no friend.
+Anna, Carla and Dora trust the helper, which is in no team and takes no act.
 """
 
 from __future__ import annotations
@@ -22,6 +23,8 @@ MAILBOX_TEAM = "lab"
 SECTION = "board"
 GO_BETWEEN = "Carla"
 """She passes questions on, and has several computers."""
+HELPER = "Helper"
+HELPERS_FRIENDS = ("Anna", "Carla", "Dora")
 _RELAY_SECONDS = 45
 """Members wait up to this long before they post the work of others to the mailbox."""
 
@@ -60,7 +63,17 @@ class World:
         eve.ask("POST", "joins", invitation=link, mailbox=self.network.place)
         self.network.exchange_mail()
         dora.ask("POST", f"circles/{SECTION}/new", people=[carla.key, eve.key], team=MAILBOX_TEAM)
+        self._add_helper()
         self.add_computer("Laptop", carla)
+
+    def _add_helper(self) -> None:
+        helper = self.computers[HELPER] = Computer(HELPER, self.folder)
+        helper.inside.settings["helper"] = "true"
+        for person in HELPERS_FRIENDS:
+            self.network.introduce(HELPER, person)
+        self.start(helper)
+        for person in HELPERS_FRIENDS:
+            _befriend(helper, self.computers[person])
 
     def _start_all(self, *acquainted: tuple[Computer, Computer]) -> None:
         Background.current().run(self.network.open())

@@ -13,6 +13,7 @@ from typing import Any
 from tests.life.common import NothingToDo
 from tests.life.whole.computer import PATIENT_QUERY, Computer
 from tests.life.whole.life import Life
+from tests.life.whole.world import HELPER
 
 Action = Callable[[Life, Computer], None]
 ADMINS = ("Dora", "Carla", "Bea")
@@ -25,13 +26,13 @@ class Act:
     take: Action
     weight: float
     people: tuple[str, ...] = ()
-    """The people who do this. Empty means everybody."""
+    """The people who do this. Empty means everybody but the helper."""
 
     def __repr__(self) -> str:
         return self.name
 
     def suits(self, computer: Computer) -> bool:
-        return not self.people or computer.person in self.people
+        return computer.person in self.people if self.people else computer.person != HELPER
 
 
 def act(weight: float, *people: str) -> Callable[[Action], Act]:

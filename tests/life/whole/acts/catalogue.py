@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from tests.life.whole.acts import (
+    carrying,
     computers,
     deleting,
     discussing,
@@ -16,7 +17,19 @@ from tests.life.whole.acts import (
 )
 from tests.life.whole.acts.act import Act
 
-_MODULES = (writing, discussing, files, drafts, finding, feeds, repeating, deleting, people, computers)
+_MODULES = (
+    writing,
+    discussing,
+    files,
+    drafts,
+    finding,
+    feeds,
+    repeating,
+    deleting,
+    people,
+    computers,
+    carrying,
+)
 ACTS = list({act: None for module in _MODULES for act in vars(module).values() if isinstance(act, Act)})
 
 SEQUELS = {

@@ -10,14 +10,14 @@ from tests.life.whole.computer import Computer, Refused
 from tests.life.whole.ledger import Group, friends_of, team
 from tests.life.whole.life import Life
 from tests.life.whole.network import FAR_AWAY
-from tests.life.whole.world import MAILBOX_TEAM, SECTION
+from tests.life.whole.world import HELPER, MAILBOX_TEAM, SECTION
 from tests.support.inside_node import settle
 
 
 def _others(life: Life, at: Computer) -> list[str]:
     """Return the other people who can be reached by a connection."""
     need(at.person != FAR_AWAY)
-    people = sorted(set(life.world.people.values()) - {at.person, FAR_AWAY})
+    people = sorted(set(life.world.people.values()) - {at.person, FAR_AWAY, HELPER})
     life.chance.shuffle(people)
     return people
 
