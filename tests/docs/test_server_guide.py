@@ -13,7 +13,7 @@ import pytest
 
 from pkn_system import system
 from tests.conftest import REPOSITORY
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.servers import free_port, under_unit
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(system.service_manager != "systemd", reason="no systemd")]
@@ -123,4 +123,19 @@ def test_friends_ask_and_answer_although_one_is_always_away(reader: Reader):
     bea.stop()
     carla.start()
     wait_for("the answer", lambda: "shed" in carla.run("show", question).stdout)
+    assert not reader.server.files_with(b"medlar")
+
+
+def test_a_server_that_reads_nothing_carries_a_note_for_friends(reader: Reader):
+    carla = reader.start("carla", "Carla")
+    bea = reader.start("bea", "Bea")
+    reader.follow("A server that reads nothing")
+    bea.pkn("join", reader.invitation())
+    trust_each_other(carla, bea)
+    bea.stop()
+    carla.publish("# Diary\n\nThe medlar flowers.", "--to", "trusted")
+    wait_for("the parcel", lambda: "left-with-helper" in str(carla.pkn("status")["undelivered"]))
+    carla.stop()
+    bea.start()
+    wait_for("the note", lambda: has_text(bea, "medlar"))
     assert not reader.server.files_with(b"medlar")
