@@ -145,8 +145,7 @@ def test_files_that_pkn_wrote_from_private_items_stay_private(anna: InsideNode, 
     assert anna.run("publish", str(out / "saved.gif")).returncode == 1
     assert list(anna.pkn("import", str(out), "--to", "public", "--yes")["by_audience"]) == ["private"]
     assert anna.pkn("import", str(out), "--to", "public", "--yes")["imported"] == 0
-    # It is too large to be copied, and its folder goes with this test. A later export would miss it.
-    anna.pkn("retract", "backup", "--yes")
+    assert "backup" not in {item["title"] for item in anna.pkn("list")["items"]}
 
 
 def test_a_site_and_a_feed_do_not_name_a_private_link_target(anna: InsideNode, tmp_path: Path) -> None:

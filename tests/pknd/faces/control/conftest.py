@@ -251,7 +251,8 @@ def services(script: Script, home: Home) -> Services:
 
     given: dict[str, Any] = dict.fromkeys(("social", "network", "library", "finding", "transfer"), Wing())
     given |= dict.fromkeys(("status", "review", "notifications", "mailboxes", "newer_releases"), every)
-    return Services(**given, browser=every, phones=every, stop=script.stopped.set, problems=tuple)
+    given |= dict.fromkeys(("browser", "phones", "safety"), every)
+    return Services(**given, stop=script.stopped.set, problems=tuple)
 
 
 @pytest.fixture

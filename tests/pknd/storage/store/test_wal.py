@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import sqlite3
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -90,7 +91,7 @@ def test_the_torn_end_of_a_power_cut_is_no_damage(home: Path, frames_back: int) 
 
 
 def test_frames_of_an_earlier_log_are_no_damage(home: Path) -> None:
-    with sqlite3.connect(home / "pkn.db", isolation_level=None) as db:
+    with closing(sqlite3.connect(home / "pkn.db", isolation_level=None)) as db:
         db.execute("PRAGMA wal_checkpoint(RESTART)").fetchall()
         db.execute("INSERT INTO setting VALUES ('torn', x'00')")
         shutil.copytree(home, home.with_name("again"))
