@@ -111,7 +111,7 @@ class WindowsFiles(Files):
         with suppress(OSError), os_errors(""):
             handle = msvcrt.get_osfhandle(descriptor)
             flags = win32file.FILE_FLAG_NO_BUFFERING
-            win32file.ReOpenFile(handle, win32file.GENERIC_READ, _SHARE_MODE, flags).Close()
+            win32file.CloseHandle(win32file.ReOpenFile(handle, win32file.GENERIC_READ, _SHARE_MODE, flags))
 
     def rename(self, source: Path, target: Path) -> None:
         @os_errors(target)

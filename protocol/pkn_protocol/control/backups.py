@@ -83,7 +83,7 @@ def describe_words(safety: Safety) -> str:
 def describe_backup(safety: Safety, format_time: Callable[[int], str]) -> str:
     backup = safety.backup
     if backup is None:
-        return "none has passed its check"
+        return "none that has passed a check"
     text = f"passed its check {format_time(backup.time)}"
     caution = _CAUTION_BY_PLACE.get(backup.place)
     return f"{text}; {caution}" if caution else text
