@@ -13,7 +13,7 @@ MAX_ALIAS_CHARS = 100_000
 _QuickLoader: type[yaml.SafeLoader] = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
-class BadYaml(Exception):
+class BadYaml(ValueError):
     """Error for a text that cannot be loaded. Its message completes "the file cannot be read:"."""
 
 
