@@ -25,6 +25,7 @@ from pknd.social.circles.quota import circle_quota
 from pknd.social.trust.leads import lead_quota
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.requested import forget_ended_requests
 from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.deleting.removal import remove_expired
@@ -137,7 +138,15 @@ class Retention:
         """
         threshold = self._max_disk() * share - size
         fits = (await self._read_usage()).others < threshold
-        return fits and await self._read_free_bytes() > MIN_FREE_DISK_BYTES + size
+        if not fits:
+            return False
+        if await self._read_free_bytes() > MIN_FREE_DISK_BYTES + size:
+            return True
+        self._env.store.room.call_when_freed(self._announce_room)
+        return False
+
+    def _announce_room(self) -> None:
+        self._env.store.changes.notify(Topic.ROOM)
 
     async def has_room_for_document(self, size: int) -> bool:
         """Tell whether a document may be prefetched. Friends' pictures and files take none of that room."""

@@ -77,3 +77,26 @@ def test_a_friends_edit_is_accepted_once_there_is_room(volume: Path, tmp_path: P
         ballast.unlink()
         settle(seconds=SOON)
         assert "vinegar" in anna.pkn("show", page)["text"]
+
+
+def test_a_teams_contents_are_fetched_once_there_is_room(volume: Path, tmp_path: Path) -> None:
+    anna, ben = InsideNode("Anna", volume), InsideNode("Ben", tmp_path)
+    (plan := tmp_path / "plan.bin").write_bytes(random.Random(1).randbytes(300_000))
+    with running(anna, ben):
+        ben.pkn("team", "new", "works")
+        anna.pkn("join", ben.run("invite", "--team", "works").stdout.strip())
+        settle()
+        ballast = fill(volume, leaving=3_500_000)
+        file = ben.pkn("publish", str(plan), "--to", "works", "--yes")["item"]
+        page = ben.publish(f"# Kiln\n\n{'It fires slowly. ' * 99}The end.", "--to", "works", "--kind", "page")
+
+        def stored() -> set[str]:
+            return {
+                item["item"] for item in anna.pkn("list", "--to", "works")["items"] if item["have_payload"]
+            }
+
+        settle(seconds=700)
+        assert stored() == set()
+        ballast.unlink()
+        settle(seconds=SOON)
+        assert stored() == {file, page}

@@ -77,7 +77,7 @@ of data, and a friend may have the last copy.
 MAX_BACKGROUND_TRUST_DISTANCE = 2
 """Greatest distance in the web of trust at which an author's short texts are fetched in the background."""
 BACKGROUND_INTERVAL_S = 60.0
-"""Interval between checks of the free disk space.
+"""Interval between checks of the share of `max_disk` that is in use.
 
 It is also the delay before a newly connected peer is asked a second time for the missing contents.
 """
@@ -116,7 +116,7 @@ Otherwise large files from another of the user's machines could fill a smaller d
 """
 _MAX_REMEMBERED_FETCH_PROBLEMS = 256
 _MAX_SKIPPED_RECORDS = 50_000
-_WAKE_TOPICS = (Topic.MISSING_CONTENTS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
+_WAKE_TOPICS = (Topic.MISSING_CONTENTS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS, Topic.ROOM)
 
 
 class SharedDownload:

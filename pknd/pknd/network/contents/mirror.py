@@ -62,7 +62,7 @@ The plan is renewed because other members may have copied some files in the mean
 """
 _FETCH_TIMEOUT_SECONDS = 600.0
 _BATCH_SIZE = 256
-_WAKE_TOPICS = (Topic.CIRCLE_RECORDS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
+_WAKE_TOPICS = (Topic.CIRCLE_RECORDS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS, Topic.ROOM)
 
 
 class RetrySchedule:
@@ -140,6 +140,7 @@ class ContentMirror:
         """The texts that were not fetched for lack of disk space, as a map from record id to circle."""
         self._pause = _MIN_PAUSE_SECONDS
         self._last_seen_settings = config.config
+        self._seen_room_changes = 0
         self._neighbours: WeakSet[Connection] = WeakSet()
         self._wake = env.store.changes.wakeup(*_WAKE_TOPICS)
         self._helper_mode_wakeup = env.store.changes.wakeup(*_WAKE_TOPICS, Topic.MISSING_CONTENTS)
@@ -173,6 +174,10 @@ class ContentMirror:
         if self._last_seen_settings is not self._config.config or neighbours.difference(self._neighbours):
             self._retries.retry_now()
         self._last_seen_settings, self._neighbours = self._config.config, WeakSet(neighbours)
+        room_changes = self._env.store.changes.count(Topic.ROOM)
+        if room_changes != self._seen_room_changes:
+            self._seen_room_changes = room_changes
+            self._retries.retry_now()
         plan = await self._make_plan()
         trusted_ids = await self._find_missing_trusted_contents()
         # The fetcher downloads the short texts, in larger batches.

@@ -98,6 +98,8 @@ class Topic(IntEnum):
     """A search has begun to keep looking."""
     LATE_RESULTS = auto()
     """A search that keeps looking has stored a result."""
+    ROOM = auto()
+    """The volume may have room again for contents that did not fit."""
     SYNC = auto()
     """Synchronisation with peers has made progress, and may now be complete."""
     BACKUPS = auto()
