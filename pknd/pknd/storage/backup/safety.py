@@ -48,7 +48,7 @@ _RECENT_BACKUP_MS = 7 * DAY_MS
 _MAX_CACHE_SECONDS = 30.0
 """Longest use of a computed state, since backups by hand and comparisons with peers announce no change."""
 _ITEM_TOPICS = (Topic.OWN_ITEMS, Topic.REMOVALS, Topic.RECEIPTS)
-_STATE_TOPICS = (*_ITEM_TOPICS, Topic.DRAFTS, Topic.OWN_STATE, Topic.SETTINGS, Topic.BACKUPS)
+_STATE_TOPICS = (Topic.DRAFTS, Topic.OWN_STATE, Topic.SETTINGS, Topic.BACKUPS)
 
 
 class SafetyReport:
@@ -59,7 +59,7 @@ class SafetyReport:
         self._home = Home(env.home)
         self.nightly = nightly
         self._item_count: tuple[object, int] = (None, 0)
-        self._cached: tuple[int, float, Safety] | None = None
+        self._cached: tuple[int, int, float, Safety] | None = None
 
     async def start(self) -> None:
         """Take over what earlier releases and a recovery have left in the home's files."""
@@ -87,15 +87,19 @@ class SafetyReport:
         stamp = self._env.store.changes.count(*_STATE_TOPICS)
         item_stamp = self._env.store.changes.count(*_ITEM_TOPICS)
         safety = await self._env.store.read(lambda db: self._derive(db, item_stamp))
-        self._cached = (stamp, self._env.monotonic(), safety)
+        self._cached = (stamp, item_stamp, self._env.monotonic(), safety)
         return safety
 
     async def recent_state(self) -> Safety:
         """Return the state without a read if nothing is known to have changed. Every web view calls this."""
         if self._cached is not None:
-            stamp, time, safety = self._cached
+            stamp, item_stamp, time, safety = self._cached
+            changes = self._env.store.changes
             is_fresh = self._env.monotonic() - time < _MAX_CACHE_SECONDS
-            if is_fresh and stamp == self._env.store.changes.count(*_STATE_TOPICS):
+            # Counting reads all the user's items. So a state that warns already may lag behind a save.
+            has_warning = safety.is_at_risk or safety.only_here.total > 0
+            is_count_usable = has_warning or item_stamp == changes.count(*_ITEM_TOPICS)
+            if is_fresh and is_count_usable and stamp == changes.count(*_STATE_TOPICS):
                 return safety
         return await self.state()
 

@@ -43,13 +43,14 @@ async def start_page_notices(request: web.Request) -> list[PageNotice]:
     ]
     is_removed = face.social.people.is_this_device_removed
     notices = fault_notices(services.problems(), alerts, back="/", is_removed=is_removed)
-    notices += await safety_notices(face, {alert.code for alert in alerts})
     if defaults := await services.status.undismissed_defaults():
         notices.append(_defaults_notice(defaults))
     if leads := await services.status.undismissed_leads():
         notices.append(_leads_notice(leads))
     if (parcels := face.network.courier.state()).needs_answer:
         notices.append(_parcels_notice(parcels))
+    # It comes last, since it may stand for weeks, and would hide the questions above.
+    notices += await safety_notices(face, {alert.code for alert in alerts})
     return notices
 
 
