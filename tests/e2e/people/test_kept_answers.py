@@ -283,7 +283,8 @@ def test_a_solved_answer_tells_the_go_between_who_may_know(four):
     assert f'A guess: Bea may know (solved "{QUESTION}")' in printed(carla, "questions")
     assert row(carla, again)["passing"]["because"][0]["id"] == story.question
     lines = [line for line in carla.pkn("news")["lines"] if line["reason"] == "published"]
-    assert {(line["item"]["speaker"], line["count"]) for line in lines} == {("Bea", 1), (None, 7)}
+    # The question has a line of its own.
+    assert {(line["item"]["speaker"], line["count"]) for line in lines} == {("Bea", 1), (None, 6), (None, 1)}
 
 
 def test_namesakes_in_one_team_are_told_apart(four, tmp_path):

@@ -87,6 +87,7 @@ def test_a_public_retraction_waits_for_a_receipt(apart, chromium):
     assert "1 deletion for the public: on this computer only" in anna.run("retract", first, "--yes").stderr
     assert anna.pkn("retract", second, "--yes")["undelivered_changes"] == waiting(anna)
     with closing(Visit(chromium, anna)) as visit:
+        visit.page.get_by_role("button", name="Remind me in 14 days").click()
         expect(visit.page.locator("main")).to_contain_text("2 deletions for the public")
     bruno.start().connect(anna)
     settle()
