@@ -96,7 +96,7 @@ def unit(app: App) -> None:
     has_low_port = 0 < port < FIRST_UNPRIVILEGED_PORT
     text = build_system_unit(daemon_command(app.home), app.home, user, has_low_port=has_low_port)
     if user == ROOT_USER:
-        app.warn(f"{app.home} belongs to root, so this unit runs pkn as root; set pkn up as an ordinary user")
+        app.warn(f"{app.home} belongs to root, so this unit runs pkn as root; use a home of an ordinary user")
     name = service_name(app.home)
     file = f"/etc/systemd/system/{name}.service"
     if app.json:

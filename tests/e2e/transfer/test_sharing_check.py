@@ -35,7 +35,7 @@ OTHER_ROUTES = {
         work.IMPORT folders.FOLLOW folders.SHARE_KEPT readers.FOLDER_READERS""",
     "They need a relayed answer, as in the last test.": "enclosures.INTRODUCE questions.KEEP",
     "They give peers no content.": """
-        assistants.WRITE_NOTE assistants.LEAVE_DRAFT
+        assistants.WRITE_NOTE assistants.LEAVE_DRAFT backups.RESTORE_NOTE
         enclosures.PREVIEW_ENCLOSURE folders.UNFOLLOW work.RETRACT_ALL feeds.ADD_FEED collections.MOVE
         exporting.EXPORT_BUNDLE exporting.EXPORT_SITE exporting.EXPORT_MARKDOWN feeds.EXPORT_FEED""",
 }
