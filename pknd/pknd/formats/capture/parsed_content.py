@@ -6,6 +6,7 @@ from dataclasses import field, replace
 from enum import StrEnum
 from hashlib import blake2b
 from pathlib import Path
+from sys import getsizeof
 
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -23,6 +24,8 @@ MAX_ANALYSED_BYTES = 4 * 1024 * 1024
 MAX_NOTE_BYTES = 128 * 1024 * 1024
 # The user's own files above this size are referenced in place, so that they are not stored twice.
 REFERENCE_ABOVE_BYTES = 1024 * 1024
+_FIELDS_BYTES = 2048
+"""Estimated memory for the small fields of a parsed file, such as its title, tags and links."""
 _UNREAD_PROBLEMS = PASSING_PROBLEMS | {
     ExtractionProblem.ENCRYPTED,
     ExtractionProblem.DAMAGED,
@@ -121,6 +124,10 @@ class ParsedContent:
     def kept_private(self, reason: str) -> ParsedContent:
         """Return a copy that is private, whatever its text says and whatever the user overrules."""
         return replace(self, audience=PRIVATE, audience_reason=reason, circle=None, guess=None)
+
+    def estimate_size(self) -> int:
+        """Estimate the memory that the content takes, in bytes."""
+        return _FIELDS_BYTES + sum(map(getsizeof, (self.text, self.excerpt, self.data, self.front_matter)))
 
     @property
     def stays_private(self) -> bool:

@@ -2,15 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
-from sys import getsizeof
-
 from pknd.formats.capture.parsed_content import ParsedContent
 
 MAX_CACHE_BYTES = 64 * 1024 * 1024
 """The cache's size limit, which is enough for some 10,000 notes."""
-_LIST_OVERHEAD_BYTES = 1024
-"""Estimated memory for the elements of a parsed file's lists, such as its tags and links."""
 
 
 class ContentCache:
@@ -22,18 +17,12 @@ class ContentCache:
 
     def put(self, number: int, parsed: ParsedContent) -> None:
         """Cache a file's content, if there is room for it."""
-        if (size := _estimate_size(parsed)) <= self._free_bytes:
+        if (size := parsed.estimate_size()) <= self._free_bytes:
             self._contents[number] = parsed
             self._free_bytes -= size
 
     def take(self, number: int) -> ParsedContent | None:
         """Remove and return a file's content, or return None if it is not cached."""
         if (parsed := self._contents.pop(number, None)) is not None:
-            self._free_bytes += _estimate_size(parsed)
+            self._free_bytes += parsed.estimate_size()
         return parsed
-
-
-def _estimate_size(parsed: ParsedContent) -> int:
-    return _LIST_OVERHEAD_BYTES + sum(
-        getsizeof(getattr(parsed, content_field.name)) for content_field in fields(parsed)
-    )

@@ -7,6 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
+from pkn_protocol.caches import register
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.media.facts import Facts, decode_facts, encode_facts
 from pknd.formats.media.reader import MediaReader
@@ -27,6 +28,10 @@ class DocumentFacts:
         self._lock = threading.Lock()
         self._file: IO[bytes] | None = None
         self._spans: dict[tuple[Path, bytes], tuple[int, int]] = {}
+        register(self)
+
+    def has(self, path: Path, digest: bytes) -> bool:
+        return (path, digest) in self._spans
 
     def complete(self, path: Path, digest: bytes, parsed: ParsedContent, *, keep: bool) -> ParsedContent:
         """Add a file's text and metadata to its content. With `keep`, cache them for a later call."""
@@ -39,7 +44,7 @@ class DocumentFacts:
                 self._store((path, digest), facts)
         return with_media_facts(parsed, facts)
 
-    def clear(self) -> None:
+    def cache_clear(self) -> None:
         with self._lock:
             self._spans.clear()
             if self._file is not None:

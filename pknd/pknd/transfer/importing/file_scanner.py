@@ -241,6 +241,7 @@ class FileScanner:
             stays_file=parsed.kind == "file",
             is_drawing=parsed.is_drawing or is_canvas(read.path.name),
             has_location=retains_location(parsed),
+            has_text=parsed.text is not None,
             is_blank=parsed.text is not None and not parsed.text.strip(),
             export_match=export_match,
             stated_audience=parsed.audience,

@@ -28,20 +28,17 @@ from pknd.social.trust.own_sets import ensure_set_stored
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.document_facts import DocumentFacts
 from pknd.transfer.importing.file_selection import SelectedFiles
 from pknd.transfer.importing.job import ImportJob
 from pknd.transfer.importing.matching.older_sources import migrate_sources
 from pknd.transfer.importing.other_programs.converted_exports import ConvertedExports
-from pknd.transfer.importing.other_programs.exports import (
-    DRY_RUN_CACHE_SECONDS,
-    ExportConverter,
-    collapse_export_paths,
-)
+from pknd.transfer.importing.other_programs.exports import ExportConverter, collapse_export_paths
+from pknd.transfer.importing.plan_cache import PlanCache, PlanCacheKeeper
 from pknd.transfer.importing.stages.apply import apply_plan, remember_left_out
 from pknd.transfer.importing.stages.decide import FileDecision, ImportPlan, decide
 from pknd.transfer.importing.stages.match import MatchedFiles, match_files
+from pknd.transfer.importing.stages.prepare import prepare_import
 from pknd.transfer.importing.stages.read import ReadFiles, find_files, read_documents, read_files
 from pknd.transfer.importing.stages.report import preview, report
 
@@ -66,8 +63,7 @@ class Importer:
         self.write_lock = asyncio.Lock()
         """Held while an import writes, and while a folder gets other readers."""
         self._export_converter = ExportConverter(env, publisher.check_free_bytes)
-        self._documents = DocumentFacts(publisher.media, env.store.files)
-        self._documents_expiry: asyncio.TimerHandle | None = None
+        self._caches = PlanCacheKeeper(lambda: PlanCache(DocumentFacts(publisher.media, env.store.files)))
 
     @property
     def people(self) -> PeopleView:
@@ -104,31 +100,24 @@ class Importer:
         """Decide on the files of `roots` as an import for `audience` would. Yield the decisions last."""
         paths = tuple(map(str, roots))
         request = ImportRequest(paths, audience, dry_run=True, widen=True, share_kept=False, unshown=())
-        job = replace(
-            self._make_job(request, ConvertedExports(), None),
-            unmoved_paths=unmoved_paths,
-            is_script_move=not current_consent().can_ask,
-            allows_secrets=current_consent().covers_all,
-        )
-        try:
-            async with aclosing(self._plan(job, None)) as planning:
-                while isinstance(planned := await anext(planning), Progress):
-                    yield planned
-            yield list(planned.plan.decisions.values())
-        finally:
-            self._expire_documents(DRY_RUN_CACHE_SECONDS)
-            removal = asyncio.to_thread(job.converted.conversions.remove_temp_files)
-            await wait_for_thread(asyncio.ensure_future(removal))
+        async with self._caches.lend(roots, is_plan=True) as cache:
+            job = replace(
+                self._make_job(request, ConvertedExports(), cache, None),
+                unmoved_paths=unmoved_paths,
+                is_script_move=not current_consent().can_ask,
+                allows_secrets=current_consent().covers_all,
+            )
+            try:
+                async with aclosing(self._plan(job)) as planning:
+                    while isinstance(planned := await anext(planning), Progress):
+                        yield planned
+            finally:
+                removal = asyncio.to_thread(job.converted.conversions.remove_temp_files)
+                await wait_for_thread(asyncio.ensure_future(removal))
+        yield list(planned.plan.decisions.values())
 
     async def close(self) -> None:
-        if self._documents_expiry is not None:
-            self._documents_expiry.cancel()
-        await asyncio.to_thread(self._documents.clear)
-
-    def _expire_documents(self, seconds: float) -> None:
-        if self._documents_expiry is not None:
-            self._documents_expiry.cancel()
-        self._documents_expiry = asyncio.get_running_loop().call_later(seconds, self._documents.clear)
+        await self._caches.close()
 
     async def _convert_and_import(
         self, request: ImportRequest, selection: SelectedFiles | None, converted: ConvertedExports
@@ -146,7 +135,6 @@ class Importer:
         for audience in () if request.dry_run else filter(is_reader_set, (request.audience, request.choice)):
             await self._env.store.write(partial(ensure_set_stored, view=self.people, audience=audience))
         request = await asyncio.to_thread(_with_canonical_paths, request)
-        pool = AnalysisPool()
         summary = None
         try:
             # A followed folder is never an export: its files change one by one.
@@ -155,8 +143,9 @@ class Importer:
             ]
             conversion_steps = self._export_converter.convert_exports(named_paths, converted, request)
             async with (
+                self._caches.lend(map(Path, request.paths), is_plan=request.dry_run) as cache,
                 aclosing(conversion_steps),
-                aclosing(self._run_stages(request, converted, pool, selection)) as steps,
+                aclosing(self._run_stages(request, converted, cache, selection)) as steps,
             ):
                 async for progress in conversion_steps:
                     yield progress
@@ -166,13 +155,11 @@ class Importer:
                     else:
                         yield event
         finally:
-            self._expire_documents(DRY_RUN_CACHE_SECONDS if request.dry_run else 0)
             try:
-                await wait_for_thread(asyncio.ensure_future(asyncio.to_thread(pool.close)))
-            finally:
                 await wait_for_thread(
                     asyncio.ensure_future(asyncio.to_thread(converted.conversions.remove_temp_files))
                 )
+            finally:
                 await self._export_converter.clean_up(
                     converted, should_cache=request.dry_run and summary is not None
                 )
@@ -185,33 +172,31 @@ class Importer:
         self,
         request: ImportRequest,
         converted: ConvertedExports,
-        pool: AnalysisPool,
+        cache: PlanCache,
         selection: SelectedFiles | None,
     ) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Read, match, decide, apply and report. A dry run previews the plan, and applies nothing."""
-        job = self._make_job(request, converted, selection)
-        async with aclosing(self._plan(job, None if request.dry_run else pool)) as planning:
+        job = self._make_job(request, converted, cache, selection)
+        async with aclosing(self._plan(job)) as planning:
             while isinstance(planned := await anext(planning), Progress):
                 yield planned
         read, matched, plan = planned
         if request.dry_run:
-            yield await asyncio.to_thread(lambda: report(job, read, matched, plan, preview(read, plan)))
+            summary = await asyncio.to_thread(lambda: report(job, read, matched, plan, preview(read, plan)))
+            await asyncio.to_thread(prepare_import, job, read.scan, plan)
+            yield summary
             return
-        async with aclosing(apply_plan(job, read, matched, plan, pool)) as writing:
+        async with aclosing(apply_plan(job, read, matched, plan)) as writing:
             while isinstance(applied := await anext(writing), Progress):
                 yield applied
         yield await asyncio.to_thread(report, job, read, matched, plan, applied)
 
-    async def _plan(
-        self, job: ImportJob, pool: AnalysisPool | None
-    ) -> AsyncGenerator[Progress | _Planned, None]:
-        if self._documents_expiry is not None:
-            self._documents_expiry.cancel()
+    async def _plan(self, job: ImportJob) -> AsyncGenerator[Progress | _Planned, None]:
         await migrate_sources(self._env, keep_metadata=self._publisher.keep_metadata)
         found = await asyncio.to_thread(find_files, job)
         if not job.request.dry_run:
             await remember_left_out(job, found.left_out)
-        async with aclosing(read_files(job, found, pool)) as reading:
+        async with aclosing(read_files(job, found)) as reading:
             while isinstance(read := await anext(reading), Progress):
                 yield read
         matched = await match_files(job, read)
@@ -221,7 +206,11 @@ class Importer:
         yield _Planned(read, matched, await asyncio.to_thread(decide, job, read, matched))
 
     def _make_job(
-        self, request: ImportRequest, converted: ConvertedExports, selection: SelectedFiles | None
+        self,
+        request: ImportRequest,
+        converted: ConvertedExports,
+        cache: PlanCache,
+        selection: SelectedFiles | None,
     ) -> ImportJob:
         if selection is None:
             check_writer(self.people, request.audience or request.choice)
@@ -233,7 +222,7 @@ class Importer:
             [Path(path) for path in request.paths],
             converted,
             self._config.config.default_audience if selection is None else selection.default_audience,
-            self._documents,
+            cache,
             selection,
             reads_as_prose=current_consent().reads_as_prose,
             has_own_default=self._config.is_set("default_audience"),

@@ -15,9 +15,9 @@ from pkn_protocol.values import value_class
 from pknd.library.publishing.publisher import Publisher
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.transfer.importing.document_facts import DocumentFacts
 from pknd.transfer.importing.file_selection import SelectedFiles
 from pknd.transfer.importing.other_programs.converted_exports import ConvertedExports
+from pknd.transfer.importing.plan_cache import PlanCache
 
 _T = TypeVar("_T")
 
@@ -35,7 +35,7 @@ class ImportJob:
     """The files and folders as the user named them."""
     converted: ConvertedExports
     default_audience: str
-    documents: DocumentFacts
+    cache: PlanCache
     selection: SelectedFiles | None = None
     unmoved_paths: Container[Path] | None = None
     """Set when a folder is to get more readers: the files whose items keep their readers in any case."""

@@ -19,6 +19,7 @@ from pkn_protocol.values import dataclass, value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.archive_privacy import is_kept_private
 from pknd.formats.capture.fields.audience import GuessedLine
+from pknd.formats.capture.files.parse_cache import ParseCache
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.files.unreadable import unreadable_error
 from pknd.formats.capture.notes.drawings import is_canvas
@@ -106,6 +107,7 @@ class ScannedFile:
     findings: tuple[Finding, ...] = ()
     """The credentials and hidden content that readers would get with the file."""
     asides: tuple[Aside, ...] = ()
+    has_text: bool = False
     is_blank: bool = False
     export_match: ExportMatch | None = None
     """The item that the file belongs to, if the file returns to the team or home that exported it."""
@@ -175,6 +177,7 @@ class ImportScan:
     choices: FolderChoices | None = None
     converted: ConvertedExports = field(default_factory=ConvertedExports)
     content_cache: ContentCache = field(default_factory=ContentCache)
+    parse_cache: ParseCache = field(default_factory=ParseCache)
     written_links: WrittenLinks = field(default_factory=WrittenLinks)
     linked: set[int | Cid] = field(default_factory=set)
     """The files and items that contain a link, or are the target of one.
@@ -324,10 +327,11 @@ class ImportScan:
     def parse_file(self, path: Path) -> ParsedContent:
         if self.own_exports is not None:
             self.own_exports.manifests.check_finished(path)
-        if path in self.team_files.by_path:
-            parsed = self.team_files.capture(path)
-        else:
-            parsed = self.sites.translate_page(path, self.converted.capture(path))
+        with self.parse_cache.in_use():
+            if path in self.team_files.by_path:
+                parsed = self.team_files.capture(path)
+            else:
+                parsed = self.sites.translate_page(path, self.converted.capture(path))
         return (
             parsed
             if self.people is None
@@ -343,6 +347,7 @@ def begin_scan(
     request: ImportRequest,
     default_audience: str,
     converted: ConvertedExports,
+    parse_cache: ParseCache,
     now: int,
     keeps_audience: bool,
     is_followed: bool,
@@ -391,6 +396,7 @@ def begin_scan(
         may_widen=request.widen,
         choices=choices,
         converted=converted,
+        parse_cache=parse_cache,
     )
 
 

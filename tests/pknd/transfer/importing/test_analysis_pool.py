@@ -12,6 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from pkn_protocol.caches import clear_text_caches
 from pknd.library.publishing.analysis import AnalysisInput, TextAnalysis, analyse_items
 from pknd.transfer.importing import analysis_pool
 from pknd.transfer.importing.analysis_pool import MIN_CHARS_FOR_PROCESS, AnalysisPool
@@ -114,3 +115,16 @@ def test_a_large_import_is_found_and_leaves_no_process(tmp_path: Path) -> None:
         assert anna.process is not None and not processes(anna.process.pid)
         wait_for("the words of the texts", lambda: anna.titles("nest7*") == ["Note 7"])
         assert not anna.events("import.process_lost")
+
+
+@pytest.mark.parametrize("is_erased", [False, True])
+def test_only_the_texts_that_fit_are_analysed_ahead(monkeypatch: pytest.MonkeyPatch, is_erased: bool) -> None:
+    monkeypatch.setattr(analysis_pool, "MAX_CHARS_AHEAD", 10_000)
+    inputs = iter(ITEMS)
+    with closing(AnalysisPool(cores=1)) as pool:
+        pool.analyse_ahead(inputs)
+        assert len(list(inputs)) > len(ITEMS) - 25
+        if is_erased:
+            clear_text_caches()
+        repeated = [*ITEMS[::-1], *ITEMS[:3]]
+        assert list(pool.analyse(repeated)) == analyse_items(repeated)

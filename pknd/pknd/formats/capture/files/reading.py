@@ -29,6 +29,7 @@ from pknd.formats.capture.files.media_types import (
     may_be_text,
     text_media_type,
 )
+from pknd.formats.capture.files.parse_cache import parse_once
 from pknd.formats.capture.files.quarto import QuartoProject, find_quarto_project
 from pknd.formats.capture.files.regular_files import NotRegularFile, open_regular, refuse_database
 from pknd.formats.capture.files.rendered_copies import find_sources
@@ -275,10 +276,16 @@ def _parse_text(path: Path, text: str) -> ParsedContent:
     if "\r" in text and "\n" not in text:
         # Macs ended lines so until 2001.
         text = text.replace("\r", "\n")
-    parsed = _parse_by_type(path, text)
+    parsed = parse_once(text, path.name, lambda: _parse_and_check(path, text), ParsedContent.estimate_size)
     if parsed.syntax == ORG and (comments := comments_in(text, ORG)):
         attachments = attached_files(path, "\n".join(comments))
         parsed = replace(parsed, hidden_links=(*parsed.hidden_links, *attachments))
+    return parsed
+
+
+def _parse_and_check(path: Path, text: str) -> ParsedContent:
+    """Parse a text, and find its credentials and hidden content. Only the name of `path` counts."""
+    parsed = _parse_by_type(path, text)
     hidden = find_hidden_in_text(text, path.name)
     if not parsed.is_drawing and has_unrendered_words(parsed.text or "", parsed.syntax):
         hidden += (HiddenContent.UNRENDERED_TEXT,)

@@ -9,13 +9,17 @@ from dataclasses import field, replace
 from functools import cache
 from hashlib import blake2b
 from pathlib import Path
+from sys import getsizeof
 from urllib.parse import quote
+
+from lxml import etree
 
 from pkn_protocol import amounts
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, WORD_PROCESSOR_SUFFIXES, suffix_of, text_format
 from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.values import dataclass, value_class
 from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.formats.capture.files.parse_cache import parse_once
 from pknd.formats.capture.files.reading import file_stem, format_path, title_from_file_name, utf8_file_name
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, CaptureError, ItemKind, ParsedContent
 from pknd.formats.capture.secrets.credentials import credentials_in_document
@@ -28,7 +32,7 @@ from pknd.formats.capture.syntax.html_markdown import Element, parsed_html
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.capture.syntax.lost_words import displayed_text, lost_words, lost_words_warning
 from pknd.formats.capture.traces.changes import reader_of
-from pknd.formats.media.facts import PICTURE_TYPES, covered_picture_warnings
+from pknd.formats.media.facts import PICTURE_TYPES, Facts, covered_picture_warnings
 from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
 from pknd.formats.media.pages.covered_images import find_covered_images
 from pknd.formats.media.pages.labels import collect_labels, find_project_root
@@ -146,9 +150,10 @@ class PageConverter:
         if syntax == "mediawiki":
             title = title or file_stem(path).replace("_", " ")
         title = title or _leading_heading(root, may_come_late=syntax in MARKUP_SYNTAXES)
-        expected_text = displayed_text(root := convert_footnotes(root))
-        text = markdown_of_document(root, raw_markdown_of)
-        losses.words += lost_words(expected_text, text)
+        text, unwritten_words = parse_once(
+            etree.tostring(root), "to Markdown", lambda: _write_markdown(root), _size_of_text
+        )
+        losses.words += unwritten_words
         original = None if syntax in MARKUP_SYNTAXES else pictures.make_name(data, suffix_of(path.name))
         if original is not None:
             text += f"\n\n*Made from [{escape_document_text(utf8_file_name(path))}]({quote(original)}).*"
@@ -183,18 +188,15 @@ class PageConverter:
         pictures: _PagePictures,
         losses: ConversionLosses,
     ) -> tuple[Element, ParsedContent]:
-        read_range = reader_of(data)
-        facts = self._media.read_layout(DOCUMENT_BY_SUFFIX[suffix_of(path.name)], read_range, len(data))
-        if facts.problem is not None or not facts.html:
-            raise _conversion_error(path, facts.library_failure or facts.problem or "it has no text")
-        root = _parse_html(path, facts.html)
+        facts, picture_data = parse_once(
+            data, (DOCUMENT, path.suffix), lambda: self._read_layout(path, data), _size_of_layout
+        )
+        root = _parse_html(path, facts.html or "")
         losses.words = facts.lost_words
         losses.picture_count = facts.lost_pictures or 0
         losses.covered_pictures = facts.covered
         names = {
-            str(number): pictures.add(
-                self._media.extract_picture(name, read_range, len(data)), suffix_of(name)
-            )
+            str(number): pictures.add(picture_data[number], suffix_of(name))
             for number, name in enumerate(facts.pictures)
         }
         for picture in root.iter("img"):
@@ -209,10 +211,28 @@ class PageConverter:
             asides=facts.asides,
         )
 
+    def _read_layout(self, path: Path, data: bytes) -> tuple[Facts, list[bytes | None]]:
+        """Read a document's text as HTML, and as many of its pictures as fit into memory."""
+        read_range = reader_of(data)
+        facts = self._media.read_layout(DOCUMENT_BY_SUFFIX[suffix_of(path.name)], read_range, len(data))
+        if facts.problem is not None or not facts.html:
+            raise _conversion_error(path, facts.library_failure or facts.problem or "it has no text")
+        pictures: list[bytes | None] = []
+        bytes_left = MAX_FILE_BYTES
+        for name in facts.pictures:
+            picture = self._media.extract_picture(name, read_range, len(data)) or b""
+            fits = len(picture) <= bytes_left
+            pictures.append(picture if fits else None)
+            bytes_left -= len(picture) if fits else 0
+        return facts, pictures
+
     def _read_markup(self, path: Path, syntax: str, source: str, losses: ConversionLosses) -> Element:
-        def run_pandoc(text: str) -> Element:
+        def to_html(text: str) -> tuple[str, tuple[str, ...]]:
             html = self._pandoc.to_html(text, syntax, path)
-            losses.words = words_lost_by_pandoc(text, syntax, html)
+            return html, words_lost_by_pandoc(text, syntax, html)
+
+        def run_pandoc(text: str) -> Element:
+            html, losses.words = parse_once(text, ("pandoc", syntax), lambda: to_html(text), _size_of_text)
             return _parse_html(path, html)
 
         unconverted = losses.unconverted
@@ -227,6 +247,23 @@ class PageConverter:
                 run_pandoc(sphinx.preprocess(source, path, project)), path, project, labels
             )
         return asciidoc.resolve_links(run_pandoc(asciidoc.preprocess(source, unconverted)), path, labels)
+
+
+def _write_markdown(root: Element) -> tuple[str, tuple[str, ...]]:
+    """Return a document as Markdown, and the words that this has lost."""
+    expected_text = displayed_text(root := convert_footnotes(root))
+    text = markdown_of_document(root, raw_markdown_of)
+    return text, lost_words(expected_text, text)
+
+
+def _size_of_text(result: tuple[str, tuple[str, ...]]) -> int:
+    text, words = result
+    return sum(map(getsizeof, (text, *words)))
+
+
+def _size_of_layout(result: tuple[Facts, list[bytes | None]]) -> int:
+    facts, pictures = result
+    return sum(map(getsizeof, (facts.html, facts.text, *pictures)))
 
 
 def page_name(path: Path) -> str:

@@ -24,6 +24,7 @@ from pknd.base.errors import DomainError
 from pknd.base.threads import wait_for_thread
 from pknd.formats.capture.exports.archive_privacy import is_kept_private, make_private_if_archive
 from pknd.formats.capture.exports.conversion import make_import_key
+from pknd.formats.capture.files.parse_cache import ParseCache
 from pknd.formats.capture.files.reading import capture_file, format_path, utf8_file_name
 from pknd.formats.capture.files.unreadable import UNREADABLE
 from pknd.formats.capture.omissions import OmissionKind, Omissions
@@ -133,6 +134,7 @@ class PageConversions:
         self,
         env: Environment,
         media: MediaReader,
+        parse_cache: ParseCache,
         files: Sequence[Path],
         omissions: Omissions,
         *,
@@ -165,7 +167,8 @@ class PageConversions:
         for done_count, (path, syntax, was_page) in enumerate(jobs, 1):
             step = partial(self._convert_file, converter, path, syntax, omissions, was_page=was_page)
             # The thread writes into the folder until it ends.
-            await wait_for_thread(future := asyncio.ensure_future(asyncio.to_thread(step)))
+            with parse_cache.in_use():
+                await wait_for_thread(future := asyncio.ensure_future(asyncio.to_thread(step)))
             future.result()
             yield Progress(done_count, len(jobs), format_path(path))
 

@@ -35,7 +35,6 @@ from pknd.storage.store.sources.source_files import (
     update_source_details,
 )
 from pknd.storage.store.sources.standalone import mark_standalone
-from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter, OnStored
 from pknd.transfer.importing.folder_choices import remember_choice
 from pknd.transfer.importing.job import ImportJob
@@ -92,7 +91,7 @@ async def remember_left_out(job: ImportJob, left_out: Sequence[FoundFile]) -> No
 
 
 async def apply_plan(
-    job: ImportJob, read: ReadFiles, matched: MatchedFiles, plan: ImportPlan, pool: AnalysisPool
+    job: ImportJob, read: ReadFiles, matched: MatchedFiles, plan: ImportPlan
 ) -> AsyncGenerator[Progress | AppliedImport, None]:
     """Carry out a plan. Yield progress, and the result last."""
     store = job.env.store
@@ -101,8 +100,8 @@ async def apply_plan(
     writer = BatchWriter(
         job.env,
         job.publisher,
-        pool,
-        job.documents,
+        job.cache.pool,
+        job.cache.documents,
         scan,
         to_write,
         plan.folder_plan,

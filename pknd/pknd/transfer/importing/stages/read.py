@@ -23,7 +23,6 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.folder import FoundFile, unreadable_file
 from pknd.formats.capture.files.reading import format_path
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.file_scanner import FileScanner
 from pknd.transfer.importing.file_selection import walk_request
 from pknd.transfer.importing.job import ImportJob
@@ -65,10 +64,8 @@ def find_files(job: ImportJob) -> FoundFiles:
     return FoundFiles(paths, left_out)
 
 
-async def read_files(
-    job: ImportJob, found: FoundFiles, pool: AnalysisPool | None
-) -> AsyncGenerator[Progress | ReadFiles, None]:
-    """Read the files. Yield progress, and the result last. The processes of `pool` start meanwhile."""
+async def read_files(job: ImportJob, found: FoundFiles) -> AsyncGenerator[Progress | ReadFiles, None]:
+    """Read the files. Yield progress, and the result last. The processes for analysis start meanwhile."""
     block_files = job.env.store.files
     converted = job.converted
     conversions = converted.conversions
@@ -82,7 +79,12 @@ async def read_files(
         lambda db: [path for path in converted.convertible_files(paths) if scan.may_convert(db, path)]
     )
     conversion_steps = conversions.convert(
-        job.env, job.publisher.media, convertible_paths, converted.omissions, wants_pages=job.request.pages
+        job.env,
+        job.publisher.media,
+        job.cache.texts,
+        convertible_paths,
+        converted.omissions,
+        wants_pages=job.request.pages,
     )
     async with aclosing(conversion_steps):
         async for progress in conversion_steps:
@@ -92,8 +94,8 @@ async def read_files(
         chunk = paths[offset : offset + _FILES_PER_READ]
         read_count = offset + len(chunk)
         await job.read_store(partial(scanner.read, files=block_files, paths=chunk))
-        if pool is not None:
-            await asyncio.to_thread(pool.scale_for, scanner.new_chars * len(paths) // read_count)
+        if not job.request.dry_run:
+            await asyncio.to_thread(job.cache.pool.scale_for, scanner.new_chars * len(paths) // read_count)
         yield Progress(read_count, None, format_path(chunk[-1]))
     left_out = [*found.left_out, *(job.selection.left_out if job.selection else ())]
     if scan.keeps_audience:
@@ -125,7 +127,7 @@ def _read_document(job: ImportJob, scan: ImportScan, scanned: ScannedFile) -> Sc
         # The file is not read again, so it cannot go out unchecked.
         return replace(scanned, document_warnings=(error.line(),))
     scan.content_cache.put(scanned.number, parsed)
-    document = job.documents.complete(scanned.file.path, scanned.file.digest, parsed, keep=True)
+    document = job.cache.documents.complete(scanned.file.path, scanned.file.digest, parsed, keep=True)
     return replace(
         scanned,
         findings=scan.list_findings(
@@ -144,6 +146,7 @@ def _begin(db: sqlite3.Connection, job: ImportJob) -> tuple[ImportScan, FileScan
         request=job.request,
         default_audience=job.default_audience,
         converted=job.converted,
+        parse_cache=job.cache.texts,
         now=job.env.now(),
         keeps_audience=job.selection is not None and job.selection.keeps_audience,
         is_followed=job.is_followed,
