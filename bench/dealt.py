@@ -97,7 +97,7 @@ class Share:
         wanted = ItemFilter(now=NOW)
         found = matcher.match(matcher.parse_query(text, wanted, TOP, as_typed=True), wanted, TOP)
         return {
-            hit.stored.record.id: relevance_to_score(
+            hit.version.record.id: relevance_to_score(
                 score_to_relevance(hit.rank.score, found.statistics), weight
             )
             for hit in found.hits[:TOP]

@@ -204,7 +204,7 @@ class Searches:
             matcher.parse_query(words, wanted, TOP, as_typed=True), wanted, TOP, rescore=False
         )
         return {
-            hit.stored.record.id: relevance_to_score(
+            hit.version.record.id: relevance_to_score(
                 score_to_relevance(hit.rank.score, found.statistics), 1.0
             )
             for hit in found.hits[:TOP]

@@ -13,7 +13,7 @@ from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.reading.texts import TextLoader
 from pknd.storage.store.index.index import _insert_documents
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord
 from tests.support.people import NOW, Person
 
 WORDS = (
@@ -33,7 +33,7 @@ WORDS = (
 
 
 def texts(held: Mapping[Cid, str]) -> TextLoader:
-    def text_of(_db: sqlite3.Connection, one: StoredRecord) -> str | None:
+    def text_of(_db: sqlite3.Connection, one: AnyRecord) -> str | None:
         return held.get(one.record.id)
 
     return text_of

@@ -49,8 +49,8 @@ def results(town: Town, number: int, questions: list[str]) -> list[list[Cid]]:
     found = []
     for question in questions:
         hits = search(db, question, view, limit=3 * SHOWN).hits
-        best = sorted(hits, key=lambda hit: (-hit.rank.score, hit.stored.record.id))
-        found.append([hit.stored.record.id for hit in best[:SHOWN]])
+        best = sorted(hits, key=lambda hit: (-hit.rank.score, hit.version.record.id))
+        found.append([hit.version.record.id for hit in best[:SHOWN]])
     return found
 
 

@@ -18,7 +18,7 @@ from pkn_protocol.text.sketch import item_text, make_sketch
 from pknd.finding.search.matching.hits import LocalHit
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord
 from tests.support.people import NOW, Person
 from tests.support.searching import search, select_passage, view_of
 
@@ -61,7 +61,7 @@ def db(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sqlite3.Connection]
 
 
 def find(db: sqlite3.Connection, words: str) -> list[LocalHit]:
-    def text_of(_db: sqlite3.Connection, held: StoredRecord) -> str | None:
+    def text_of(_db: sqlite3.Connection, held: AnyRecord) -> str | None:
         item = held.record.body
         assert isinstance(item, Item)
         return CORPORA[item.lang or ""].texts[item.title]
@@ -70,7 +70,7 @@ def find(db: sqlite3.Connection, words: str) -> list[LocalHit]:
     hits = list(result.hits)
     query = result.scoring.query
     statistics = result.statistics
-    passage = select_passage(db, hits[0].stored, query, statistics, text_of) if hits else None
+    passage = select_passage(db, hits[0].version, query, statistics, text_of) if hits else None
     # Where the words are in the title alone there is no passage.
     assert passage is None or passage.marks
     return hits
@@ -88,7 +88,7 @@ def test_each_language_has_its_notes_and_questions() -> None:
 @pytest.mark.parametrize(("lang", "words", "title"), ASKED)
 def test_what_is_asked_for_comes_first(db: sqlite3.Connection, lang: str, words: str, title: str) -> None:
     hits = find(db, words)
-    titles = [getattr(hit.stored.record.body, "title", "") for hit in hits]
+    titles = [getattr(hit.version.record.body, "title", "") for hit in hits]
     assert titles[:1] == [title], titles[:3]
 
 
@@ -96,4 +96,4 @@ def test_what_is_asked_for_comes_first(db: sqlite3.Connection, lang: str, words:
 @pytest.mark.parametrize("lang", LANGUAGES)
 def test_each_note_is_found_first_by_its_own_title(db: sqlite3.Connection, lang: str) -> None:
     for title in CORPORA[lang].texts:
-        assert getattr(find(db, title)[0].stored.record.body, "title", "") == title
+        assert getattr(find(db, title)[0].version.record.body, "title", "") == title

@@ -41,5 +41,5 @@ def test_answers_from_summaries_are_as_good_as_a_central_index(db: sqlite3.Conne
     results = []
     for number, text in held.queries.items():
         hits = search(db, text, view_of({anna.author: 1})).hits
-        results.append(ndcg([names[hit.stored.record.id] for hit in hits], held.grades[number]))
+        results.append(ndcg([names[hit.version.record.id] for hit in hits], held.grades[number]))
     assert sum(results) / len(results) >= 0.98 * central_ndcg(held)

@@ -104,7 +104,7 @@ def ranked(held: Held, text: str, limit: int) -> list[str | None]:
     """What is found, best first: the name of an honest text, None for spam."""
     words = text.replace('"', " ").replace(" -", " ")
     hits = search(held.db, words, view_of(NEAR), limit=limit).hits[:limit]
-    return [held.names.get(hit.stored.record.id) for hit in hits]
+    return [held.names.get(hit.version.record.id) for hit in hits]
 
 
 @pytest.mark.longest

@@ -14,12 +14,12 @@ from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.references import VERSION_MARK, split_version
 from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
-from pknd.finding.search.hit_source import HitSource, wrap_as_stored_record
+from pknd.finding.search.hit_source import HitSource, as_stored
 from pknd.library.references import MAX_CANDIDATES, describe_title_match, find_visible_item
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.item_names import far_items_named, items_with_title, select_by_title
 from pknd.storage.store.records.items.states import current_version
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import ReceivedRecord, StoredRecord
 
 
 def resolve_far_title(
@@ -86,7 +86,7 @@ def _find_nearest(
     stored = far_items_named(db, title)
     by_leads = [version for version in stored.all if version.record.author in view.leads]
     supplied = [
-        wrap_as_stored_record(hit.record, hit.time)
+        as_stored(ReceivedRecord(hit.record, hit.time))
         for hit in hits
         if hit.supplier in view.neighbours and hit.record.author not in view.blocked
     ]

@@ -139,7 +139,8 @@ class ArrivalMatcher:
         request = build_request(words, saved_filters(watch, view))
         state = await self._queries.search_locally(request)
         first_results = await judge_first_results(store, state, view, request)
-        return [result.stored for result in first_results if result.is_good and result.stored.rowid in docs]
+        good = (result.version for result in first_results if result.is_good)
+        return [version for version in good if isinstance(version, StoredRecord) and version.rowid in docs]
 
     def _report_lead_matches(
         self, db: sqlite3.Connection, watch: SavedWatch, matches: Sequence[StoredRecord]

@@ -17,14 +17,14 @@ from pkn_protocol.search.typed_query import as_text
 from pknd.finding.search.presenting.arrangement import arrange
 from pknd.finding.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord
 from pknd.storage.store.store import Store
 
 
 class RankedResult(NamedTuple):
     """One of the first ten results of a search."""
 
-    stored: StoredRecord
+    version: AnyRecord
     is_good: bool
     items: frozenset[Cid]
     """The result's item, and the other items that have the same text."""
@@ -59,6 +59,6 @@ async def judge_first_results(
 
 
 def _judge(db: sqlite3.Connection, state: QueryState, cid: Cid, items: frozenset[Cid]) -> RankedResult:
-    stored = state.records[cid]
-    coverage = state.scoring.coverage.of(db, stored)
-    return RankedResult(stored, state.is_good(db, cid), items, coverage.is_undecided)
+    version = state.records[cid]
+    coverage = state.scoring.coverage.of(db, version)
+    return RankedResult(version, state.is_good(db, cid), items, coverage.is_undecided)

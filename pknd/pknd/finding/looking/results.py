@@ -69,7 +69,7 @@ class LateResults:
                 )
             )
             for result in first_results:
-                record = result.stored.record
+                record = result.version.record
                 if record.item_id in states:
                     await self._copies.reserve(record, state.hit_sources.get(record.id))
         if states:
@@ -95,15 +95,15 @@ class LateResults:
             return {}
         seen_items = known.keys() - weak_items
         states = {
-            result.stored.record.item_id: _first_state(result)
+            result.version.record.item_id: _first_state(result)
             for result in first_results
-            if result.stored.record.id in arrived and not self._has_seen(db, result, seen_items)
+            if result.version.record.id in arrived and not self._has_seen(db, result, seen_items)
         }
         put_results(db, number, states)
         return states
 
     def _has_seen(self, db: sqlite3.Connection, result: RankedResult, seen_items: Set[Cid]) -> bool:
-        record = result.stored.record
+        record = result.version.record
         copy = copy_of(db, record.item_id)
         was_opened = copy is not None and copy.opened
         return was_opened or record.author == self._people.view.me or not seen_items.isdisjoint(result.items)

@@ -58,7 +58,7 @@ from pknd.storage.store.records.discussion.remarks import IS_REMARK as IS_REMARK
 from pknd.storage.store.records.fields import STATUS_MARK
 from pknd.storage.store.records.items.distinct_versions import distinct_records_sql
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, get_record
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord, get_by_rowid, get_record
 from pknd.storage.store.sources.feeds import is_feed_news
 
 MAX_WATCHERS = 64
@@ -309,12 +309,12 @@ class NewsCollector:
         matches.awaited_texts += items.awaited_texts()
         return matches
 
-    def _text_of(self, db: sqlite3.Connection, stored: StoredRecord) -> str | None:
+    def _text_of(self, db: sqlite3.Connection, version: AnyRecord) -> str | None:
         try:
-            return self._texts.read_text(db, stored)
+            return self._texts.read_text(db, version)
         except OSError as error:
             # One unreadable file must not keep the later records from being checked.
-            log.failure("news.unreadable", error, record=stored.rowid)
+            log.failure("news.unreadable", error, record=version.rowid)
             return None
 
     def _find_news_reason(

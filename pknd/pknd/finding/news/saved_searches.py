@@ -167,7 +167,7 @@ class NewItems:
         limit = len(self._doc_rowids) + 1
         parsed_query = self._matcher.parse_query(words, item_filter, limit, as_typed=True)
         hits = self._matcher.match(parsed_query, item_filter, limit, rescore=False).hits
-        return {hit.stored.rowid: hit.confirmed for hit in hits}
+        return {hit.version.rowid: hit.confirmed for hit in hits}
 
 
 def _admits_author(filters: ItemFilter, author: AuthorId) -> bool:

@@ -319,7 +319,7 @@ class ExpertSearch:
         )
         others: dict[Cid, StoredRecord] = {}
         for hit in result.hits:
-            others.setdefault(hit.stored.record.item_id, hit.stored)
+            others.setdefault(hit.version.record.item_id, hit.version)
         others.pop(stored.record.item_id, None)
         places = ((version, place_of(db, item)) for item, version in others.items())
         return [version for version, place in places if not (place and place.is_attached)][:limit]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.meaning import MAX_EMBEDDED_REMOTE_HITS
 from pkn_protocol.search.weights import DEFAULT_WEIGHTS
-from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.hits import AnyHit
 from pknd.finding.search.matching.judging.ranking_context import Snapshot
 from pknd.finding.search.matching.judging.standing import Standing
 from pknd.finding.search.matching.scoring.signals import LIST_SIGNALS, MEANING_SIGNAL, apply_signals
@@ -69,7 +69,7 @@ class FarReranker:
             return
         vectors_by_id = {record.id: vectors.get(record.id) for record in self._remote_records}
 
-        def rank_again(db: sqlite3.Connection) -> list[LocalHit]:
+        def rank_again(db: sqlite3.Connection) -> list[AnyHit]:
             hits = [*state.hits_by_id().values()]
             question.add_far_vectors(hits, vectors_by_id)
             # These signals weigh no author.
@@ -79,7 +79,7 @@ class FarReranker:
         # Two tabs may resume one query.
         async with self._rerank_lock:
             for hit in await store.read(rank_again):
-                state.add_hit(hit.stored, hit.rank, None, confirmed=False)
+                state.add_hit(hit.version, hit.rank, None, confirmed=False)
 
 
 def _list_remote_records(state: QueryState, view: PeopleView) -> list[Record]:
@@ -95,7 +95,7 @@ def _list_remote_records(state: QueryState, view: PeopleView) -> list[Record]:
         state.records[cid] for cid in sorted(state.ranks, key=lambda cid: (-state.ranks[cid].score, cid))
     )
     return [
-        stored.record
-        for stored in ranked
-        if not stored.rowid or (stored.record.author in view.leads and not question.has_vector(stored))
+        version.record
+        for version in ranked
+        if not version.rowid or (version.record.author in view.leads and not question.has_vector(version))
     ]

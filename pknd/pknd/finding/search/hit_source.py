@@ -6,7 +6,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Profile, Record
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.items.versions import PUBLIC_SCOPE
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord
 
 
 @value_class
@@ -30,6 +30,8 @@ class HitSource:
         )
 
 
-def wrap_as_stored_record(record: Record, now: int) -> StoredRecord:
-    """Wrap a record from a peer's answer so that it can be ranked like a stored one. Its row number is 0."""
-    return StoredRecord(0, record, now, head=True, shown=True, scope=PUBLIC_SCOPE)
+def as_stored(version: AnyRecord) -> StoredRecord:
+    """Wrap a received version for the library, which describes stored ones. No table has the row 0."""
+    if isinstance(version, StoredRecord):
+        return version
+    return StoredRecord(0, version.record, version.received, head=True, shown=True, scope=PUBLIC_SCOPE)

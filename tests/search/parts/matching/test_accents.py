@@ -47,7 +47,7 @@ def searching(db):
     def found(words):
         wanted = ItemFilter(now=NOW)
         parsed_query = matcher.parse_query(words, wanted, 100, as_typed=True)
-        return {hit.stored.record.id for hit in matcher.match(parsed_query, wanted, 100).hits}
+        return {hit.version.record.id for hit in matcher.match(parsed_query, wanted, 100).hits}
 
     return found
 

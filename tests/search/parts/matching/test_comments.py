@@ -51,7 +51,7 @@ def found(db: sqlite3.Connection, asked: str, near: Mapping[Person, int]) -> dic
     weights = {person.author: 0.5 ** (far - 1) for person, far in near.items()}
     introducers = {person.author: person.author for person in near}
     view = PeopleView(ME.author, {}, {}, distances, {}, {}, weights, introducers=introducers)
-    return {hit.stored.record.id: hit.rank.score for hit in search(db, asked, view).hits}
+    return {hit.version.record.id: hit.rank.score for hit in search(db, asked, view).hits}
 
 
 def test_an_answer_brings_up_its_question_below_items_with_the_word(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Mapping
+from dataclasses import replace
 
 import pytest
 
@@ -39,11 +40,11 @@ def scores(
     query = parse_query(asked, {"en"})
     hits = best_matches(db, query, limit=200)
     search = begin_search(db, query, text_of=lambda _db, stored: held.get(stored.record.id))
-    search.scoring.doubted = frozenset(doubted)
+    search.scoring = replace(search.scoring, doubted=frozenset(doubted))
     rescored = zip(hits, score_full_texts(search, hits) or (), strict=True)
     return (
-        {hit.stored.record.id: hit.rank.score for hit in hits},
-        {hit.stored.record.id: hit.with_score(score).rank.score for hit, score in rescored},
+        {hit.version.record.id: hit.rank.score for hit in hits},
+        {hit.version.record.id: hit.with_score(score).rank.score for hit, score in rescored},
     )
 
 

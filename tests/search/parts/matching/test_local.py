@@ -60,7 +60,7 @@ def find(
 
 
 def titles(hits: list[LocalHit]) -> list[str]:
-    return [hit.stored.record.body.title for hit in hits if isinstance(hit.stored.record.body, Item)]
+    return [hit.version.record.body.title for hit in hits if isinstance(hit.version.record.body, Item)]
 
 
 def test_words_are_found_in_all_their_forms_and_exclusions_are_kept(
@@ -126,7 +126,7 @@ def test_a_flood_of_stuffed_items_by_a_stranger_does_not_push_near_people_out(
         ingest(db, anna.note(f"Some lift of a wing seen from afar on a {number}th day"), now=NOW)
     db.execute("COMMIT")
     hits = find(db, "wing lift", near={anna: 1}, limit=5)
-    assert {hit.stored.record.author for hit in hits} == {anna.author}
+    assert {hit.version.record.author for hit in hits} == {anna.author}
     assert [hit.rank.score for hit in hits] == sorted((hit.rank.score for hit in hits), reverse=True)
     assert len(find(db, "wing lift", near={anna: 1}, limit=50)) == 50
 
@@ -141,10 +141,10 @@ def test_a_phrase_is_confirmed_by_the_text_and_flagged_where_there_is_none(
     for record in (has, lacks, unknown, words_missing):
         ingest(db, record, now=NOW)
     held = {has.id: "the boundary layer is thin", lacks.id: "the boundary of a layer"}
-    found = {hit.stored.record.id: hit.confirmed for hit in find(db, '"boundary layer"', held=held)}
+    found = {hit.version.record.id: hit.confirmed for hit in find(db, '"boundary layer"', held=held)}
     assert found == {has.id: True, unknown.id: False}
     excluding = find(db, 'layer -"boundary layer"', held=held)
-    assert {hit.stored.record.id for hit in excluding} == {lacks.id, unknown.id, words_missing.id}
+    assert {hit.version.record.id for hit in excluding} == {lacks.id, unknown.id, words_missing.id}
 
 
 def test_of_a_text_that_was_cut_a_phrase_beyond_the_cut_is_not_denied(
@@ -165,7 +165,7 @@ def test_a_phrase_with_a_stop_word_is_found_among_items_in_several_languages(
         ingest(db, record, now=NOW)
     held = {english.id: "the flow of heat in metal"}
     (hit,) = find(db, '"flow of heat"', held=held)
-    assert (hit.stored.record.id, hit.confirmed) == (english.id, True)
+    assert (hit.version.record.id, hit.confirmed) == (english.id, True)
 
 
 def test_the_passage_comes_from_the_text_where_it_is_held_and_else_from_the_excerpt(
@@ -175,7 +175,7 @@ def test_the_passage_comes_from_the_text_where_it_is_held_and_else_from_the_exce
     ingest(db, record, now=NOW)
     (hit,) = find(db, "wing")
     query = parse_query("wing", {"en"})
-    asked = db, hit.stored, query, statistics_of(db, query)
+    asked = db, hit.version, query, statistics_of(db, query)
     passage = select_passage(*asked, texts({}))
     assert passage is not None
     assert passage.text == "An excerpt on wings."
@@ -234,7 +234,7 @@ def test_what_is_withheld_counts_half(db: sqlite3.Connection, anna: Person, brun
     assert titles(before) == answer == ["Wing", "Wing of a swift in flight"]
     after, answer = both({vain: lie.id})
     assert answer == titles(after)
-    factors = {hit.stored.rowid: hit.rank.explained()["claim"] for hit in after}
+    factors = {hit.version.rowid: hit.rank.explained()["claim"] for hit in after}
     assert factors[vain] == 0.5 and set(factors.values()) == {0.5, 1.0}
     # Of two the better is answered, as if the other had half its score.
     [one] = answered(db, "wings", limit=1, withheld={vain: lie.id})

@@ -82,9 +82,9 @@ def test_the_better_rated_of_two_comes_first(
     ingest(db, other, now=NOW)
     near = {anna: 1, bruno: 1}
     rate(db, bruno, other, 4)
-    assert [hit.stored.record.id for hit in found(db, near)] == [other.id, item.id]
+    assert [hit.version.record.id for hit in found(db, near)] == [other.id, item.id]
     rate(db, bruno, item, 5)
-    assert [hit.stored.record.id for hit in found(db, near)] == [item.id, other.id]
+    assert [hit.version.record.id for hit in found(db, near)] == [item.id, other.id]
 
 
 def test_the_newest_of_each_person_counts_whatever_came_last(
@@ -193,9 +193,9 @@ def test_beyond_what_others_can_reach_only_what_was_rated_is_looked_at(
     assert hits == before and read <= unrated + 1
     rate(db, bruno, notes[45], 5)
     hits, read = looked_at()
-    assert [hit.stored.record.id for hit in hits] == [
+    assert [hit.version.record.id for hit in hits] == [
         notes[45].id,
-        *(hit.stored.record.id for hit in before[:-1]),
+        *(hit.version.record.id for hit in before[:-1]),
     ]
     assert read <= unrated + 2
 

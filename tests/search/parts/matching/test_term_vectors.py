@@ -94,7 +94,7 @@ def test_a_home_answers_the_same_before_and_after_it_has_vectors(
         hits = search.load(search.matches)
         assert hits
         return [
-            (hit, score, select_passage(db, hit.stored, *asked, texts(held)) is None)
+            (hit, score, select_passage(db, hit.version, *asked, texts(held)) is None)
             for hit, score in zip(hits, score_full_texts(search, hits) or (), strict=True)
         ]
 

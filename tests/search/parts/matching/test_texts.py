@@ -9,7 +9,7 @@ import pytest
 from pknd.finding.search.matching.reading import texts
 from pknd.finding.search.matching.reading.texts import cached_text_loader
 from pknd.storage.store.records.admission.ingest import ingest
-from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid
+from pknd.storage.store.records.lookup import AnyRecord, get_by_rowid
 from tests.support.people import NOW, Person
 
 
@@ -21,9 +21,9 @@ def test_a_text_is_read_once_for_each_query_as_far_as_there_is_room(
     rows = [ingest(db, anna.note(title), now=NOW).rowid for title in ("One", "Two", "Three")]
     held = [one for row in rows if (one := get_by_rowid(db, row)) is not None]
     here = {held[0].record.id: "12345678", held[1].record.id: "too long"}
-    read: list[StoredRecord] = []
+    read: list[AnyRecord] = []
 
-    def from_disk(db: sqlite3.Connection, one: StoredRecord) -> str | None:
+    def from_disk(db: sqlite3.Connection, one: AnyRecord) -> str | None:
         read.append(one)
         return here.get(one.record.id)
 

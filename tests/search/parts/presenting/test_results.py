@@ -18,7 +18,7 @@ from pknd.finding.search.presenting.results import Presenter
 from pknd.finding.search.query_state import QueryState
 from pknd.library.reading.summaries import SourceDevices
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, ItemFilter, ReceivedRecord
 from tests.support.people import NOW, Person
 
 
@@ -29,7 +29,7 @@ def findings(text: str, people: list[Person], confirmed: set[int]) -> QueryState
     scoring = Scoring(ParsedQuery(query), figures, no_text)
     found = QueryState(query, figures, None, ItemFilter(now=NOW), ParsedQuery(query), scoring)
     for place, person in enumerate(people):
-        held = StoredRecord(0, person.note("The wing of a swift"), NOW, head=True, shown=True, scope=b"")
+        held = ReceivedRecord(person.note("The wing of a swift"), NOW)
         rank = Rank(9.0 - place, 1.0, 1.0, 1.0)
         found.add_hit(held, rank, None, confirmed=place in confirmed)
     return found
@@ -55,7 +55,7 @@ def test_texts_are_read_only_for_the_passages_that_are_shown(
 ) -> None:
     found, read = findings("wing", [anna, bruno, chiara], set()), []
 
-    def text_of(_db: sqlite3.Connection, held: StoredRecord) -> str:
+    def text_of(_db: sqlite3.Connection, held: AnyRecord) -> str:
         read.append(held.record.author)
         return "A wing lifts."
 

@@ -132,11 +132,11 @@ def take_passing(evidence: Iterable[Evidence], threshold: Threshold) -> list[Evi
 def _judge_notes(db: sqlite3.Connection, result: MatchResult) -> list[_Match]:
     embedding = result.scoring.embedding
     check = result.scoring.coverage
-    check.examine_all(db, (hit.stored for hit in result.hits))
-    cosines = embedding.cosines(db, [hit.stored.rowid for hit in result.hits]) if embedding else {}
+    check.examine_all(db, (hit.version for hit in result.hits))
+    cosines = embedding.cosines(db, [hit.version.rowid for hit in result.hits]) if embedding else {}
     matches = []
     for hit in result.hits:
-        coverage = check.of(db, hit.stored)
+        coverage = check.of(db, hit.version)
         # Any book has the words somewhere.
         if coverage.has_most or not coverage.is_scattered or embedding is not None:
             matches.append(_judge(db, result.scoring, hit, cosines))
@@ -151,10 +151,10 @@ def _match_solutions(
     total_weight = sum(result.statistics.weights())
     matches = []
     for hit in result.hits:
-        if hit.stored.rowid not in solution_docs:
+        if hit.version.rowid not in solution_docs:
             continue
         match = _judge(matcher.db, result.scoring, hit, {})
-        comments = result.comments.get(hit.stored.record.item_id, ())
+        comments = result.comments.get(hit.version.record.item_id, ())
         answer = next((comment for comment in comments if comment.rowid in solution_docs), None)
         if answer is not None:
             relevance = max(match.strength.relevance, answer.score / COMMENT_SHARE / total_weight)
@@ -167,15 +167,15 @@ def _match_solutions(
 
 def _judge(db: sqlite3.Connection, scoring: Scoring, hit: LocalHit, cosines: Mapping[int, float]) -> _Match:
     query = scoring.query
-    item = body_of(hit.stored.record)
-    coverage = scoring.coverage.of(db, hit.stored)
+    item = body_of(hit.version.record)
+    coverage = scoring.coverage.of(db, hit.version)
     word_score = hit.rank.text_without(MEANING)
     is_together = coverage.has_most or not coverage.is_long
     strength = Strength(
         relevance=is_together * word_score * hit.rank.summary / sum(scoring.statistics.weights()),
         title_share=title_share(query, scoring.statistics, names_of(item)),
         has_enough_words=is_together and (coverage.has_all or coverage.word_count >= MIN_SHARED_WORDS),
-        cosine=cosines.get(hit.stored.rowid) if analysed_as(item) == SUGGESTION_LANGUAGE else None,
+        cosine=cosines.get(hit.version.rowid) if analysed_as(item) == SUGGESTION_LANGUAGE else None,
     )
     return _Match(hit, strength, coverage.has_all, coverage.has_most)
 
@@ -196,7 +196,7 @@ def _weigh(matches: Sequence[_Match], *, by_meaning: bool) -> list[Evidence]:
     factor = partial_match_factor(full_scores, partial_scores)
     evidence = [
         Evidence(
-            match.hit.stored, match.hit.rank.score * (1.0 if is_full else factor), match.strength, is_full
+            match.hit.version, match.hit.rank.score * (1.0 if is_full else factor), match.strength, is_full
         )
         for match, is_full in zip(matches, are_full, strict=True)
     ]

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Generic, NamedTuple, TypeAlias, TypeVar
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord
 
 # The names of the shares of a text score that other steps read.
 WORDS = "words"
 BEST_PART = "best_part"
 MEANING = "meaning"
+
+VersionT_co = TypeVar("VersionT_co", bound=AnyRecord, covariant=True)
 
 
 class Receipt(NamedTuple):
@@ -28,10 +30,10 @@ class Receipt(NamedTuple):
 
 
 @value_class
-class LocalHit:
-    """Item that matches a query. One that is not stored here has the row number 0."""
+class RankedHit(Generic[VersionT_co]):
+    """A version of an item that matches a query."""
 
-    stored: StoredRecord
+    version: VersionT_co
     confirmed: bool
     """False if the query's quoted phrases could not be checked, as when the item's text is missing."""
     rank: Rank
@@ -41,8 +43,14 @@ class LocalHit:
     def is_claimed(self) -> bool:
         return self.receipt is not None and self.receipt.claimant is not None
 
-    def with_rank(self, rank: Rank) -> LocalHit:
-        return LocalHit(self.stored, self.confirmed, rank, self.receipt)
+    def with_rank(self, rank: Rank) -> RankedHit[VersionT_co]:
+        return RankedHit(self.version, self.confirmed, rank, self.receipt)
 
-    def with_score(self, score: float, signal: str | None = None) -> LocalHit:
+    def with_score(self, score: float, signal: str | None = None) -> RankedHit[VersionT_co]:
         return self if score == self.rank.text else self.with_rank(self.rank.with_text(score, signal))
+
+
+LocalHit: TypeAlias = RankedHit[StoredRecord]
+"""A hit from this computer's index."""
+AnyHit: TypeAlias = RankedHit[AnyRecord]
+"""A hit from the index or from a peer."""

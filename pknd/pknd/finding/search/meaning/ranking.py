@@ -19,7 +19,7 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
-from pknd.finding.search.matching.hits import MEANING, LocalHit
+from pknd.finding.search.matching.hits import MEANING, AnyHit
 from pknd.finding.search.matching.reading.texts import TextLoader
 from pknd.finding.search.matching.views.filtering import filter_documents
 from pknd.finding.search.meaning.vectors import Floats, VectorIndex, sentence_dtype
@@ -27,7 +27,7 @@ from pknd.finding.search.passages.item_passages import passage_at
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import RankedMatches
-from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, ItemFilter
 
 _MIN_FRACTION_WITH_VECTORS = 0.9
 _TIE_BREAK_FACTOR = 1.0001
@@ -83,35 +83,35 @@ class QueryEmbedding:
         coverage = (1 + len(self._cosines)) / (1 + len(docs))
         self._new_scale = coverage, float(self._vector @ self.index.mean())
 
-    def add_far_vectors(self, hits: Sequence[LocalHit], far_vectors: Mapping[Cid, Floats | None]) -> None:
+    def add_far_vectors(self, hits: Sequence[AnyHit], far_vectors: Mapping[Cid, Floats | None]) -> None:
         """Take the vectors of remote hits, before all `hits` are blended again. None earns no meaning."""
         cosines = {
             cid: float(vector @ self._vector) for cid, vector in far_vectors.items() if vector is not None
         }
         self._remote_cosines = dict.fromkeys(far_vectors, _MIN_COSINE) | cosines
-        coverage = (1 + sum(self._cosine(hit.stored) is not None for hit in hits)) / (1 + len(hits))
+        coverage = (1 + sum(self._cosine(hit.version) is not None for hit in hits)) / (1 + len(hits))
         # The user's own texts may be few, or on other subjects than all these hits.
         self._new_scale = coverage, max(fmean(cosines.values()), float(self._vector @ self.index.mean()))
 
-    def blend_scores(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[float]:
+    def blend_scores(self, db: sqlite3.Connection, hits: Sequence[AnyHit]) -> list[float]:
         """Combine each hit's keyword score with its score for meaning."""
-        self._cache_cosines(db, [hit.stored.rowid for hit in hits if hit.stored.rowid])
+        self._cache_cosines(db, [hit.version.rowid for hit in hits if hit.version.rowid])
         hits = [hit.with_score(hit.rank.text_without(MEANING)) for hit in hits]
         is_nearest_sure = self._set_blend(hits, *self._new_scale) if self._new_scale else False
         self._new_scale = None
         if self._score_blend is None:
             return [hit.rank.text for hit in hits]
-        all_parts = [self._score_blend.parts(hit.rank.text, self._cosine(hit.stored)) for hit in hits]
+        all_parts = [self._score_blend.parts(hit.rank.text, self._cosine(hit.version)) for hit in hits]
         scores = [sum(parts) for parts in all_parts]
         if is_nearest_sure:
             self._lift_nearest(hits, scores)
         for hit, score, (keyword_part, _) in zip(hits, scores, all_parts, strict=True):
-            self.score_parts[hit.stored.record.id] = keyword_part, score - keyword_part
+            self.score_parts[hit.version.record.id] = keyword_part, score - keyword_part
         return scores
 
-    def _set_blend(self, hits: Sequence[LocalHit], coverage: float, mean_cosine: float) -> bool:
+    def _set_blend(self, hits: Sequence[AnyHit], coverage: float, mean_cosine: float) -> bool:
         """Set the weights of keywords and meaning. Tell whether the nearest hit has earned `SURE_PLACE`."""
-        cosines = [cosine for hit in hits if (cosine := self._cosine(hit.stored)) is not None]
+        cosines = [cosine for hit in hits if (cosine := self._cosine(hit.version)) is not None]
         if not cosines:
             return False
         self._score_blend = Blend(
@@ -125,17 +125,17 @@ class QueryEmbedding:
         )
         return self.is_long and coverage >= _MIN_FRACTION_WITH_VECTORS and max(cosines) >= self._min_cosine
 
-    def _lift_nearest(self, hits: Sequence[LocalHit], scores: list[float]) -> None:
+    def _lift_nearest(self, hits: Sequence[AnyHit], scores: list[float]) -> None:
         """Raise the score of the hit nearest in meaning to `SURE_PLACE`. Little trust can still lower it."""
         order = sorted(range(len(hits)), key=lambda at: -hits[at].rank.with_text(scores[at]).score)
-        nearest = max(order, key=lambda at: self._cosine(hits[at].stored) or _MIN_COSINE)
+        nearest = max(order, key=lambda at: self._cosine(hits[at].version) or _MIN_COSINE)
         if order.index(nearest) >= SURE_PLACE:
             above, below = order[SURE_PLACE - 2 : SURE_PLACE]
             scores[nearest] = max(scores[nearest], (scores[above] + scores[below]) / 2 * _TIE_BREAK_FACTOR)
 
-    def has_vector(self, stored: StoredRecord) -> bool:
+    def has_vector(self, version: AnyRecord) -> bool:
         """Tell whether a hit has stored vectors that have been compared with the query."""
-        return stored.rowid in self._cosines
+        return version.rowid in self._cosines
 
     def restrict(self, db: sqlite3.Connection, visible: IndexReader) -> None:
         self.index = self.index.restricted_to(db, visible)
@@ -161,7 +161,7 @@ class QueryEmbedding:
     def choose_passage(
         self,
         db: sqlite3.Connection,
-        stored: StoredRecord,
+        version: AnyRecord,
         query: Query,
         keyword_passage: Passage | None,
         text_of: TextLoader,
@@ -179,10 +179,10 @@ class QueryEmbedding:
                 or len(marked) >= _MIN_QUESTION_WORD_FRACTION * len(query.terms)
             ):
                 return keyword_passage
-        start = self._offset_of_best_sentence(db, stored.rowid)
-        if start is None or (text := text_of(db, stored)) is None:
+        start = self._offset_of_best_sentence(db, version.rowid) if version.rowid else None
+        if start is None or (text := text_of(db, version)) is None:
             return keyword_passage
-        return passage_at(db, stored, text, start, query, keyword_passage)
+        return passage_at(db, version, text, start, query, keyword_passage)
 
     def _offset_of_best_sentence(self, db: sqlite3.Connection, doc: int) -> int | None:
         """Find the sentence of a document that is nearest in meaning to the query.
@@ -198,8 +198,9 @@ class QueryEmbedding:
         best = np.argmax(np.unpackbits(rows["signs"], axis=1, count=width) @ self._vector)
         return int(rows["start"][best])
 
-    def _cosine(self, stored: StoredRecord) -> float | None:
-        return self._cosines.get(stored.rowid, self._remote_cosines.get(stored.record.id))
+    def _cosine(self, version: AnyRecord) -> float | None:
+        remote_cosine = self._remote_cosines.get(version.record.id)
+        return self._cosines.get(version.rowid, remote_cosine) if version.rowid else remote_cosine
 
     def find_nearest(
         self, db: sqlite3.Connection, matches: RankedMatches, filters: ItemFilter, limit: int

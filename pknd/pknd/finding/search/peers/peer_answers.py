@@ -13,15 +13,13 @@ from dataclasses import replace
 from pkn_protocol.channel.messages import HitDetail
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Record
 from pkn_protocol.search.best_part import Part
 from pkn_protocol.search.other_forms import with_other_forms
 from pkn_protocol.search.query import Query, Term, parse_query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.languages import STEMMERS
-from pknd.finding.search.hit_source import wrap_as_stored_record
 from pknd.finding.search.indexing.unread_documents import is_unindexed
-from pknd.finding.search.matching.hits import LocalHit, Receipt
+from pknd.finding.search.matching.hits import AnyHit, RankedHit, Receipt
 from pknd.finding.search.matching.judging.coverage import HolderReport
 from pknd.finding.search.matching.judging.ranking_context import Snapshot
 from pknd.finding.search.matching.judging.standing import Standing
@@ -44,7 +42,13 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.changes import index_change_count
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.lookup import StoredRecord, get_records, passes_filter
+from pknd.storage.store.records.lookup import (
+    AnyRecord,
+    ReceivedRecord,
+    StoredRecord,
+    get_records,
+    passes_filter,
+)
 
 
 class PeerHitMerger:
@@ -71,7 +75,7 @@ class PeerHitMerger:
         hits = [_strip_untrusted_claims(hit, state, is_known=peer in view.neighbours) for hit in hits]
         hits_to_rank = [hit for hit in hits if _needs_ranking(hit, state, view)]
 
-        def rank_hits(db: sqlite3.Connection) -> tuple[dict[Cid, LocalHit], list[LocalHit]]:
+        def rank_hits(db: sqlite3.Connection) -> tuple[dict[Cid, AnyHit], list[AnyHit]]:
             # Only now, since most answers bring no new hit.
             if state.received_query is state.scoring.query:
                 state.scoring.coverage.received_query = _in_all_languages(state.query)
@@ -81,15 +85,15 @@ class PeerHitMerger:
             matches = _AnswerRanker(snapshot, state, view, peer, now).rank_hits(hits_to_rank)
             return matches, apply_signals(snapshot, (state.hits_by_id() | matches).values(), LIST_SIGNALS)
 
-        matches: dict[Cid, LocalHit] = {}
-        placed_hits: list[LocalHit] = []
+        matches: dict[Cid, AnyHit] = {}
+        placed_hits: list[AnyHit] = []
         if hits_to_rank:
             # In a thread: each sketch is decoded, and texts are read from the disk.
             matches, placed_hits = await self._env.store.read(rank_hits)
         for hit in hits:
             _add_to_state(state, hit, matches.get(hit.record.id))
         for placed_hit in placed_hits:
-            state.add_hit(placed_hit.stored, placed_hit.rank, None, confirmed=False)
+            state.add_hit(placed_hit.version, placed_hit.rank, None, confirmed=False)
         ids = (hit.record.id for hit in hits)
         return {cid: state.ranks[cid].score for cid in ids if cid in state.ranks}
 
@@ -138,14 +142,14 @@ def _needs_ranking(hit: PeerHit, state: QueryState, view: PeopleView) -> bool:
     return bool(hit.detail) and cid not in state.locally_searched
 
 
-def _add_to_state(state: QueryState, hit: PeerHit, match: LocalHit | None) -> None:
+def _add_to_state(state: QueryState, hit: PeerHit, match: AnyHit | None) -> None:
     """Add a hit with its new rank in `match`. Without one, a known hit may still be confirmed or quoted."""
     cid = hit.record.id
     if match:
         # The passage belongs to the best score.
         if hit.passage:
             state.peer_passages[cid] = hit.passage
-        state.add_hit(match.stored, match.rank, hit.passage, confirmed=hit.confirmed or match.confirmed)
+        state.add_hit(match.version, match.rank, hit.passage, confirmed=hit.confirmed or match.confirmed)
         if hit.detail and cid not in state.locally_searched:
             state.peer_claims[cid] = hit.detail.corrected
     elif cid in state.ranks:
@@ -167,13 +171,13 @@ class _AnswerRanker:
         self._source = ReceivedHits(snapshot, state.sent_terms_weight())
         self._earlier_reports: dict[Cid, HolderReport | None] = {}
 
-    def rank_hits(self, hits: Sequence[PeerHit]) -> dict[Cid, LocalHit]:
+    def rank_hits(self, hits: Sequence[PeerHit]) -> dict[Cid, AnyHit]:
         """Return the hits that match the query and may be shown, unless they rank as high already."""
         current = self._drop_unshowable(hits)
-        matches = self._improve_by_suppliers([stored for _, stored in current.values()])
-        candidates = filter(None, (self._make_candidate(hit, stored) for hit, stored in current.values()))
+        matches = self._improve_by_suppliers([version for _, version in current.values()])
+        candidates = filter(None, (self._make_candidate(hit, version) for hit, version in current.values()))
         for match in apply_signals(self._snapshot, candidates, HIT_SIGNALS):
-            cid = match.stored.record.id
+            cid = match.version.record.id
             known_rank = matches[cid].rank if cid in matches else self._state.ranks.get(cid)
             is_better = known_rank is None or match.rank.score > known_rank.own_score
             if is_better or self._replaces_estimate(current[cid][0], match):
@@ -186,40 +190,43 @@ class _AnswerRanker:
                 self._state.scoring.coverage.swap_report(cid, report)
         return matches
 
-    def _drop_unshowable(self, hits: Sequence[PeerHit]) -> dict[Cid, tuple[PeerHit, StoredRecord]]:
+    def _drop_unshowable(self, hits: Sequence[PeerHit]) -> dict[Cid, tuple[PeerHit, AnyRecord]]:
         db = self._db
         stored_by_id = get_records(db, (hit.record.id for hit in hits))
         obsolete_ids = find_obsolete_ids(
             db, (hit.record for hit in hits if hit.record.id not in stored_by_id)
         )
-        current = {}
+        current: dict[Cid, tuple[PeerHit, AnyRecord]] = {}
         for hit in hits:
             cid = hit.record.id
-            stored = self._make_rankable_record(hit.record, stored_by_id.get(cid))
-            is_current = cid not in obsolete_ids and stored.head and stored.shown
-            if is_current and hit.record.author not in self._view.blocked:
+            stored = stored_by_id.get(cid)
+            if cid in obsolete_ids or hit.record.author in self._view.blocked:
+                continue
+            if stored is None or self._is_valid_only_at_peer(stored):
+                current[cid] = hit, ReceivedRecord(hit.record, self._now)
+            elif stored.head and stored.shown:
                 current[cid] = hit, stored
                 if self._was_searched_locally(stored):
                     self._state.locally_searched.add(cid)
         return current
 
-    def _improve_by_suppliers(self, items: Sequence[StoredRecord]) -> dict[Cid, LocalHit]:
+    def _improve_by_suppliers(self, items: Sequence[AnyRecord]) -> dict[Cid, AnyHit]:
         """Return those known hits by strangers that rank higher now, since a nearer person has sent them."""
         ranks = self._state.ranks
         supplied_hits = [
-            LocalHit(stored, False, ranks[stored.record.id], Receipt(supplier))
-            for stored in items
-            if stored.record.id in ranks
-            and stored.record.author not in self._view.search_distances
-            and (supplier := self._supplier_of(stored.record.id)) in self._view.neighbours
+            RankedHit(version, False, ranks[version.record.id], Receipt(supplier))
+            for version in items
+            if version.record.id in ranks
+            and version.record.author not in self._view.search_distances
+            and (supplier := self._supplier_of(version.record.id)) in self._view.neighbours
         ]
         return {
-            hit.stored.record.id: hit
+            hit.version.record.id: hit
             for hit in apply_signals(self._snapshot, supplied_hits, [STANDING_SIGNAL])
-            if hit.rank.own_score > ranks[hit.stored.record.id].own_score
+            if hit.rank.own_score > ranks[hit.version.record.id].own_score
         }
 
-    def _make_candidate(self, hit: PeerHit, stored: StoredRecord) -> LocalHit | None:
+    def _make_candidate(self, hit: PeerHit, version: AnyRecord) -> AnyHit | None:
         """Return a hit with its first score, unless it is nothing new or does not match."""
         cid = hit.record.id
         claim = self._claimed_score_if_usable(hit)
@@ -229,16 +236,16 @@ class _AnswerRanker:
             return None
         receipt = Receipt(self._supplier_of(cid))
         if claim:
-            report = self._report_in(hit, stored, claim)
+            report = self._report_in(hit, version, claim)
             self._earlier_reports[cid] = self._state.scoring.coverage.swap_report(cid, report)
             counts = claim.statistics
             statistics = (
                 Statistics(counts.documents, counts.mean_length, counts.frequencies) if counts else None
             )
             receipt = Receipt(receipt.supplier, self._peer, statistics)
-        return self._source.candidate(stored, receipt, claim)
+        return self._source.candidate(version, receipt, claim)
 
-    def _replaces_estimate(self, hit: PeerHit, match: LocalHit) -> bool:
+    def _replaces_estimate(self, hit: PeerHit, match: AnyHit) -> bool:
         """Tell whether a first claim replaces a summary's score even if it is lower."""
         if not match.is_claimed or hit.record.id in self._state.peer_claims:
             return False
@@ -252,13 +259,13 @@ class _AnswerRanker:
         hit_source = self._state.hit_sources.get(cid)
         return hit_source.supplier if hit_source else None
 
-    def _report_in(self, hit: PeerHit, stored: StoredRecord, claim: HitDetail) -> HolderReport | None:
+    def _report_in(self, hit: PeerHit, version: AnyRecord, claim: HitDetail) -> HolderReport | None:
         """Return what a peer says of a text. A peer with only the summary quotes the excerpt, or nothing."""
         part = Part.from_wire(claim.part, self._state.query, self._state.sent_query)
         passage = hit.passage.text if hit.passage else ""
         has_text = part is not None or passage.strip("… ") not in body_of(hit.record).excerpt
         # The excerpt of a short note may be all of it.
-        is_short = not self._state.scoring.coverage.may_be_outsized(stored)
+        is_short = not self._state.scoring.coverage.may_be_outsized(version)
         return HolderReport(part, passage) if has_text or is_short else None
 
     def _was_searched_locally(self, stored: StoredRecord) -> bool:
@@ -266,7 +273,7 @@ class _AnswerRanker:
         # The scan for phrases leaves out the texts of leads.
         if self._state.query.phrases and stored.record.author in self._view.leads:
             return False
-        if not stored.rowid or not is_searchable(self._state.text_of(self._db, stored)):
+        if not is_searchable(self._state.text_of(self._db, stored)):
             return False
         return can_score_whole_text(stored) or self._was_in_index(stored)
 
@@ -279,13 +286,9 @@ class _AnswerRanker:
         # The indexer may have finished the text while the peer searched.
         return self._state.index_changes == index_change_count(self._db)
 
-    def _make_rankable_record(self, record: Record, stored: StoredRecord | None) -> StoredRecord:
-        if stored is None:
-            return wrap_as_stored_record(record, self._now)
-        if not stored.shown and record.author in self._view.leads and not stored.scope:
-            # A lead's version of another person's page is valid at the peer, though not locally.
-            return wrap_as_stored_record(record, self._now)
-        return stored
+    def _is_valid_only_at_peer(self, stored: StoredRecord) -> bool:
+        """Tell whether a version is a lead's edit of another person's page, which does not count here."""
+        return not stored.shown and stored.record.author in self._view.leads and not stored.scope
 
     def _claimed_score_if_usable(self, hit: PeerHit) -> HitDetail | None:
         """Return the peer's claimed score, unless the text was searched here or its author is doubted."""

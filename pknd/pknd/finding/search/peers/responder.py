@@ -161,7 +161,7 @@ def answer_query(
     if among is not None:
         matcher = replace(matcher, index=NarrowedIndex(matcher.db, among, matcher.index))
     result, passages = find_quoted_matches(matcher, parsed_query, filters, limit, leads)
-    items = [hit.stored for hit in result.hits]
+    items = [hit.version for hit in result.hits]
     ids_with_text = {
         stored.record.id for stored in items if is_searchable(matcher.text_of(matcher.db, stored))
     }
@@ -237,9 +237,9 @@ def _describe_best_part(
     db: sqlite3.Connection, ask: m.Ask, scoring: Scoring, hit: LocalHit
 ) -> tuple[int, ...]:
     """Describe the best part of a long text, so that the asker can judge it by its own statistics."""
-    if len(ask.terms) > m.MAX_TERMS or not scoring.coverage.may_be_outsized(hit.stored):
+    if len(ask.terms) > m.MAX_TERMS or not scoring.coverage.may_be_outsized(hit.version):
         return ()
-    part = scoring.coverage.examine(db, hit.stored).part
+    part = scoring.coverage.examine(db, hit.version).part
     if part is None or not part.terms:
         return ()
     # The asker must not undo what a later signal has taken, as for another spelling.
@@ -263,13 +263,13 @@ def _build_hits(
         asker_weight = sum(asker_statistics.weights())
     hits = []
     for hit in result.hits:
-        cid = hit.stored.record.id
+        cid = hit.version.record.id
         passage = passages.get(cid)
         # An asker corrects by the statistics as if the whole length had counted.
         is_scored_whole = not hit.rank.share_of(BEST_PART)
         detail = m.HitDetail(
             score_to_relevance(hit.rank.own_score, result.statistics),
-            corrected=tuple(pair for pair, docs in docs_by_correction.items() if hit.stored.rowid in docs),
+            corrected=tuple(pair for pair, docs in docs_by_correction.items() if hit.version.rowid in docs),
             statistics=statistics if is_scored_whole else None,
             part=_describe_best_part(db, ask, result.scoring, hit),
         )

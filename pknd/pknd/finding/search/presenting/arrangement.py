@@ -49,7 +49,8 @@ def _spread(db: sqlite3.Connection, state: QueryState, hits: list[Ranked], limit
     def describe(hit: Ranked) -> Match:
         sentences = state.sentences_of(db, hit.record.id) or frozenset()
         term_count = count_terms(hit.record, sentences, state.received_query)
-        is_summary = not sentences and not is_complete(db, state.records[hit.record.id].rowid)
+        rowid = state.records[hit.record.id].rowid
+        is_summary = not sentences and not (rowid and is_complete(db, rowid))
         return Match(sentences, term_count, hit.standing * state.ranks[hit.record.id].claim, is_summary)
 
     return spread_repeats(hits, map(describe, hits), limit)
@@ -62,5 +63,5 @@ def _says_more(db: sqlite3.Connection, state: QueryState, shown: Record, variant
         # Only a text with the very same words may fold without a look at it.
         return body_of(shown).sketch != body_of(variant).sketch
     new_sentences = sentences.difference(state.sentences_of(db, shown.id) or ())
-    stored = state.records[shown.id]
-    return bool(new_sentences) and not has_sentences(db, stored, state.text_of(db, stored), new_sentences)
+    version = state.records[shown.id]
+    return bool(new_sentences) and not has_sentences(db, version, state.text_of(db, version), new_sentences)

@@ -20,12 +20,12 @@ from pknd.formats.capture.syntax.excerpts import MARKDOWN
 from pknd.library.remarks.views import describe_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.version_list import VersionIds
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord
 
 
 def present_comments(
     db: sqlite3.Connection,
-    stored: StoredRecord,
+    version: AnyRecord,
     scored_comments: Sequence[ScoredComment],
     query: Query,
     statistics: Statistics,
@@ -36,15 +36,15 @@ def present_comments(
     best = list(islice(loaded_comments, MAX_FOUND_COMMENTS))
     if not best:
         return ()
-    item = stored.record.body
+    item = version.record.body
     lang = language_of_comments(item if isinstance(item, Item) else None)
     query, statistics = add_option_terms(query, statistics)
     # A comment is read as a note in Markdown is.
-    as_note = Item("", lang=lang, payload=Payload(MARKDOWN, 0, stored.record.id, None))
+    as_note = Item("", lang=lang, payload=Payload(MARKDOWN, 0, version.record.id, None))
     found_comments = []
     for comment in best:
         for described in describe_comments(
-            db, [comment], view, versions=VersionIds(db, stored.record.item_id)
+            db, [comment], view, versions=VersionIds(db, version.record.item_id)
         ):
             passage = untitled_passage(described.own_words, as_note, query, statistics.weights())
             values = {field.name: getattr(described, field.name) for field in fields(described)}

@@ -13,26 +13,26 @@ from pkn_protocol.text.analysis import is_single_unspaced
 from pkn_protocol.text.asked import asked_words
 from pkn_protocol.text.normal import normal_form
 from pknd.finding.search.query_state import QueryState
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord
 
 _WORD = re.compile(r"[^\W_]+")
 
 
-def find_missing_words(db: sqlite3.Connection, state: QueryState, stored: StoredRecord) -> tuple[str, ...]:
+def find_missing_words(db: sqlite3.Connection, state: QueryState, version: AnyRecord) -> tuple[str, ...]:
     """List the words that a hit is known to lack, as they were typed, without stop words and numbers."""
     query = state.query
     coverage = state.scoring.coverage
-    lacking_terms = coverage.lacking_terms(db, stored)
+    lacking_terms = coverage.lacking_terms(db, version)
     # Even a crowd's comment is shown below the hit.
-    lacking_terms -= state.scoring.comments.shares_by_term(stored.record.item_id).keys()
+    lacking_terms -= state.scoring.comments.shares_by_term(version.record.item_id).keys()
     if not lacking_terms:
         return ()
     # A word without spaces has many terms.
     found_words = {term.word for position, term in enumerate(query.terms) if position not in lacking_terms}
     found_words |= query.question_words
     words = [*dict.fromkeys(term.word for term in query.content_terms if term.word not in found_words)]
-    if words and coverage.examine(db, stored).is_by_summary:
-        doubtful_words = _words_that_a_summary_may_hide(state, stored, words)
+    if words and coverage.examine(db, version).is_by_summary:
+        doubtful_words = _words_that_a_summary_may_hide(state, version, words)
         words = [word for word in words if word not in doubtful_words]
     typed_by_word = _typed_spellings(query.text)
     return tuple(typed_by_word.get(word, word) for word in words if any(map(str.isalpha, word)))
@@ -44,10 +44,10 @@ def _typed_spellings(query_text: str) -> Mapping[str, str]:
     return {normal_form(typed): typed for typed in _WORD.findall(query_text)}
 
 
-def _words_that_a_summary_may_hide(state: QueryState, stored: StoredRecord, words: Sequence[str]) -> set[str]:
+def _words_that_a_summary_may_hide(state: QueryState, version: AnyRecord, words: Sequence[str]) -> set[str]:
     """Return the words that the text may have in a form that its sketch lacks, such as a compound."""
-    cid = stored.record.id
-    item = body_of(stored.record)
+    cid = version.record.id
+    item = body_of(version.record)
     passage = state.peer_passages.get(cid)
     visible_text = normal_form(f"{item.title} {item.excerpt} {passage.text if passage else ''}")
     # The text may write `ISO27001` or `NullPointer` as two words.

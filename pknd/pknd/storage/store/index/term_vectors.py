@@ -19,7 +19,7 @@ from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.text.term_vector import TermVector, packed_stems
 from pknd.storage.store.index import recent
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord
 from pknd.storage.store.rows import insert_rows
 
 _MAX_SCANNED_BYTES, _MAX_SCAN_RESULTS = 32 * 1024 * 1024, 1000
@@ -59,25 +59,23 @@ def put_texts(db: sqlite3.Connection, texts: Iterable[tuple[int, Record, Sketch 
 
 
 def passages_of(
-    db: sqlite3.Connection, stored: StoredRecord, *, with_words: bool = True
+    db: sqlite3.Connection, version: AnyRecord, *, with_words: bool = True
 ) -> PassageIndex | None:
     """Read the passages of a record's text; None until the index has read that text."""
     row = db.execute(
         "SELECT starts, iif(?, words, x'') FROM passage_index JOIN record ON record.rowid = doc"
         " WHERE doc = ? AND +id = ?",
-        (with_words, stored.rowid, stored.record.id),
+        (with_words, version.rowid, version.record.id),
     ).fetchone()
     return None if row is None else PassageIndex(*row)
 
 
-def vector_and_passages(
-    db: sqlite3.Connection, stored: StoredRecord
-) -> tuple[TermVector, PassageIndex] | None:
+def vector_and_passages(db: sqlite3.Connection, version: AnyRecord) -> tuple[TermVector, PassageIndex] | None:
     """Return the results of `vector_of` and `passages_of` together, read by one query."""
     row = db.execute(
         "SELECT length, tokens, stems, sizes, starts, words FROM passage_index JOIN term_vector USING (doc)"
         " JOIN record ON record.rowid = doc WHERE doc = ? AND +id = ?",
-        (stored.rowid, stored.record.id),
+        (version.rowid, version.record.id),
     ).fetchone()
     return None if row is None else (TermVector(*row[:4]), PassageIndex(*row[4:]))
 
@@ -137,13 +135,13 @@ def documents_with_vectors(db: sqlite3.Connection, docs: Sequence[int]) -> set[i
     return {doc for (doc,) in db.execute(query, (json.dumps(docs),))}
 
 
-def vector_of(db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
+def vector_of(db: sqlite3.Connection, version: AnyRecord) -> TermVector | None:
     """Read the vector of a record's text; None until the index has read that text."""
     row = db.execute(
         # The record may be from an earlier snapshot, and SQLite reuses rowids.
         "SELECT length, tokens, stems, sizes FROM term_vector JOIN record ON record.rowid = doc"
         " WHERE doc = ? AND +id = ?",
-        (stored.rowid, stored.record.id),
+        (version.rowid, version.record.id),
     ).fetchone()
     return None if row is None else TermVector(*row)
 

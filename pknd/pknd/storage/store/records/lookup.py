@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import ClassVar, NamedTuple, TypeAlias
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.kinds import TEXT_KINDS, PrivateItems
@@ -71,6 +71,16 @@ class StoredRecord:
     """The tag of the circle key with which the record is sealed. It is empty for a public record."""
 
 
+@value_class
+class ReceivedRecord:
+    """A version that a peer has sent in answer to a query, and that has no row here."""
+
+    record: Record
+    received: int
+    rowid: ClassVar[None] = None
+
+
+AnyRecord: TypeAlias = StoredRecord | ReceivedRecord
 COLUMNS = "record.rowid, record.block, record.received, record.head, record.shown, record.scope"
 RecordRow: TypeAlias = tuple[int, bytes, int, int, int, bytes]
 

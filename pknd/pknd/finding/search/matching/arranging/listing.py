@@ -17,7 +17,7 @@ from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdate
 from pkn_protocol.search.weights import PASSER_BY_FACTOR
 from pknd.finding.search.matching.judging.ranking_context import Scoring
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord
 
 _MIN_PLACES_TO_SPARE_ONE = 5
 """Minimum length of a result list whose last place may go to a hit with a lower score."""
@@ -31,7 +31,7 @@ class Listing:
     scoring: Scoring
     view: PeopleView
     request: QueryRequest
-    records: Mapping[Cid, StoredRecord]
+    records: Mapping[Cid, AnyRecord]
     ranks: Mapping[Cid, Rank]
     variants: Variants
     spread: Callable[[list[Ranked]], Spread[Ranked]]
@@ -88,16 +88,16 @@ def _list_by_score(listing: Listing) -> list[VariantGroup]:
 
 def _drop_outdated(listing: Listing, groups: list[VariantGroup]) -> list[VariantGroup]:
     """List an item once, in its current version."""
-    stored_ids = {cid for cid, stored in listing.records.items() if stored.rowid}
-    records = [stored.record for stored in listing.records.values()]
-    outdated_ids = outdated(records, listing.view.trust_network, stored_ids)
+    stored = {cid: version for cid, version in listing.records.items() if isinstance(version, StoredRecord)}
+    records = [version.record for version in listing.records.values()]
+    outdated_ids = outdated(records, listing.view.trust_network, stored.keys())
     current = []
     seen_items = set[Cid]()
     for group in groups:
         record = group.shown.record
         if record.id in outdated_ids:
             continue
-        if record.id in stored_ids and listing.records[record.id].head:
+        if record.id in stored and stored[record.id].head:
             # The current versions of an item are one text to its readers.
             if record.item_id in seen_items:
                 continue

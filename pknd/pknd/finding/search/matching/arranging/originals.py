@@ -24,17 +24,17 @@ def drop_original_files(
     Such a page names its original file in its last line.
     """
     file_names = {
-        hit.stored.record.item_id: name
+        hit.version.record.item_id: name
         for hit in hits
-        if (name := body_of(hit.stored.record).name or "")
+        if (name := body_of(hit.version.record).name or "")
         .lower()
         .endswith((*WORD_PROCESSOR_SUFFIXES, ".html", ".htm"))
     }
     originals: set[Cid] = set()
     for hit in hits if file_names else ():
-        linked = file_names.keys() & linked_ids(db, hit.stored.record)
-        if linked and (line := _ORIGINAL_FILE_LINE.search(text_of(db, hit.stored) or "")):
+        linked = file_names.keys() & linked_ids(db, hit.version.record)
+        if linked and (line := _ORIGINAL_FILE_LINE.search(text_of(db, hit.version) or "")):
             originals.update(
                 file_id for file_id in linked if file_names[file_id] == line[1].replace("\\", "")
             )
-    return [hit for hit in hits if hit.stored.record.item_id not in originals]
+    return [hit for hit in hits if hit.version.record.item_id not in originals]

@@ -34,11 +34,11 @@ class Exclusions:
             for _, option in self._words_in(stored.rowid)
         )
 
-    def option_weight(self, doc: int, statistics: Statistics) -> float:
+    def option_weight(self, doc: int | None, statistics: Statistics) -> float:
         frequencies = tuple(len(docs) for docs, _ in self._words_in(doc))
         return sum(replace(statistics, frequencies=frequencies).weights())
 
-    def _words_in(self, doc: int) -> Iterator[tuple[set[int], ExactPattern | None]]:
+    def _words_in(self, doc: int | None) -> Iterator[tuple[set[int], ExactPattern | None]]:
         return ((docs, option) for docs, option in self._words if doc in docs)
 
 

@@ -9,7 +9,9 @@ import sqlite3
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from heapq import nlargest
+from itertools import chain
 from typing import TypeAlias, cast
 
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
@@ -66,20 +68,18 @@ CommentsByItem: TypeAlias = Mapping[Cid, Sequence[ScoredComment]]
 """Matching comments by item id, the best first. They are not checked for quoted phrases."""
 
 
-@dataclass
+@dataclass(frozen=True)
 class MatchingComments:
     """The comments that have a word of one query."""
 
     by_item: CommentsByItem = field(default_factory=dict)
-    answers: dict[Cid, ScoredComment] = field(default_factory=dict)
+    answers: Mapping[Cid, ScoredComment] = field(default_factory=dict)
     """Each item's best comment that has all the words or a code, and may bring the item up."""
-    _item_counts: Counter[AuthorId | None] = field(default_factory=Counter)
 
-    def begin(self, by_item: CommentsByItem) -> None:
-        self.by_item = by_item
-        self._item_counts = Counter(
-            introducer for comments in by_item.values() for introducer in {c.introducer for c in comments}
-        )
+    @cached_property
+    def _item_counts(self) -> Counter[AuthorId | None]:
+        introducers = ({comment.introducer for comment in comments} for comments in self.by_item.values())
+        return Counter(chain.from_iterable(introducers))
 
     def shares_by_term(self, item: Cid) -> dict[int, float]:
         """Map each term in an item's comments to the share of its weight that it earns, 0 for a crowd's."""

@@ -57,7 +57,7 @@ from pknd.finding.search.matching.reading.full_texts import (
 from pknd.finding.search.matching.reading.texts import PartialText, TextLoader, TextPrefix
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.storage.store.index.folder_words import folder_of
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord
 from pknd.storage.store.sources.web_pages import web_page_stems
 
 _SHEET_TYPE_ENDINGS = ("/csv", "/tab-separated-values", ".sheet", ".spreadsheet")
@@ -148,11 +148,11 @@ class CoverageCheck:
             self._findings.pop(cid, None)
         return earlier
 
-    def may_be_outsized(self, stored: StoredRecord) -> bool:
+    def may_be_outsized(self, version: AnyRecord) -> bool:
         """Rule out a short text by its record, which spares most notes all further work."""
-        cid = stored.record.id
+        cid = version.record.id
         if cid not in self._outsized_by_id:
-            self._outsized_by_id[cid] = len(self._query.terms) <= MAX_TERMS and self._is_long(stored.record)
+            self._outsized_by_id[cid] = len(self._query.terms) <= MAX_TERMS and self._is_long(version.record)
         return self._outsized_by_id[cid]
 
     def _is_long(self, record: Record) -> bool:
@@ -163,112 +163,114 @@ class CoverageCheck:
             return item.payload is not None
         return stated_length(item.sketch) > self._outsized_length
 
-    def is_scattered(self, db: sqlite3.Connection, stored: StoredRecord) -> bool | None:
+    def is_scattered(self, db: sqlite3.Connection, version: AnyRecord) -> bool | None:
         """Tell whether an item is long, and no part has all the words. None if that is unknown."""
-        if not self.may_be_outsized(stored):
+        if not self.may_be_outsized(version):
             return False
-        coverage = self.of(db, stored)
+        coverage = self.of(db, version)
         if coverage.has_all or not coverage.is_long:
             return False
         return coverage.is_known or None
 
-    def lacking_terms(self, db: sqlite3.Connection, stored: StoredRecord) -> set[int]:
+    def lacking_terms(self, db: sqlite3.Connection, version: AnyRecord) -> set[int]:
         """Return the terms that an item is known to lack: none if it may have words unknown here."""
         if len(self._query.terms) > MAX_TERMS:
             return set()
         all_terms = set(range(len(self._query.terms)))
-        scanned = self._scanned.get(stored.record.id)
-        if scanned and not (self._widened_query or self._split_compounds) and self._is_short_text(stored):
+        scanned = self._scanned.get(version.record.id)
+        if scanned and not (self._widened_query or self._split_compounds) and self._is_short_text(version):
             # The scan has all words of a short text, which spares reading it again.
             in_text = terms_among(self._query, (*scanned.found.counts, *scanned.names))
-            return all_terms - in_text - self._terms_in_comments(stored.record)
-        finding = self.examine(db, stored)
+            return all_terms - in_text - self._terms_in_comments(version.record)
+        finding = self.examine(db, version)
         terms = all_terms.difference(finding.terms)
-        return terms if terms and self._knows_all_words(db, stored, finding) else set()
+        return terms if terms and self._knows_all_words(db, version, finding) else set()
 
-    def _is_short_text(self, stored: StoredRecord) -> bool:
-        payload = body_of(stored.record).payload
-        return payload is not None and is_text(payload) and not self.may_be_outsized(stored)
+    def _is_short_text(self, version: AnyRecord) -> bool:
+        payload = body_of(version.record).payload
+        return payload is not None and is_text(payload) and not self.may_be_outsized(version)
 
-    def _knows_all_words(self, db: sqlite3.Connection, stored: StoredRecord, finding: Finding) -> bool:
-        item = body_of(stored.record)
+    def _knows_all_words(self, db: sqlite3.Connection, version: AnyRecord, finding: Finding) -> bool:
+        item = body_of(version.record)
         if finding.is_by_summary:
-            has_sketch = stored.record.author not in self._doubted and counted_sketch(item) is not None
-            return has_sketch and not has_page(stored.record) and _has_room_for_all(item)
-        text = self._text_of(db, stored)
+            has_sketch = version.record.author not in self._doubted and counted_sketch(item) is not None
+            return has_sketch and not has_page(version.record) and _has_room_for_all(item)
+        text = self._text_of(db, version)
         if isinstance(text, TextPrefix) and item.payload and is_text(item.payload):
             # A query reads only the start of a large text, but the index has read on.
             return item.payload.size <= MAX_ANALYSED_BYTES
         return bool(text) and not isinstance(text, PartialText)
 
-    def of(self, db: sqlite3.Connection, stored: StoredRecord) -> Coverage:
-        return self.examine(db, stored).coverage
+    def of(self, db: sqlite3.Connection, version: AnyRecord) -> Coverage:
+        return self.examine(db, version).coverage
 
-    def examine(self, db: sqlite3.Connection, stored: StoredRecord) -> Finding:
-        if stored.record.id not in self._findings:
-            self.examine_all(db, [stored])
-        return self._findings[stored.record.id]
+    def examine(self, db: sqlite3.Connection, version: AnyRecord) -> Finding:
+        if version.record.id not in self._findings:
+            self.examine_all(db, [version])
+        return self._findings[version.record.id]
 
-    def examine_all(self, db: sqlite3.Connection, items: Iterable[StoredRecord]) -> None:
+    def examine_all(self, db: sqlite3.Connection, items: Iterable[AnyRecord]) -> None:
         """Examine several items ahead of their use, which is much quicker than one by one."""
         texts = []
-        for stored in items:
-            cid = stored.record.id
+        for version in items:
+            cid = version.record.id
             if cid in self._findings:
                 continue
-            query = self._query_for(stored)
+            query = self._query_for(version)
             has_compounds = query is not self._query or self._widened_query is not None
             if cid in self._scanned and not has_compounds and self._stems_left > 0:
-                texts.append(self._prepare(db, stored, *self._scanned[cid]))
+                texts.append(self._prepare(db, version, *self._scanned[cid]))
                 continue
-            item = body_of(stored.record)
-            names = _names_and_folders(item, folder_of(db, stored.rowid) if stored.rowid else item.path or "")
-            vector = self._load_vector(db, stored)
+            item = body_of(version.record)
+            names = _names_and_folders(
+                item, folder_of(db, version.rowid) if version.rowid else item.path or ""
+            )
+            vector = self._load_vector(db, version)
             if vector is None:
-                self._findings[cid] = self._examine_summary(db, stored, names)
+                self._findings[cid] = self._examine_summary(db, version, names)
             elif has_compounds:
-                self._findings[cid] = self._examine_with_compounds(db, stored, vector, names, query)
+                self._findings[cid] = self._examine_with_compounds(db, version, vector, names, query)
             else:
-                texts.append(self._prepare(db, stored, find_occurrences([vector], query)[0], names))
+                texts.append(self._prepare(db, version, find_occurrences([vector], query)[0], names))
         if texts:
             self._findings.update(self._judge(texts, self._query))
 
-    def _load_vector(self, db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
-        if not stored.rowid or self._stems_left <= 0:
+    def _load_vector(self, db: sqlite3.Connection, version: AnyRecord) -> TermVector | None:
+        if not version.rowid or self._stems_left <= 0:
             return None
-        vector = indexed_vector(db, stored)
+        vector = indexed_vector(db, version)
         if vector is not None or self._chars_left <= 0:
             return vector
         # A saved web page has no vector, nor has a text that waits for the index.
-        text = self._text_of(db, stored)
+        text = self._text_of(db, version)
         if text is None or isinstance(text, PartialText):
             return None
         self._chars_left -= len(text)
-        slot: Slot[TermVector] = _COMPUTED_VECTORS.slot(stored.record.id, stamp=hash(text))
-        return slot.value or slot.store(term_vector(item_stems(body_of(stored.record), text)), len(text))
+        slot: Slot[TermVector] = _COMPUTED_VECTORS.slot(version.record.id, stamp=hash(text))
+        return slot.value or slot.store(term_vector(item_stems(body_of(version.record), text)), len(text))
 
-    def _query_for(self, stored: StoredRecord) -> Query:
+    def _query_for(self, version: AnyRecord) -> Query:
         if not self._split_compounds:
             return self._query
         # Where a text writes a word as two, the first marks its place.
         first_halves = {
             word.word: frozenset(word.stems[:1])
             for word in self._split_compounds
-            if stored.rowid in word.docs
+            if version.rowid in word.docs
         }
         return self._query.also_matching(first_halves) if first_halves else self._query
 
     def _examine_with_compounds(
         self,
         db: sqlite3.Connection,
-        stored: StoredRecord,
+        version: AnyRecord,
         vector: TermVector,
         names: Mapping[int, int],
         query: Query,
     ) -> Finding:
         def judge_by(query: Query) -> Finding:
-            text = self._prepare(db, stored, find_occurrences([vector], query)[0], names)
-            return self._judge([text], query)[stored.record.id]
+            text = self._prepare(db, version, find_occurrences([vector], query)[0], names)
+            return self._judge([text], query)[version.record.id]
 
         finding = judge_by(query)
         if self._widened_query is None or finding.coverage.has_all:
@@ -281,7 +283,7 @@ class CoverageCheck:
         return widened._replace(terms=terms, part_score=part_score, is_in_compound=True)
 
     def _prepare(
-        self, db: sqlite3.Connection, stored: StoredRecord, found: Occurrences, names: Mapping[int, int]
+        self, db: sqlite3.Connection, version: AnyRecord, found: Occurrences, names: Mapping[int, int]
     ) -> _Text:
         """Gather what `_judge` needs of a text, and charge its work to the budget."""
         length = length_of(found.length, ())
@@ -289,8 +291,8 @@ class CoverageCheck:
         has_parts = length > self._outsized_length and term_count <= MAX_TERMS
         self._stems_left -= found.length + has_parts * len(found.stems) * term_count
         # The column names belong to each row, as the title does to each part.
-        everywhere = terms_among(self._query, (*names, *self._column_names(db, stored)))
-        return _Text(stored.record, found, names, everywhere, length, has_parts)
+        everywhere = terms_among(self._query, (*names, *self._column_names(db, version)))
+        return _Text(version.record, found, names, everywhere, length, has_parts)
 
     def _judge(self, texts: Sequence[_Text], query: Query) -> dict[Cid, Finding]:
         outsized = [(text.found, text.everywhere) for text in texts if text.has_parts]
@@ -318,11 +320,11 @@ class CoverageCheck:
         return {term for term, share in self._comments.shares_by_term(record.item_id).items() if share}
 
     def _examine_summary(
-        self, db: sqlite3.Connection, stored: StoredRecord, names: Mapping[int, int]
+        self, db: sqlite3.Connection, version: AnyRecord, names: Mapping[int, int]
     ) -> Finding:
-        record = stored.record
+        record = version.record
         item = body_of(record)
-        query = (self._widened_query or self._query) if stored.rowid else self.received_query
+        query = (self._widened_query or self._query) if version.rowid else self.received_query
         is_doubted = record.author in self._doubted
         terms = (
             terms_of(without_sketch(record))
@@ -362,11 +364,11 @@ class CoverageCheck:
         name_bonus = title_and_tag_bonus(names, self._query, self._statistics)
         return finding._replace(part=part, part_score=part.score(self._statistics) + name_bonus)
 
-    def _column_names(self, db: sqlite3.Connection, stored: StoredRecord) -> Sequence[int]:
-        item = body_of(stored.record)
+    def _column_names(self, db: sqlite3.Connection, version: AnyRecord) -> Sequence[int]:
+        item = body_of(version.record)
         if not _is_sheet(item):
             return ()
-        lines = (self._text_of(db, stored) or "")[:_MAX_HEADER_CHARS].splitlines()
+        lines = (self._text_of(db, version) or "")[:_MAX_HEADER_CHARS].splitlines()
         # A sheet's name or caption may stand above its first row.
         header = next((line for line in lines if any(separator in line for separator in ",;|\t")), "")
         return whole_stems(header, analysed_as(item))

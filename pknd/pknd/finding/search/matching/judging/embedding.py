@@ -9,11 +9,11 @@ from typing import Protocol
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
-from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.hits import AnyHit
 from pknd.finding.search.matching.reading.texts import TextLoader
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import RankedMatches
-from pknd.storage.store.records.lookup import ItemFilter, StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, ItemFilter
 
 
 class Embedding(Protocol):
@@ -27,7 +27,7 @@ class Embedding(Protocol):
     ) -> dict[int, float]:
         """Return the documents nearest in meaning that qualify as hits, each with its keyword score."""
 
-    def blend_scores(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[float]:
+    def blend_scores(self, db: sqlite3.Connection, hits: Sequence[AnyHit]) -> list[float]:
         """Combine each hit's keyword score with its score for meaning."""
 
     def restrict(self, db: sqlite3.Connection, visible: IndexReader) -> None:
@@ -39,7 +39,7 @@ class Embedding(Protocol):
     def choose_passage(
         self,
         db: sqlite3.Connection,
-        stored: StoredRecord,
+        version: AnyRecord,
         query: Query,
         keyword_passage: Passage | None,
         text_of: TextLoader,

@@ -10,7 +10,7 @@ from functools import cached_property
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
-from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.hits import AnyHit
 from pknd.finding.search.matching.judging.command_options import Exclusions
 from pknd.finding.search.matching.judging.comments import MatchingComments
 from pknd.finding.search.matching.judging.coverage import CoverageCheck
@@ -25,9 +25,9 @@ from pknd.finding.search.matching.reading.texts import TextLoader
 from pknd.storage.store.index.index import IndexReader
 
 
-@dataclass
+@dataclass(frozen=True)
 class Scoring:
-    """One query, with all that is known of its hits. It lasts until the last peer has answered."""
+    """One query, with the judges of its hits. It lasts until the last peer has answered."""
 
     parsed_query: ParsedQuery
     statistics: Statistics
@@ -45,10 +45,10 @@ class Scoring:
     """The scores of the documents that write a word of the query as two, as if they had that word."""
     compound_scores: Mapping[int, float] = field(default_factory=dict)
     """The scores of the documents that have a word only inside a compound, as if they had that word."""
-    compound_docs: set[int] = field(default_factory=set)
-    """The hits that owe their scores to a word inside a compound."""
+    in_compounds: set[Cid] = field(default_factory=set)
+    """The hits that the signals have scored by a word inside a compound."""
     solved: set[Cid] = field(default_factory=set)
-    """The matching questions that are solved, by item."""
+    """The items of the solved questions that the signals have seen, for their versions from peers."""
 
     @cached_property
     def query(self) -> Query:
@@ -97,13 +97,13 @@ class Snapshot:
     def exclusions(self) -> Exclusions:
         return Exclusions(self.index, self.scoring.query)
 
-    def stems_of(self, hits: Sequence[LocalHit]) -> list[frozenset[int]]:
+    def stems_of(self, hits: Sequence[AnyHit]) -> list[frozenset[int]]:
         """List the query's stems that each hit has in its text, summary, names or folders."""
-        return self.scoring.scanned.stems_of(self.index, [hit.stored for hit in hits])
+        return self.scoring.scanned.stems_of(self.index, [hit.version for hit in hits])
 
-    def examine(self, hits: Sequence[LocalHit]) -> None:
+    def examine(self, hits: Sequence[AnyHit]) -> None:
         """Scan the texts of hits and find the best parts of the long ones, each in one batch."""
-        items = [hit.stored for hit in hits]
+        items = [hit.version for hit in hits]
         self.scoring.scanned.scan(self.db, self.index, items)
         coverage = self.scoring.coverage
         coverage.examine_all(self.db, filter(coverage.may_be_outsized, items))

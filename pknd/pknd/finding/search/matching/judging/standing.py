@@ -19,7 +19,13 @@ from pknd.finding.search.matching.hits import Receipt
 from pknd.finding.search.matching.judging.ratings import Ratings
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.lookup import RecordRow, StoredRecord, is_introduced, item_counts_by_author
+from pknd.storage.store.records.lookup import (
+    AnyRecord,
+    RecordRow,
+    StoredRecord,
+    is_introduced,
+    item_counts_by_author,
+)
 from pknd.storage.store.records.quotas.supplied import copy_of
 
 NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
@@ -56,24 +62,24 @@ class Standing:
         else:
             self.ratings = Ratings(db, {}, {}, now)
 
-    def rank_of(self, stored: StoredRecord, text_score: float, receipt: Receipt | None = None) -> Rank:
-        record = stored.record
+    def rank_of(self, version: AnyRecord, text_score: float, receipt: Receipt | None = None) -> Rank:
+        record = version.record
         own_rank = rank(
             text_score,
             distance=record_distance(
                 self._distances.get(record.author), in_circle=record.audience in self._colleagues
             ),
             weight=self._trust_weights.get(record.author),
-            claimed_long=self._may_be_spam(stored),
-            asked_in_vain=self._is_withheld(stored),
+            claimed_long=self._may_be_spam(version),
+            asked_in_vain=self._is_withheld(version),
             kind=record.kind,
             claimed=record.time if record.dated is None else record.dated,
-            received=stored.received,
+            received=version.received,
             now=self._now,
             ratings=self.ratings.for_record(record),
             weights=self.weights,
         )
-        supplied_rank = self._as_supplied(own_rank, stored, receipt.supplier if receipt else None)
+        supplied_rank = self._as_supplied(own_rank, version, receipt.supplier if receipt else None)
         if receipt is None or receipt.claimant is None or receipt.claimant == record.author:
             return supplied_rank
         # A peer's claimed score must not profit from the higher trust in the item's author.
@@ -106,19 +112,21 @@ class Standing:
             return ()
         return tuple(item_counts_by_author(self._db).keys() - self.view.known_people - self._leads.keys())
 
-    def _as_supplied(self, own_rank: Rank, stored: StoredRecord, supplier: AuthorId | None) -> Rank:
-        record = stored.record
+    def _as_supplied(self, own_rank: Rank, version: AnyRecord, supplier: AuthorId | None) -> Rank:
+        record = version.record
         view = self.view
         if view is None or record.author in self._distances or record.audience in view.circles:
             return own_rank
         if supplier not in self._distances and (copy := copy_of(self._db, record.item_id)):
             supplier = copy.supplier if copy.author == record.author else None
-        if supplier not in self._distances and not stored.scope:
+        is_sealed = isinstance(version, StoredRecord) and version.scope
+        if supplier not in self._distances and not is_sealed:
             supplier = self._partner_of(record.author)
         if supplier is not None and supplier in self._distances:
             return self._by_supplier(own_rank, supplier)
-        is_known = record.author in view.known_people or is_introduced(self._db, stored.rowid)
-        return own_rank if is_known else rank_as_passer_by(own_rank, self.weights)
+        if record.author in view.known_people or (version.rowid and is_introduced(self._db, version.rowid)):
+            return own_rank
+        return rank_as_passer_by(own_rank, self.weights)
 
     def _partner_of(self, author: AuthorId) -> AuthorId | None:
         return next(iter(self._leads.get(author, ())), None)
@@ -128,16 +136,18 @@ class Standing:
         weight = self._trust_weights[supplier] if steps > 1 else 1.0
         return rank_by_supplier(own_rank, steps, weight, self.weights)
 
-    def _may_be_spam(self, stored: StoredRecord) -> bool:
+    def _may_be_spam(self, version: AnyRecord) -> bool:
         """Tell whether a stranger's long sketch cannot be checked. Without friends, all are alike."""
         return (
-            stored.record.author not in self._distances
+            version.record.author not in self._distances
             and len(self._distances) > 1
-            and claims_much(stored.record)
-            and not (stored.rowid and is_complete(self._db, stored.rowid))
+            and claims_much(version.record)
+            and not (version.rowid and is_complete(self._db, version.rowid))
         )
 
-    def _is_withheld(self, stored: StoredRecord) -> bool:
+    def _is_withheld(self, version: AnyRecord) -> bool:
+        if version.rowid is None:
+            return False
         # The id is compared too, because SQLite reuses row numbers.
-        is_listed = self._withheld.get(stored.rowid) == stored.record.id
-        return is_listed and not is_complete(self._db, stored.rowid)
+        is_listed = self._withheld.get(version.rowid) == version.record.id
+        return is_listed and not is_complete(self._db, version.rowid)

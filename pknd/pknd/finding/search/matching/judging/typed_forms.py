@@ -12,7 +12,7 @@ from pkn_protocol.search.other_forms import MAX_EXPANDED_TERMS, languages_by_ste
 from pkn_protocol.search.query import Term
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.weights import VARIANT_WORTH
-from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.hits import AnyHit
 from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.finding.search.matching.reading.full_texts import TextScans
 from pknd.storage.store.index.folder_words import FOLDER_KEY_FLAG
@@ -41,31 +41,31 @@ class FormCheck:
         self.lowest_typed_score = inf
         """The score of the last hit so far that has the typed forms."""
 
-    def judge(self, index: IndexReader, hits: Sequence[LocalHit]) -> list[FormVerdict]:
-        langs = [analysed_as(body_of(hit.stored.record)) for hit in hits]
+    def judge(self, index: IndexReader, hits: Sequence[AnyHit]) -> list[FormVerdict]:
+        langs = [analysed_as(body_of(hit.version.record)) for hit in hits]
         if not self._may_have_other_forms(hits, set(langs)):
             return [FormVerdict()] * len(hits)
         verdicts = []
-        all_stems = self._scanned.stems_of(index, [hit.stored for hit in hits])
+        all_stems = self._scanned.stems_of(index, [hit.version for hit in hits])
         for hit, lang, stems in zip(hits, langs, all_stems, strict=True):
-            doc = hit.stored.rowid
+            doc = hit.version.rowid
             case = doc if doc in self._split_docs else (lang, stems)
             if case not in self._verdicts:
                 self._verdicts[case] = self._judge(doc, lang, {stem & ~FOLDER_KEY_FLAG for stem in stems})
             verdicts.append(self._verdicts[case])
         return verdicts
 
-    def _may_have_other_forms(self, hits: Sequence[LocalHit], langs: Collection[str]) -> bool:
+    def _may_have_other_forms(self, hits: Sequence[AnyHit], langs: Collection[str]) -> bool:
         terms = self._query.content_terms
         if len(terms) > MAX_EXPANDED_TERMS:
             return False
         if any(compound.is_variant for compound in self._split_compounds):
             return True
-        if not all(hit.stored.rowid for hit in hits):
+        if not all(hit.version.rowid for hit in hits):
             return True
         return any(worth_of(term, stem, lang) < 1 for term in terms for stem in term.stems for lang in langs)
 
-    def _judge(self, doc: int, lang: str, stems: set[int]) -> FormVerdict:
+    def _judge(self, doc: int | None, lang: str, stems: set[int]) -> FormVerdict:
         split_worths = {
             compound.word: VARIANT_WORTH if compound.is_variant else 1.0
             for compound in self._split_compounds

@@ -25,7 +25,7 @@ from pknd.finding.search.matching.reading.exact_matches import (
 )
 from pknd.finding.search.matching.reading.texts import TextLoader, no_text
 from pknd.storage.store.index.term_vectors import passages_of
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord
 
 
 class ExactCheck:
@@ -46,21 +46,21 @@ class ExactCheck:
         self._multiples: dict[Cid, float] = {}
         self._patterns_found: dict[tuple[Cid, tuple[str, ...]], bool] = {}
 
-    def order_boost(self, db: sqlite3.Connection, stored: StoredRecord) -> float:
+    def order_boost(self, db: sqlite3.Connection, version: AnyRecord) -> float:
         """Return the amount that an item's text score gains for having the words in their order, or 0."""
-        cid = stored.record.id
+        cid = version.record.id
         if cid not in self._multiples:
-            self._multiples[cid] = self._judge_order(db, stored) if self.pattern.hashes else 0.0
+            self._multiples[cid] = self._judge_order(db, version) if self.pattern.hashes else 0.0
         return self._multiples[cid] * self._query_weight
 
-    def has_code(self, db: sqlite3.Connection, stored: StoredRecord, code: ExactPattern) -> bool:
-        key = stored.record.id, code.words
+    def has_code(self, db: sqlite3.Connection, version: AnyRecord, code: ExactPattern) -> bool:
+        key = version.record.id, code.words
         if key not in self._patterns_found:
-            self._patterns_found[key] = self._has_pattern(db, stored, code)
+            self._patterns_found[key] = self._has_pattern(db, version, code)
         return self._patterns_found[key]
 
-    def _judge_order(self, db: sqlite3.Connection, stored: StoredRecord) -> float:
-        item = body_of(stored.record)
+    def _judge_order(self, db: sqlite3.Connection, version: AnyRecord) -> float:
+        item = body_of(version.record)
         pattern = self.pattern
         if pattern.hashes in word_hashes(item.title) and pattern.occurs_in(item.title):
             if fold_words(plain_words(item.title)) == fold_words(pattern.words):
@@ -70,11 +70,11 @@ class ExactCheck:
         if not self.counts_texts:
             return 0.0
         if self._are_hashes_enough:
-            passages = passages_of(db, stored)
+            passages = passages_of(db, version)
             is_found = pattern.hashes in (passages.words if passages else word_hashes(item.excerpt))
         else:
-            is_found = self._has_pattern(db, stored, pattern)
+            is_found = self._has_pattern(db, version, pattern)
         return IN_TEXT_BOOST if is_found else 0.0
 
-    def _has_pattern(self, db: sqlite3.Connection, stored: StoredRecord, pattern: ExactPattern) -> bool:
-        return bool(item_has_pattern(db, stored, pattern, self._text_of if stored.rowid else no_text))
+    def _has_pattern(self, db: sqlite3.Connection, version: AnyRecord, pattern: ExactPattern) -> bool:
+        return bool(item_has_pattern(db, version, pattern, self._text_of if version.rowid else no_text))

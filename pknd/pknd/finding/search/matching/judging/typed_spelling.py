@@ -26,13 +26,13 @@ from pkn_protocol.text.forms import without_points
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.normal import without_accents
 from pkn_protocol.text.whole import tokens_with
-from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.hits import AnyHit
 from pknd.finding.search.matching.reading.exact_matches import is_indexed_text
 from pknd.finding.search.matching.reading.full_texts import ScannedText
 from pknd.finding.search.matching.reading.texts import PartialText, TextLoader, indexed_item
 from pknd.formats.capture.syntax.excerpts import MARKDOWN
 from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord
 
 MAX_TERMS_FOR_FORMS = 4
 """In a longer query, the other words tell which form or spelling is meant."""
@@ -67,36 +67,38 @@ class SpellingCheck:
         """Whether the query has scanned as much text as it may."""
         return self._chars_left <= 0
 
-    def factor_for(self, db: sqlite3.Connection, stored: StoredRecord) -> float:
+    def factor_for(self, db: sqlite3.Connection, version: AnyRecord) -> float:
         """Return the factor of an item's text score, which is 1 unless the item has another spelling."""
-        penalties = self._penalties(db, stored).items()
+        penalties = self._penalties(db, version).items()
         return 1 - sum(self._shares[term] * penalty for term, penalty in penalties if term in self._intended)
 
-    def factors(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> list[float]:
+    def factors(self, db: sqlite3.Connection, hits: Sequence[AnyHit]) -> list[float]:
         """Return `factor_for` each hit, after all of them have shown which spellings are intended."""
         if not self._shares or not self._may_differ(db, hits):
             return [1.0] * len(hits)
         for hit in hits:
             self._intended.update(
-                term for term, penalty in self._penalties(db, hit.stored).items() if not penalty
+                term for term, penalty in self._penalties(db, hit.version).items() if not penalty
             )
-        return [self.factor_for(db, hit.stored) for hit in hits]
+        return [self.factor_for(db, hit.version) for hit in hits]
 
-    def _may_differ(self, db: sqlite3.Connection, hits: Sequence[LocalHit]) -> bool:
+    def _may_differ(self, db: sqlite3.Connection, hits: Sequence[AnyHit]) -> bool:
         """Tell whether any hit may lose. For a query in ASCII, only texts with accents in sight are read."""
         if not self._query.text.isascii():
             return True
-        accented = (hit.stored for hit in hits if _may_have_other_spellings(body_of(hit.stored.record)))
-        return any(any(self._penalties(db, stored).values()) for stored in accented)
+        accented = (hit.version for hit in hits if _may_have_other_spellings(body_of(hit.version.record)))
+        return any(any(self._penalties(db, version).values()) for version in accented)
 
-    def _penalties(self, db: sqlite3.Connection, stored: StoredRecord) -> dict[Term, float]:
-        if stored.rowid not in self._penalties_by_doc:
-            self._penalties_by_doc[stored.rowid] = self._compare_spellings(db, stored)
-        return self._penalties_by_doc[stored.rowid]
+    def _penalties(self, db: sqlite3.Connection, version: AnyRecord) -> dict[Term, float]:
+        if not isinstance(version, StoredRecord):
+            return {}
+        if version.rowid not in self._penalties_by_doc:
+            self._penalties_by_doc[version.rowid] = self._compare_spellings(db, version)
+        return self._penalties_by_doc[version.rowid]
 
     def _compare_spellings(self, db: sqlite3.Connection, stored: StoredRecord) -> dict[Term, float]:
         """Map each term that an item's text has to the penalty of its best spelling there."""
-        if not (self._shares and stored.rowid) or self.is_exhausted:
+        if not self._shares or self.is_exhausted:
             return {}
         item = indexed_item(db, stored)
         names = " ".join((item.title, *item.tags, item.name or ""))

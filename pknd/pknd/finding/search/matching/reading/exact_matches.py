@@ -24,7 +24,7 @@ from pkn_protocol.text.word_hashes import phrase_hashes
 from pknd.finding.search.matching.reading.texts import PartialText, TextLoader, load_full_text
 from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.storage.store.index.term_vectors import passages_of
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord
 
 _IDENTIFIER_PATTERN = lazy_pattern(r"(?<!\w)\w++(?>[-.@/:+]{1,3}\w++)++|(?<!\w)[^\W_]++(?>_[^\W_]++)++")
 _IDENTIFIER_CHAR_PATTERN = lazy_pattern(r"[\d.@/:_]")
@@ -160,14 +160,14 @@ def is_indexed_text(text: str, starts: PassageStarts) -> bool:
 
 
 def item_has_pattern(
-    db: sqlite3.Connection, stored: StoredRecord, pattern: ExactPattern, text_of: TextLoader
+    db: sqlite3.Connection, version: AnyRecord, pattern: ExactPattern, text_of: TextLoader
 ) -> bool | None:
     """Tell whether an item contains a phrase or code. Return None if that depends on text that is missing."""
-    item = body_of(stored.record)
-    passages = passages_of(db, stored) if pattern.hashes else None
+    item = body_of(version.record)
+    passages = passages_of(db, version) if pattern.hashes else None
     if passages is not None and pattern.hashes not in passages.words:
         return False
-    text = text_of(db, stored)
+    text = text_of(db, version)
     if passages is None or text is None or not is_indexed_text(text, starts := passages.unpack()):
         return _scan_for_pattern(item, text, pattern)
     if find_passages(pattern, item, passages, starts, text) or _scan_for_pattern(item, None, pattern):
@@ -180,13 +180,13 @@ def item_has_pattern(
 
 
 def check_phrases(
-    db: sqlite3.Connection, stored: StoredRecord, query: Query, text_of: TextLoader
+    db: sqlite3.Connection, version: AnyRecord, query: Query, text_of: TextLoader
 ) -> bool | None:
     """Tell whether an item has all of a query's quoted phrases, and none of its excluded phrases.
 
     Return None if that cannot be decided, because the text is missing or incomplete.
     """
-    has_pattern = partial(item_has_pattern, db, stored, text_of=text_of)
+    has_pattern = partial(item_has_pattern, db, version, text_of=text_of)
     if any(has_pattern(phrase_pattern(phrase)) for phrase in query.excluded_phrases):
         return False
     verdicts = (has_pattern(phrase_pattern(phrase)) for phrase in query.phrases)

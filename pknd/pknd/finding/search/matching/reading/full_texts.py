@@ -24,7 +24,7 @@ from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.term_vectors import vector_of, vectors_of
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord
 
 MAX_TEXT_BYTES = 64 * 1024
 """Size of the largest text that is scanned before the index has read it, which takes a few milliseconds."""
@@ -53,52 +53,55 @@ class TextScans:
         self._bytes_left = MAX_ANALYSED_TEXT_BYTES
         self._stems_left = MAX_SCANNED_STEMS
 
-    def scan(self, db: sqlite3.Connection, index: IndexReader, items: Iterable[StoredRecord]) -> None:
+    def scan(self, db: sqlite3.Connection, index: IndexReader, items: Iterable[AnyRecord]) -> None:
         """Add to `texts` those of the items whose texts are here, as far as the budgets go."""
-        new_items = [stored for stored in items if stored.rowid and stored.record.id not in self._tried]
-        self._tried.update([stored.record.id for stored in new_items])
-        new_items = [stored for stored in new_items if _payload_size(stored) and not has_page(stored.record)]
+        stored_items = (version for version in items if isinstance(version, StoredRecord))
+        new_items = [version for version in stored_items if version.record.id not in self._tried]
+        self._tried.update([version.record.id for version in new_items])
+        new_items = [
+            version for version in new_items if _payload_size(version) and not has_page(version.record)
+        ]
         scannable = []
         vectors = []
-        for stored, vector in vectors_of(db, new_items):
+        for version, vector in vectors_of(db, new_items):
             if self._stems_left <= 0:
                 break
-            if vector is None or _has_words_outside_vector(db, stored):
-                vector = self._analyse(db, stored)
+            if vector is None or _has_words_outside_vector(db, version):
+                vector = self._analyse(db, version)
             if vector is not None:
                 self._stems_left -= vector.length
-                scannable.append(stored)
+                scannable.append(version)
                 vectors.append(vector)
         if not scannable:
             return
-        names = index.name_roles(self._query.stems, [stored.rowid for stored in scannable])
-        for stored, found in zip(scannable, find_occurrences(vectors, self._query), strict=True):
-            self.texts[stored.record.id] = ScannedText(found, names[stored.rowid])
+        names = index.name_roles(self._query.stems, [version.rowid for version in scannable])
+        for version, found in zip(scannable, find_occurrences(vectors, self._query), strict=True):
+            self.texts[version.record.id] = ScannedText(found, names[version.rowid])
 
-    def _analyse(self, db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
-        size = _payload_size(stored)
+    def _analyse(self, db: sqlite3.Connection, version: AnyRecord) -> TermVector | None:
+        size = _payload_size(version)
         if size > min(self._bytes_left, MAX_TEXT_BYTES):
             return None
-        vector = _analyse_text(db, stored, self._text_of)
+        vector = _analyse_text(db, version, self._text_of)
         self._bytes_left -= size if vector else 0
         return vector
 
-    def stems_of(self, index: IndexReader, items: Sequence[StoredRecord]) -> list[frozenset[int]]:
+    def stems_of(self, index: IndexReader, items: Sequence[AnyRecord]) -> list[frozenset[int]]:
         """List each item's stems of the query: by its scan, else by the index, else by its summary."""
         unscanned: dict[int, Cid] = {}
-        for stored in items:
-            cid = stored.record.id
+        for version in items:
+            cid = version.record.id
             if cid in self._stems:
                 continue
             if text := self.texts.get(cid):
                 self._stems[cid] = self._query.stems.intersection((*text.found.counts, *text.names))
-            elif stored.rowid:
-                unscanned[stored.rowid] = cid
+            elif version.rowid:
+                unscanned[version.rowid] = cid
             else:
-                self._stems[cid] = self._stems_in_any_language.intersection(terms_of(stored.record).classes)
+                self._stems[cid] = self._stems_in_any_language.intersection(terms_of(version.record).classes)
         if unscanned:
             self._look_up(index, unscanned)
-        return [self._stems[stored.record.id] for stored in items]
+        return [self._stems[version.record.id] for version in items]
 
     @cached_property
     def _stems_in_any_language(self) -> frozenset[int]:
@@ -116,32 +119,32 @@ class TextScans:
         self._stems.update({ids_by_doc[doc]: frozenset(stems) for doc, stems in stems_by_doc.items()})
 
 
-def indexed_vector(db: sqlite3.Connection, stored: StoredRecord) -> TermVector | None:
+def indexed_vector(db: sqlite3.Connection, version: AnyRecord) -> TermVector | None:
     """Return an item's term vector from the index, unless the item is also found by words outside it."""
-    return None if _has_words_outside_vector(db, stored) else vector_of(db, stored)
+    return None if _has_words_outside_vector(db, version) else vector_of(db, version)
 
 
-def load_term_vector(db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> TermVector | None:
+def load_term_vector(db: sqlite3.Connection, version: AnyRecord, text_of: TextLoader) -> TermVector | None:
     """Return a text's term vector from the index, or compute it if the text is stored but not yet indexed."""
-    return indexed_vector(db, stored) or _analyse_text(db, stored, text_of)
+    return indexed_vector(db, version) or _analyse_text(db, version, text_of)
 
 
-def _has_words_outside_vector(db: sqlite3.Connection, stored: StoredRecord) -> bool:
+def _has_words_outside_vector(db: sqlite3.Connection, version: AnyRecord) -> bool:
     """Tell whether an item is a bookmark with a web page, or a scan whose typed pages are not here."""
-    record = stored.record
+    record = version.record
     if recognition_kind_of(record) and body_of(record).sketch:
-        return not is_complete(db, stored.rowid)
+        return not (version.rowid and is_complete(db, version.rowid))
     return has_page(record)
 
 
-def _payload_size(stored: StoredRecord) -> int:
-    payload = body_of(stored.record).payload
+def _payload_size(version: AnyRecord) -> int:
+    payload = body_of(version.record).payload
     return payload.size if payload else 0
 
 
-def _analyse_text(db: sqlite3.Connection, stored: StoredRecord, text_of: TextLoader) -> TermVector | None:
-    item = body_of(stored.record)
+def _analyse_text(db: sqlite3.Connection, version: AnyRecord, text_of: TextLoader) -> TermVector | None:
+    item = body_of(version.record)
     if item.payload is None or not is_text(item.payload):
         return None
-    text = text_of(db, stored)
+    text = text_of(db, version)
     return None if text is None else text_vector(item, text, markup_stripper(item.payload.type))

@@ -25,7 +25,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.discussion.recognised import searchable_words
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord
 from pknd.storage.store.sources.web_pages import web_page_text
 
 FIRST_READ_BYTES = 512 * 1024
@@ -39,7 +39,7 @@ MAX_CACHED_CHARS = 4 * 1024 * 1024
 """Maximum total length of the texts that one query caches in memory."""
 _HTML_TEXTS = Memo(MAX_CACHED_CHARS)
 """A megabyte of tables takes a second to read, and a long text matches one query after another."""
-TextLoader = Callable[[sqlite3.Connection, StoredRecord], str | None]
+TextLoader = Callable[[sqlite3.Connection, AnyRecord], str | None]
 """Function that returns an item's visible text, or None if the text is missing.
 
 Of a long text, it returns only the first `FIRST_READ_BYTES`.
@@ -92,25 +92,25 @@ class ItemTextReader:
         self._for_peers = for_peers
         self._files = files
 
-    def read_text(self, db: sqlite3.Connection, stored: StoredRecord) -> str | None:
+    def read_text(self, db: sqlite3.Connection, version: AnyRecord) -> str | None:
         """Return the visible text of an item, or None if it is not stored locally."""
-        return self._read(db, stored, in_full=False)
+        return self._read(db, version, in_full=False)
 
-    def _read(self, db: sqlite3.Connection, stored: StoredRecord, *, in_full: bool) -> str | None:
-        item = stored.record.body
+    def _read(self, db: sqlite3.Connection, version: AnyRecord, *, in_full: bool) -> str | None:
+        item = version.record.body
         max_bytes = MAX_ANALYSED_BYTES if in_full else FIRST_READ_BYTES
-        if (recognised_words := searchable_words(db, stored.record)).paragraphs:
-            return _recognised_text(db, stored, recognised_words)
-        extracted_text = document_of(stored.record) and document_text(
-            db, stored.rowid, max_bytes=0 if in_full else max_bytes
-        )
+        if (recognised_words := searchable_words(db, version.record)).paragraphs:
+            return _recognised_text(db, version, recognised_words)
+        extracted_text = None
+        if version.rowid and document_of(version.record):
+            extracted_text = document_text(db, version.rowid, max_bytes=0 if in_full else max_bytes)
         if extracted_text and extracted_text.text:
             # The cut may have taken a part of a character.
             is_truncated = not in_full and len(extracted_text.text.encode()) > max_bytes - 4
-            return self._make_prefix(extracted_text.text, stored) if is_truncated else extracted_text.text
-        if isinstance(item, Item) and has_page(stored.record):
-            text = read_text(db, self._files, stored, max_bytes=max_bytes)
-            web_page = None if self._for_peers else web_page_text(db, stored.record)
+            return self._make_prefix(extracted_text.text, version) if is_truncated else extracted_text.text
+        if isinstance(item, Item) and has_page(version.record):
+            text = read_text(db, self._files, version, max_bytes=max_bytes)
+            web_page = None if self._for_peers else web_page_text(db, version.record)
             text_with_web_page = (
                 f"{text or ''}\n\n{without_title_heading(web_page or item.excerpt, item.title)}".strip()
             )
@@ -118,60 +118,60 @@ class ItemTextReader:
         if not isinstance(item, Item) or item.payload is None:
             return None
         if is_html(item.payload.type):
-            text = self._read_html(db, stored, item.payload, max_bytes)
+            text = self._read_html(db, version, item.payload, max_bytes)
         else:
-            source = read_text(db, self._files, stored, max_bytes=max_bytes)
+            source = read_text(db, self._files, version, max_bytes=max_bytes)
             text = None if source is None else searchable_text(source, item.payload.type)
         if text is None or item.payload.size <= max_bytes:
             return text
         if isinstance(text, Transcript) and not in_full:
             # Later cues decide which names are speakers.
-            return self._read(db, stored, in_full=True)
-        return PartialText(text) if in_full else self._make_prefix(text, stored)
+            return self._read(db, version, in_full=True)
+        return PartialText(text) if in_full else self._make_prefix(text, version)
 
     def _read_html(
-        self, db: sqlite3.Connection, stored: StoredRecord, payload: Payload, max_bytes: int
+        self, db: sqlite3.Connection, version: AnyRecord, payload: Payload, max_bytes: int
     ) -> str | None:
         # Taken before the read, so that the cache notices an erasure in between.
-        slot: Slot[str] = _HTML_TEXTS.slot((stored.record.id, max_bytes))
-        source = read_text(db, self._files, stored, max_bytes=max_bytes)
+        slot: Slot[str] = _HTML_TEXTS.slot((version.record.id, max_bytes))
+        source = read_text(db, self._files, version, max_bytes=max_bytes)
         if source is None:
             return None
         if slot.value is not None:
             return slot.value
         can_read_on = max_bytes < min(payload.size, MAX_ANALYSED_BYTES)
         if can_read_on and ends_in_table(source):
-            whole_source = read_text(db, self._files, stored, max_bytes=MAX_ANALYSED_BYTES)
+            whole_source = read_text(db, self._files, version, max_bytes=MAX_ANALYSED_BYTES)
             source = cut_after_table(whole_source or source, len(source))
         text = searchable_text(source, payload.type)
         return slot.store(text, len(text))
 
-    def _make_prefix(self, text: str, stored: StoredRecord) -> TextPrefix:
+    def _make_prefix(self, text: str, version: AnyRecord) -> TextPrefix:
         prefix = TextPrefix(text)
-        prefix.read_all = partial(self._read, stored=stored, in_full=True)
+        prefix.read_all = partial(self._read, version=version, in_full=True)
         return prefix
 
 
-def _recognised_text(db: sqlite3.Connection, stored: StoredRecord, recognised: RecognisedText) -> str:
-    if (kind := recognition_kind_of(stored.record)) == SPEECH:
+def _recognised_text(db: sqlite3.Connection, version: AnyRecord, recognised: RecognisedText) -> str:
+    if (kind := recognition_kind_of(version.record)) == SPEECH:
         return transcript_of([Paragraph(*paragraph) for paragraph in recognised.paragraphs])
-    if extracted := document_text(db, stored.rowid):
+    if version.rowid and (extracted := document_text(db, version.rowid)):
         return recognised.to_text(kind, extracted.text)
-    return (ScannedPages if counted_sketch(body_of(stored.record)) else str)(recognised.to_text(kind))
+    return (ScannedPages if counted_sketch(body_of(version.record)) else str)(recognised.to_text(kind))
 
 
-def indexed_item(db: sqlite3.Connection, stored: StoredRecord) -> Item:
+def indexed_item(db: sqlite3.Connection, version: AnyRecord) -> Item:
     """Return an item's body, with `lang` set to the language in which the item was indexed.
 
     A recording is indexed in the language of its transcript.
     """
-    if (item := body_of(stored.record)).lang is not None or recognition_kind_of(stored.record) is None:
+    if (item := body_of(version.record)).lang is not None or recognition_kind_of(version.record) is None:
         return item
-    row = db.execute("SELECT lang FROM document WHERE doc = ?", (stored.rowid,)).fetchone()
+    row = db.execute("SELECT lang FROM document WHERE doc = ?", (version.rowid,)).fetchone()
     return replace(item, lang=row[0]) if row and row[0] else item
 
 
-def no_text(_db: sqlite3.Connection, _stored: StoredRecord) -> None:
+def no_text(_db: sqlite3.Connection, _stored: AnyRecord) -> None:
     """Stand in for a `TextLoader` where no text is to be read."""
 
 
@@ -180,13 +180,13 @@ def cached_text_loader(text_of: TextLoader) -> TextLoader:
     cache: dict[Cid, str] = {}
     chars_left = MAX_CACHED_CHARS
 
-    def load_text(db: sqlite3.Connection, stored: StoredRecord) -> str | None:
+    def load_text(db: sqlite3.Connection, version: AnyRecord) -> str | None:
         nonlocal chars_left
-        text = cache.get(stored.record.id)
+        text = cache.get(version.record.id)
         if text is None:
-            text = text_of(db, stored)
+            text = text_of(db, version)
             if text is not None and len(text) <= chars_left:
-                cache[stored.record.id] = text
+                cache[version.record.id] = text
                 chars_left -= len(text)
         return text
 

@@ -16,10 +16,11 @@ from pkn_protocol.search.best_part import terms_among
 from pkn_protocol.search.names import names_of
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.weights import COMMENT_SHARE, JUST_BELOW, MIN_CEILING_RELEVANCE, SOLVED_FACTOR
-from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.hits import AnyHit
 from pknd.finding.search.matching.judging.answering import is_solved
 from pknd.finding.search.matching.judging.coverage import Seen
 from pknd.finding.search.matching.judging.ranking_context import Snapshot
+from pknd.storage.store.records.lookup import StoredRecord
 
 _MAX_LISTED_PER_AUTHOR = 3
 """Limit on the summaries of one author that are raised, since lists of frequent words look the same."""
@@ -27,33 +28,34 @@ _MAX_LISTED_PER_AUTHOR = 3
 Ranks = list[Rank] | None
 
 
-def weigh_standing(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Iterator[Rank]:
+def weigh_standing(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Iterator[Rank]:
     """Trust, ratings and age weigh a hit. The index's hits have these factors, since they were chosen so."""
     for hit in hits:
         if hit.receipt is None:
             yield hit.rank
         else:
-            rank = snapshot.standing.rank_of(hit.stored, hit.rank.text, hit.receipt)
+            rank = snapshot.standing.rank_of(hit.version, hit.rank.text, hit.receipt)
             yield replace(rank, solved=hit.rank.solved, shares=hit.rank.shares)
 
 
-def weigh_solved(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
+def weigh_solved(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Ranks:
     """A solved question stands above its duplicates, also in a version that only a peer has."""
     solved = snapshot.scoring.solved
     view = snapshot.standing.view
     if not snapshot.scoring.favours_solved or view is None:
         return None
-    questions = [hit.stored for hit in hits if hit.stored.record.kind == "question" and hit.stored.rowid]
+    versions = (hit.version for hit in hits if hit.version.record.kind == "question")
+    questions = [version for version in versions if isinstance(version, StoredRecord)]
     solved.update(stored.record.item_id for stored in questions if is_solved(snapshot.db, stored, view))
     if not solved:
         return None
     return [
-        replace(hit.rank, solved=SOLVED_FACTOR) if hit.stored.record.item_id in solved else hit.rank
+        replace(hit.rank, solved=SOLVED_FACTOR) if hit.version.record.item_id in solved else hit.rank
         for hit in hits
     ]
 
 
-def place_long_summaries(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
+def place_long_summaries(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Ranks:
     """A long text's summary cannot tell whether its words stand together, so other hits decide its place.
 
     A summary that shows most of the words together counts like a text. Any other is raised if it has them
@@ -66,9 +68,9 @@ def place_long_summaries(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
     ranks = [_without_list_factors(hit.rank) for hit in hits]
     unproven = []
     for place, hit in enumerate(hits):
-        if not check.may_be_outsized(hit.stored):
+        if not check.may_be_outsized(hit.version):
             continue
-        finding = check.examine(snapshot.db, hit.stored)
+        finding = check.examine(snapshot.db, hit.version)
         rank = ranks[place]
         if finding.visible is None or not rank.score:
             continue
@@ -81,7 +83,7 @@ def place_long_summaries(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
     ceilings = _lowest_scores_with_most_words(snapshot, hits, ranks)
     raised_counts = Counter[AuthorId]()
     for place, finding, visible in sorted(unproven, key=lambda entry: -ranks[entry[0]].score):
-        author = hits[place].stored.record.author
+        author = hits[place].version.record.author
         rank = ranks[place]
         factor = 1.0
         if visible.is_undecided and raised_counts[author] < _MAX_LISTED_PER_AUTHOR:
@@ -96,7 +98,7 @@ def place_long_summaries(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
     return ranks
 
 
-def place_below_answers(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
+def place_below_answers(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Ranks:
     """A hit that lacks the rarest word falls below each friend's answer that has all the words."""
     scoring = snapshot.scoring
     answered_items = {
@@ -107,7 +109,7 @@ def place_below_answers(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
     subjects = scoring.query.subject_positions
     if not answered_items or not scoring.rescore or len(subjects) < 2:
         return None
-    answered_hits = [hit for hit in hits if hit.stored.record.item_id in answered_items]
+    answered_hits = [hit for hit in hits if hit.version.record.item_id in answered_items]
     ceiling = min(
         (hit.rank.score for hit in answered_hits if _sets_ceiling(snapshot, hit, hit.rank)), default=inf
     )
@@ -117,14 +119,14 @@ def place_below_answers(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
     ranks = []
     for hit in hits:
         is_too_high = hit.rank.score > JUST_BELOW * ceiling
-        if is_too_high and rarest_terms & scoring.coverage.lacking_terms(snapshot.db, hit.stored):
+        if is_too_high and rarest_terms & scoring.coverage.lacking_terms(snapshot.db, hit.version):
             ranks.append(_place_below(hit.rank, ceiling))
         else:
             ranks.append(hit.rank)
     return ranks
 
 
-def place_below_whole_matches(snapshot: Snapshot, hits: Sequence[LocalHit]) -> Ranks:
+def place_below_whole_matches(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Ranks:
     """One word in a name lifts no hit above a text that has all the words together.
 
     The other hits that lack a word fall with that hit, so that none passes it by a mere mention.
@@ -147,22 +149,22 @@ def place_below_whole_matches(snapshot: Snapshot, hits: Sequence[LocalHit]) -> R
         if stems not in whole_stems and hit.rank.score > JUST_BELOW * ceiling
     ]
 
-    def lacks_word(hit: LocalHit) -> bool:
-        return not subjects.isdisjoint(check.lacking_terms(snapshot.db, hit.stored))
+    def lacks_word(hit: AnyHit) -> bool:
+        return not subjects.isdisjoint(check.lacking_terms(snapshot.db, hit.version))
 
-    def words_in_name(hit: LocalHit) -> int:
-        return len(subjects & terms_among(query, names_of(body_of(hit.stored.record))))
+    def words_in_name(hit: AnyHit) -> int:
+        return len(subjects & terms_among(query, names_of(body_of(hit.version.record))))
 
     if not any(words_in_name(hit) == 1 and lacks_word(hit) for hit in high_hits):
         return None
-    falling = {hit.stored.record.id for hit in high_hits if words_in_name(hit) <= 1 and lacks_word(hit)}
-    return [_place_below(hit.rank, ceiling) if hit.stored.record.id in falling else hit.rank for hit in hits]
+    falling = {hit.version.record.id for hit in high_hits if words_in_name(hit) <= 1 and lacks_word(hit)}
+    return [_place_below(hit.rank, ceiling) if hit.version.record.id in falling else hit.rank for hit in hits]
 
 
-def _is_whole_match(snapshot: Snapshot, hit: LocalHit) -> bool:
+def _is_whole_match(snapshot: Snapshot, hit: AnyHit) -> bool:
     """Tell whether a hit that has all the words has them together, and may set a limit for others."""
     check = snapshot.scoring.coverage
-    is_together = not check.may_be_outsized(hit.stored) or check.of(snapshot.db, hit.stored).has_all
+    is_together = not check.may_be_outsized(hit.version) or check.of(snapshot.db, hit.version).has_all
     return is_together and _sets_ceiling(snapshot, hit, hit.rank)
 
 
@@ -175,14 +177,14 @@ def _without_list_factors(rank: Rank) -> Rank:
 
 
 def _lowest_scores_with_most_words(
-    snapshot: Snapshot, hits: Sequence[LocalHit], ranks: Sequence[Rank]
+    snapshot: Snapshot, hits: Sequence[AnyHit], ranks: Sequence[Rank]
 ) -> dict[Seen, float]:
     """Find the lowest score with most words together for each kind of evidence, up to the first text."""
     scores: dict[Seen, float] = {}
     for hit, rank in sorted(zip(hits, ranks, strict=True), key=lambda pair: pair[1].score):
         if not _sets_ceiling(snapshot, hit, rank):
             continue
-        finding = snapshot.scoring.coverage.examine(snapshot.db, hit.stored)
+        finding = snapshot.scoring.coverage.examine(snapshot.db, hit.version)
         if (finding.visible or finding.coverage).has_most:
             scores.setdefault(finding.seen, rank.score)
             if finding.seen is Seen.TEXT:
@@ -190,7 +192,7 @@ def _lowest_scores_with_most_words(
     return scores
 
 
-def _sets_ceiling(snapshot: Snapshot, hit: LocalHit, rank: Rank) -> bool:
+def _sets_ceiling(snapshot: Snapshot, hit: AnyHit, rank: Rank) -> bool:
     min_score = MIN_CEILING_RELEVANCE * sum(snapshot.scoring.statistics.weights())
     # A passer-by must not drag a friend's item down with it.
     return rank.score > min_score and rank.claim == 1.0

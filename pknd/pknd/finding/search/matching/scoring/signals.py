@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 from pkn_protocol.search.rank import Rank
-from pknd.finding.search.matching.hits import BEST_PART, MEANING, LocalHit
+from pknd.finding.search.matching.hits import BEST_PART, MEANING, AnyHit, RankedHit, VersionT_co
 from pknd.finding.search.matching.judging.ranking_context import Snapshot
 from pknd.finding.search.matching.scoring import factor_signals, text_signals
 
@@ -19,12 +19,12 @@ class TextSignal(NamedTuple):
     """A reason to change text scores. `--explain` shows the change under its name."""
 
     name: str
-    score: Callable[[Snapshot, Sequence[LocalHit]], Iterable[float] | None]
+    score: Callable[[Snapshot, Sequence[AnyHit]], Iterable[float] | None]
     """Function that returns each hit's new text score, or None if the query gives it nothing to do."""
     is_in_claims: bool = True
     """Whether a peer's claimed score includes this signal already."""
 
-    def apply(self, snapshot: Snapshot, hits: list[LocalHit]) -> None:
+    def apply(self, snapshot: Snapshot, hits: list[RankedHit[VersionT_co]]) -> None:
         places = [
             place
             for place, hit in enumerate(hits)
@@ -41,9 +41,9 @@ class TextSignal(NamedTuple):
 class FactorSignal(NamedTuple):
     """A reason to change the factors that multiply text scores. `--explain` shows each factor."""
 
-    weigh: Callable[[Snapshot, Sequence[LocalHit]], Iterable[Rank] | None]
+    weigh: Callable[[Snapshot, Sequence[AnyHit]], Iterable[Rank] | None]
 
-    def apply(self, snapshot: Snapshot, hits: list[LocalHit]) -> None:
+    def apply(self, snapshot: Snapshot, hits: list[RankedHit[VersionT_co]]) -> None:
         for place, rank in enumerate(self.weigh(snapshot, tuple(hits)) or ()):
             if rank is not hits[place].rank:
                 hits[place] = hits[place].with_rank(rank)
@@ -82,7 +82,9 @@ LIST_SIGNALS: Sequence[Signal] = (
 """The signals that all hits pass again whenever one has come or changed."""
 
 
-def apply_signals(snapshot: Snapshot, hits: Iterable[LocalHit], signals: Iterable[Signal]) -> list[LocalHit]:
+def apply_signals(
+    snapshot: Snapshot, hits: Iterable[RankedHit[VersionT_co]], signals: Iterable[Signal]
+) -> list[RankedHit[VersionT_co]]:
     """Return the hits with their new ranks, in the same order."""
     hits = list(hits)
     for signal in signals if hits else ():

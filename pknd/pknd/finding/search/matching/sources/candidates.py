@@ -1,12 +1,14 @@
 """The ordered list of sources, which find a query's candidates in the local index (SPEC, Search, Sources).
 
 The first yields the best matches by their words. Each other one yields items that a signal will raise, and
-that would have stayed out of sight. No source changes a candidate that is known already.
+that would have stayed out of sight. A source returns its finds, and changes neither the query's
+`Scoring` nor a known candidate.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 
 from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.sources.commented_items import find_commented_items
@@ -51,15 +53,14 @@ def _find_nearest_in_meaning(search: IndexSearch) -> list[LocalHit]:
     return [
         hit
         for hit in search.load(search.unknown(nearest))
-        if hit.confirmed and hit.stored.record.author not in scoring.doubted
+        if hit.confirmed and hit.version.record.author not in scoring.doubted
     ]
 
 
-SOURCES: Sequence[Callable[[IndexSearch], Iterable[LocalHit]]] = (
-    _find_best_matches,
-    _find_own_matches,
-    # Before any text is judged, since the words of its comments count as present.
-    find_commented_items,
+_Source = Callable[[IndexSearch], Iterable[LocalHit]]
+
+_SOURCES_BEFORE_COMMENTS: Sequence[_Source] = (_find_best_matches, _find_own_matches)
+_SOURCES_AFTER_COMMENTS: Sequence[_Source] = (
     find_typed_forms,
     find_options,
     find_split_words,
@@ -71,11 +72,20 @@ SOURCES: Sequence[Callable[[IndexSearch], Iterable[LocalHit]]] = (
     find_codes,
     _find_nearest_in_meaning,
 )
+"""The sources that judge texts, for which the words of an item's comments count as present."""
 
 
 def find_candidates(search: IndexSearch) -> list[LocalHit]:
     """Ask each source in turn. Each candidate has the score of its words."""
-    for source in SOURCES:
-        for hit in source(search):
-            search.hits.setdefault(hit.stored.rowid, hit)
+    for source in _SOURCES_BEFORE_COMMENTS:
+        search.add(source(search))
+    _add_commented_items(search)
+    for source in _SOURCES_AFTER_COMMENTS:
+        search.add(source(search))
     return [*search.hits.values()]
+
+
+def _add_commented_items(search: IndexSearch) -> None:
+    if commented := find_commented_items(search):
+        search.add(commented.hits)
+        search.scoring = replace(search.scoring, comments=commented.comments)

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from heapq import nlargest
-from typing import cast
+from typing import NamedTuple, cast
 
 from pkn_protocol.control.verdicts import mark_note
 from pkn_protocol.pages.history import body_of
@@ -18,6 +18,7 @@ from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.judging.comments import (
     MAX_COMMENTS_READ,
     CommentsByItem,
+    MatchingComments,
     ScoredComment,
     find_comments,
     load_if_matching,
@@ -25,15 +26,20 @@ from pknd.finding.search.matching.judging.comments import (
 from pknd.finding.search.matching.reading.exact_matches import check_phrases
 from pknd.finding.search.matching.reading.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.sources.index_search import IndexSearch
-from pknd.storage.store.records.lookup import StoredRecord, filter_clauses
+from pknd.storage.store.records.lookup import StoredRecord
 
 
-def find_commented_items(search: IndexSearch) -> list[LocalHit]:
+class CommentedItems(NamedTuple):
+    hits: list[LocalHit]
+    comments: MatchingComments
+
+
+def find_commented_items(search: IndexSearch) -> CommentedItems | None:
     """Find the items with a comment that has all the words, and those that a comment completes."""
     scoring = search.scoring
     standing = search.standing
     if not search.in_comments or standing.view is None:
-        return []
+        return None
     by_item = find_comments(
         search.db,
         search.index,
@@ -44,14 +50,17 @@ def find_commented_items(search: IndexSearch) -> list[LocalHit]:
         search.filters.now,
     )
     if not by_item:
-        return []
-    scoring.comments.begin(by_item)
-    return _load_answered(search, _choose_answers(search, by_item)) + _load_completed(search, by_item)
+        return None
+    answers = _choose_answers(search, by_item)
+    answered_hits = _load_answered(search, answers)
+    answered_items = [hit.version.record.item_id for hit in answered_hits]
+    comments = MatchingComments(by_item, {item: answers[item] for item in answered_items})
+    return CommentedItems(answered_hits + _load_completed(search, by_item), comments)
 
 
 def _choose_answers(search: IndexSearch, by_item: CommentsByItem) -> dict[Cid, ScoredComment]:
     """Choose each item's best comment with all the words or a code, unless it is part of a crowd."""
-    known_items = {hit.stored.record.item_id for hit in search.hits.values()}
+    known_items = {hit.version.record.item_id for hit in search.hits.values()}
     new_item_counts = Counter(
         introducer
         for item, comments in by_item.items()
@@ -69,21 +78,20 @@ def _choose_answers(search: IndexSearch, by_item: CommentsByItem) -> dict[Cid, S
 
 
 def _load_answered(search: IndexSearch, answers: Mapping[Cid, ScoredComment]) -> list[LocalHit]:
-    """Load the items whose answers hold when they are read, and note these answers for the signals."""
+    """Load the items whose answers hold when they are read."""
     query = search.scoring.query
-    scores = {doc: answers[item].score for item, doc in _newest_documents(search, answers).items()}
+    scores = {doc: answers[item].score for item, doc in search.newest_documents(answers).items()}
     collision_check = CollisionCheck(query)
     hits = []
     # The comment has the phrases in place of its item.
     for hit in search.load(scores, replace(query, phrases=(), excluded_phrases=()), limit=len(scores)):
-        item = hit.stored.record.item_id
+        item = hit.version.record.item_id
         comment = load_if_matching(search.db, answers[item], query)
-        if comment is None or _is_excluded(search, hit.stored):
+        if comment is None or _is_excluded(search, hit.version):
             continue
         body = cast(Comment, comment.record.body)
-        lang = analysed_as(body_of(hit.stored.record))
+        lang = analysed_as(body_of(hit.version.record))
         if collision_check.text_has_word(mark_note(text_without_quote(body), body.mark), lang):
-            search.scoring.comments.answers[item] = answers[item]
             hits.append(hit)
     return search.with_word_scores(hits)
 
@@ -94,25 +102,12 @@ def _load_completed(search: IndexSearch, by_item: CommentsByItem) -> list[LocalH
     if not search.is_full or search.scoring.query.phrases:
         return []
     scores = {item: comments[0].score for item, comments in by_item.items() if comments}
-    docs = _newest_documents(search, nlargest(search.limit, scores, key=scores.__getitem__))
+    docs = search.newest_documents(nlargest(search.limit, scores, key=scores.__getitem__))
     word_scores = search.unknown(search.matches.scores_of(docs.values()))
     promises = {doc: word_scores[doc] + scores[item] for item, doc in docs.items() if word_scores.get(doc)}
     min_score = search.min_score()
     promises = {doc: promise for doc, promise in promises.items() if promise > min_score}
     return search.with_word_scores(search.load(promises))
-
-
-def _newest_documents(search: IndexSearch, items: Collection[Cid]) -> dict[Cid, int]:
-    """Map each item to its newest version that may be shown and passes the filters."""
-    if not items:
-        return {}
-    clause, values = filter_clauses(search.filters)
-    rows = search.db.execute(
-        f"SELECT item, rowid FROM record INDEXED BY record_head WHERE item IN ({', '.join('?' * len(items))})"  # noqa: S608
-        f" AND head AND {clause} ORDER BY time, id",
-        (*items, *values),
-    )
-    return dict(rows)
 
 
 def _is_excluded(search: IndexSearch, stored: StoredRecord) -> bool:

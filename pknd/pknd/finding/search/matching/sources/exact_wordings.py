@@ -71,7 +71,7 @@ def find_typed_order(search: IndexSearch) -> Iterator[LocalHit]:
         yield from (
             hit
             for hit in _load_unknown(search, pasted_query, docs)
-            if exact.order_boost(search.db, hit.stored)
+            if exact.order_boost(search.db, hit.version)
         )
 
 
@@ -84,7 +84,7 @@ def find_codes(search: IndexSearch) -> Iterator[LocalHit]:
     for code in code_patterns(query) if search.hits else ():
         code_query = replace(query, phrases=(*query.phrases, code.words))
         for hit in search.load(search.matches_of(code_query), code_query, text_of=text_of):
-            if scoring.exact.has_code(search.db, hit.stored, code):
+            if scoring.exact.has_code(search.db, hit.version, code):
                 yield replace(hit, confirmed=hit.confirmed or not query.phrases)
 
 
@@ -109,7 +109,7 @@ def _documents_with_order(search: IndexSearch) -> Collection[int]:
         return ()
     docs = search.index.documents_with_all(terms)
     if not exact.has_dashes:
-        if any(exact.order_boost(search.db, search.hits[doc].stored) for doc in search.hits.keys() & docs):
+        if any(exact.order_boost(search.db, search.hits[doc].version) for doc in search.hits.keys() & docs):
             return ()
         docs = docs[-_MAX_TEXTS_FOR_ORDER:]
     docs = [doc for doc in docs if doc not in search.hits]

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from heapq import heappush, heapreplace, nlargest
 from itertools import islice
 
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.best_part import LONG_TEXT_STEMS
 from pkn_protocol.search.documents import has_all_words, terms_of
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.word_hashes import phrase_hashes
-from pknd.finding.search.matching.hits import WORDS, LocalHit
+from pknd.finding.search.matching.hits import WORDS, LocalHit, RankedHit
 from pknd.finding.search.matching.judging.ranking_context import Snapshot
 from pknd.finding.search.matching.judging.standing import Standing
 from pknd.finding.search.matching.reading.exact_matches import check_phrases
@@ -23,7 +24,13 @@ from pknd.finding.search.matching.views.filtering import filter_documents
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.index.term_vectors import documents_missing_phrases
-from pknd.storage.store.records.lookup import ItemFilter, RecordRow, StoredRecord, stored_from_row
+from pknd.storage.store.records.lookup import (
+    ItemFilter,
+    RecordRow,
+    StoredRecord,
+    filter_clauses,
+    stored_from_row,
+)
 
 _ROW_BATCH_SIZE = 64
 """Number of scored documents whose rows are loaded in one batch. Filters drop some of them."""
@@ -63,6 +70,11 @@ class IndexSearch(Snapshot):
     def is_full(self) -> bool:
         return len(self.hits) >= self.limit
 
+    def add(self, hits: Iterable[LocalHit]) -> None:
+        """Add the hits that are no candidates yet."""
+        for hit in hits:
+            self.hits.setdefault(hit.version.rowid, hit)
+
     def best_hits(self) -> list[LocalHit]:
         return nlargest(self.limit, self.hits.values(), key=lambda hit: hit.rank.score)
 
@@ -73,11 +85,24 @@ class IndexSearch(Snapshot):
     def unknown(self, scores: Mapping[int, float]) -> dict[int, float]:
         return {doc: score for doc, score in scores.items() if doc not in self.hits}
 
+    def newest_documents(self, items: Collection[Cid]) -> dict[Cid, int]:
+        """Map each item to its newest version that may be shown and passes the filters."""
+        if not items:
+            return {}
+        clause, values = filter_clauses(self.filters)
+        marks = ", ".join("?" * len(items))
+        rows = self.db.execute(
+            f"SELECT item, rowid FROM record INDEXED BY record_head WHERE item IN ({marks})"  # noqa: S608
+            f" AND head AND {clause} ORDER BY time, id",
+            (*items, *values),
+        )
+        return dict(rows)
+
     def with_word_scores(self, hits: Iterable[LocalHit]) -> list[LocalHit]:
         """Give hits that were chosen by another estimate the score of their words, with which all begin."""
         hits = list(hits)
-        scores = self.matches.scores_of([hit.stored.rowid for hit in hits]) if hits else {}
-        return [hit.with_score(scores.get(hit.stored.rowid, 0.0), WORDS) for hit in hits]
+        scores = self.matches.scores_of([hit.version.rowid for hit in hits]) if hits else {}
+        return [hit.with_score(scores.get(hit.version.rowid, 0.0), WORDS) for hit in hits]
 
     def load(
         self,
@@ -100,7 +125,7 @@ class IndexSearch(Snapshot):
         for stored, score, confirmed in self._filter(
             query, matches, text_of or self.scoring.text_of, top_hits
         ):
-            hit = LocalHit(stored, confirmed, self.standing.rank_of(stored, score).with_text(score, WORDS))
+            hit = RankedHit(stored, confirmed, self.standing.rank_of(stored, score).with_text(score, WORDS))
             top_hits.add(hit)
             if hit.rank.is_passer_by:
                 stranger_hits.append(hit)
@@ -157,9 +182,9 @@ class IndexSearch(Snapshot):
 def _full_matches(hits: Iterable[LocalHit], query: Query) -> Iterator[LocalHit]:
     """Yield the hits with all the words, up to the first that is too short to have them scattered."""
     for hit in hits:
-        if has_all_words(hit.stored.record, query):
+        if has_all_words(hit.version.record, query):
             yield hit
-            if terms_of(hit.stored.record).length <= LONG_TEXT_STEMS:
+            if terms_of(hit.version.record).length <= LONG_TEXT_STEMS:
                 return
 
 
@@ -195,7 +220,7 @@ class _TopHits:
         return self.may_accept(row[0], score * share * (1 + _FLOAT_ROUNDING_MARGIN))
 
     def add(self, hit: LocalHit) -> None:
-        entry = (hit.rank.score, -hit.stored.rowid, hit)
+        entry = (hit.rank.score, -hit.version.rowid, hit)
         if len(self._heap) < self._limit:
             heappush(self._heap, entry)
         elif entry[:2] > self._heap[0][:2]:

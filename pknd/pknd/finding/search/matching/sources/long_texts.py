@@ -43,7 +43,7 @@ def find_buried_texts(search: IndexSearch) -> list[LocalHit]:
     best_hits = search.best_hits()
     # One scan serves the best matches too.
     search.examine([*best_hits[: 2 * _MIN_CANDIDATES], *candidates[:_MIN_CANDIDATES]])
-    examined_docs = {hit.stored.rowid for hit in candidates}
+    examined_docs = {hit.version.rowid for hit in candidates}
     further_texts = [match for match in texts if match.has_all and match.doc not in examined_docs]
     if further_texts and not _has_enough_full_hits(search, (*best_hits, *candidates)):
         candidates += _load_most_promising(search, further_texts, _MAX_CANDIDATES)
@@ -56,7 +56,7 @@ def _load_most_promising(search: IndexSearch, matches: Sequence[LongMatch], coun
 
 
 def _has_enough_full_hits(search: IndexSearch, hits: Iterable[LocalHit]) -> bool:
-    full_hits = (hit for hit in hits if search.scoring.coverage.of(search.db, hit.stored).has_all)
+    full_hits = (hit for hit in hits if search.scoring.coverage.of(search.db, hit.version).has_all)
     return len([*islice(full_hits, _ENOUGH_FULL_HITS)]) == _ENOUGH_FULL_HITS
 
 
@@ -65,12 +65,12 @@ def _keep_good_candidates(
 ) -> Iterable[LocalHit]:
     scoring = search.scoring
     collision_check = CollisionCheck(scoring.parsed_query.widened_query or scoring.query)
-    scoring.coverage.examine_all(search.db, [candidate.stored for candidate in candidates])
+    scoring.coverage.examine_all(search.db, [candidate.version for candidate in candidates])
     for candidate in candidates:
-        finding = scoring.coverage.examine(search.db, candidate.stored)
+        finding = scoring.coverage.examine(search.db, candidate.version)
         is_full_summary = finding.visible is not None and finding.visible.share_anywhere == 1.0
         if is_full_summary or (
             finding.part_score > min_score
-            and collision_check.is_real_match(search.db, candidate.stored, scoring.text_of)
+            and collision_check.is_real_match(search.db, candidate.version, scoring.text_of)
         ):
             yield candidate

@@ -11,13 +11,13 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics, relevance_to_score
 from pkn_protocol.text.sketch import Sketch
-from pknd.finding.search.matching.hits import WORDS, LocalHit, Receipt
+from pknd.finding.search.matching.hits import WORDS, AnyHit, RankedHit, Receipt
 from pknd.finding.search.matching.judging.ranking_context import Snapshot
 from pknd.finding.search.matching.reading.exact_matches import check_phrases
 from pknd.finding.search.matching.reading.full_texts import load_term_vector
 from pknd.finding.search.matching.reading.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.reading.texts import FIRST_READ_BYTES, no_text
-from pknd.storage.store.records.lookup import StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord
 from pknd.storage.store.sources.web_pages import web_page_stems
 
 
@@ -30,11 +30,11 @@ def relayed_score(
     return relevance_to_score(claim.relevance, sum(statistics.weights()))
 
 
-def can_score_whole_text(stored: StoredRecord) -> bool:
+def can_score_whole_text(version: AnyRecord) -> bool:
     """Tell whether a text, if it is here, is small enough to be scored by its words without the index."""
-    payload = body_of(stored.record).payload
+    payload = body_of(version.record).payload
     is_small = payload is not None and payload.size <= FIRST_READ_BYTES
-    return bool(stored.rowid) and is_small and not has_page(stored.record)
+    return bool(version.rowid) and is_small and not has_page(version.record)
 
 
 class ReceivedHits:
@@ -46,35 +46,35 @@ class ReceivedHits:
         self._sent_weight = sent_weight
         self._collision_check = CollisionCheck(self._scoring.query)
 
-    def candidate(self, stored: StoredRecord, receipt: Receipt, claim: HitDetail | None) -> LocalHit | None:
+    def candidate(self, version: AnyRecord, receipt: Receipt, claim: HitDetail | None) -> AnyHit | None:
         """Return a hit with its first score, or None if it fails the words or phrases."""
-        score = relevance_to_score(claim.relevance, self._sent_weight) if claim else self._word_score(stored)
+        score = relevance_to_score(claim.relevance, self._sent_weight) if claim else self._word_score(version)
         if score is None:
             return None
-        text_of = self._scoring.text_of if stored.rowid else no_text
-        has_phrases = check_phrases(self._db, stored, self._scoring.query, text_of)
+        text_of = self._scoring.text_of if version.rowid else no_text
+        has_phrases = check_phrases(self._db, version, self._scoring.query, text_of)
         if has_phrases is False:
             return None
         rank = Rank(score, 1.0, 1.0, 1.0, shares=(("peer" if claim else WORDS, score),))
-        return LocalHit(stored, bool(has_phrases), rank, receipt)
+        return RankedHit(version, bool(has_phrases), rank, receipt)
 
-    def _word_score(self, stored: StoredRecord) -> float | None:
+    def _word_score(self, version: AnyRecord) -> float | None:
         scoring = self._scoring
-        record = stored.record
+        record = version.record
         score = text_score(
             without_sketch(record) if record.author in scoring.doubted else record,
             scoring.coverage.received_query,
             scoring.statistics,
-            self._stems_of_text(stored),
+            self._stems_of_text(version),
             web_page_stems(self._db, record),
         )
-        if score is None or not stored.rowid:
+        if score is None or not isinstance(version, StoredRecord):
             return score
-        return score if self._collision_check.is_real_match(self._db, stored, scoring.text_of) else None
+        return score if self._collision_check.is_real_match(self._db, version, scoring.text_of) else None
 
-    def _stems_of_text(self, stored: StoredRecord) -> Sketch | None:
+    def _stems_of_text(self, version: AnyRecord) -> Sketch | None:
         """Return the stems of a small text that is here. They take the place of the author's sketch."""
-        if not can_score_whole_text(stored):
+        if not can_score_whole_text(version):
             return None
-        vector = load_term_vector(self._db, stored, self._scoring.text_of)
+        vector = load_term_vector(self._db, version, self._scoring.text_of)
         return None if vector is None else vector.sketch()

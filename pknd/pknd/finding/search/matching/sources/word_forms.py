@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import sqlite3
+from collections.abc import Mapping
+
 from pkn_protocol.search.other_forms import languages_by_stem
 from pkn_protocol.search.query import Term
+from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.weights import IN_COMPOUND_WORTH
 from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.judging.typed_spelling import MAX_TERMS_FOR_FORMS
 from pknd.finding.search.matching.parsing.compound_parts import COMPOUNDING_LANGUAGES
 from pknd.finding.search.matching.parsing.compounds import score_split_compounds
+from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.finding.search.matching.reading.hash_collisions import CollisionCheck
 from pknd.finding.search.matching.sources.index_search import IndexSearch
 from pknd.finding.search.matching.views.statistics import statistics_of
-from pknd.storage.store.index.index import in_other_languages
+from pknd.storage.store.index.index import IndexReader, in_other_languages
 from pknd.storage.store.index.scores import RankedMatches
 
 _MAX_EXAMINED_MATCHES = 200
@@ -55,38 +60,46 @@ def find_typed_spellings(search: IndexSearch) -> list[LocalHit]:
     for hit in search.load(search.matches, limit=_MAX_EXAMINED_MATCHES) if free_places else ():
         if len(further_hits) == free_places or spelling.is_exhausted:
             break
-        if hit.stored.rowid not in search.hits and spelling.factor_for(search.db, hit.stored) == 1:
+        if hit.version.rowid not in search.hits and spelling.factor_for(search.db, hit.version) == 1:
             further_hits.append(hit)
     return further_hits
 
 
+def score_split_words(
+    db: sqlite3.Connection, parsed_query: ParsedQuery, statistics: Statistics
+) -> dict[int, float]:
+    """Score the texts that write a word of the query as two: "wind tunnel" for `windtunnel`."""
+    compounds = parsed_query.split_compounds
+    return dict(score_split_compounds(db, compounds, parsed_query.query, statistics)) if compounds else {}
+
+
 def find_split_words(search: IndexSearch) -> list[LocalHit]:
-    """Find the texts that write a word of the query as two: "wind tunnel" for `windtunnel`."""
-    scoring = search.scoring
-    compounds = scoring.parsed_query.split_compounds
-    if not compounds:
-        return []
-    scoring.split_scores = dict(
-        score_split_compounds(search.db, compounds, scoring.query, scoring.statistics)
-    )
-    return search.with_word_scores(search.load(search.unknown(scoring.split_scores)))
+    scores = search.scoring.split_scores
+    return search.with_word_scores(search.load(search.unknown(scores))) if scores else []
+
+
+def score_in_compounds(
+    db: sqlite3.Connection, index: IndexReader, parsed_query: ParsedQuery
+) -> Mapping[int, float]:
+    """Score the texts that have a word of the query only inside a longer one."""
+    query = parsed_query.query
+    widened_query = parsed_query.widened_query
+    if widened_query is None:
+        return {}
+    docs = set(index.documents_with_any(widened_query.stems - query.stems).tolist())
+    docs.difference_update(index.documents_with_all(term.stems for term in query.content_terms))
+    docs.difference_update(in_other_languages(db, [*docs], COMPOUNDING_LANGUAGES))
+    if not docs:
+        return {}
+    statistics = statistics_of(db, widened_query, index)
+    return RankedMatches(db, widened_query, statistics, index).scores_of(docs)
 
 
 def find_compounds(search: IndexSearch) -> list[LocalHit]:
-    """Find the texts that have a word of the query only inside a longer one."""
     scoring = search.scoring
-    query = scoring.query
     widened_query = scoring.parsed_query.widened_query
-    if widened_query is None:
+    if widened_query is None or not scoring.compound_scores:
         return []
-    index = search.index
-    docs = set(index.documents_with_any(widened_query.stems - query.stems).tolist())
-    docs.difference_update(index.documents_with_all(term.stems for term in query.content_terms))
-    docs.difference_update(in_other_languages(search.db, [*docs], COMPOUNDING_LANGUAGES))
-    if not docs:
-        return []
-    statistics = statistics_of(search.db, widened_query, index)
-    scoring.compound_scores = RankedMatches(search.db, widened_query, statistics, index).scores_of(docs)
     min_score = search.min_score() / IN_COMPOUND_WORTH
     scores = {doc: score for doc, score in scoring.compound_scores.items() if score > min_score}
     hits = search.load(search.unknown(scores))
@@ -94,4 +107,4 @@ def find_compounds(search: IndexSearch) -> list[LocalHit]:
 
 
 def _real_matches(search: IndexSearch, check: CollisionCheck, hits: list[LocalHit]) -> list[LocalHit]:
-    return [hit for hit in hits if check.is_real_match(search.db, hit.stored, search.scoring.text_of)]
+    return [hit for hit in hits if check.is_real_match(search.db, hit.version, search.scoring.text_of)]
