@@ -90,6 +90,24 @@ async def test_a_hebrew_noun_is_found_behind_its_prefixes_and_ranks_first_withou
     assert await ranked(anna, "בית -ספר") == ["Number"]
 
 
+async def test_a_hebrew_noun_that_is_typed_with_a_prefix_finds_its_other_forms_after_its_own(anna):
+    await publish(
+        anna, Bare="יש לנו מחסן ליד הדלת", Typed="שמתי אותו במחסן ליד הדלת", Other="המחסן נמצא ליד הדלת"
+    )
+    first, *others = await ranked(anna, "במחסן")
+    assert (first, sorted(others)) == ("Typed", ["Bare", "Other"])
+    assert await ranked(anna, '"במחסן"') == ["Typed"]
+
+
+@pytest.mark.parametrize("noun", ["سيارات", "اجتماعات", "وثائق", "مكتبة", "أدوات"])
+async def test_an_arabic_noun_is_found_with_and_without_its_article_and_prefixes(anna, noun):
+    prefixes = {"Bare": "", "Article": "ال", "And": "وال", "With": "ب", "For": "لل"}
+    notes = {title: f"هذا هو النص عن {prefix}{noun} في {title}." for title, prefix in prefixes.items()}
+    await publish(anna, Other="هذا هو النص عن الطقس في هذا المكان.", **notes)
+    for prefix in "", "ال", "بال", "ل":
+        assert sorted(await ranked(anna, prefix + noun)) == sorted(prefixes)
+
+
 async def test_a_persian_noun_is_found_before_its_plural_ending(anna):
     await publish(anna, Books="کتاب\u200cهای قدیمی را در انبار می\u200cگذارم", Users="فهرست کاربران")
     assert await ranked(anna, "کتاب") == await ranked(anna, "كتاب") == ["Books"]
