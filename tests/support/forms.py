@@ -5,7 +5,7 @@ from __future__ import annotations
 import aiohttp
 from lxml import html
 
-from tests.support.page import Browser
+from tests.support.page import Browser, without_name_markup
 
 
 async def submit(browser: Browser, page: str, *files: tuple[str, bytes], **typed: str) -> str:
@@ -16,4 +16,4 @@ async def submit(browser: Browser, page: str, *files: tuple[str, bytes], **typed
     for name, content in files:
         data.add_field("files", content, filename=name)
     async with browser.session.post(browser.address + form.action, data=data) as answer:
-        return await answer.text()
+        return without_name_markup(await answer.text())

@@ -21,6 +21,14 @@ from tests.support.inside import Inside
 from tests.support.inside_node import Background, InsideNode
 
 KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\n" + "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQ" * 8
+_NAME_MARKUP = re.compile(r'<bdi translate="no">([^<>]*)</bdi>')
+_MARKUP_IN_ATTRIBUTE = re.compile(r'="[^"<>]*<bdi')
+
+
+def without_name_markup(page: str) -> str:
+    """Let a test look for a whole sentence, with its names and code."""
+    assert not _MARKUP_IN_ATTRIBUTE.search(page)
+    return _NAME_MARKUP.sub(r"\1", page).replace(' translate="no"', "")
 
 
 class Browser:
@@ -32,14 +40,14 @@ class Browser:
 
     async def get(self, path: str, **headers: str) -> tuple[int, str]:
         async with self.session.get(self.address + path, headers=headers) as answer:
-            return answer.status, await answer.text()
+            return answer.status, without_name_markup(await answer.text())
 
     async def send(self, path: str, /, **fields: object) -> tuple[int, str]:
         _, page = await self.get("/write")
         found = re.search(r'name="token" value="([^"]+)"', page)
         assert found is not None
         async with self.session.post(self.address + path, data={"token": found[1], **fields}) as answer:
-            return answer.status, await answer.text()
+            return answer.status, without_name_markup(await answer.text())
 
 
 def part_of(page: str, name: str) -> html.HtmlElement:

@@ -13,7 +13,11 @@ import type { Choice, Menu } from "./menu.ts";
 const LOOKED_BACK_CHARS = 110;
 const TRIGGERS = [
   ["titles", /!?\[\[([^[\]|\ufffc]{0,100})$/],
-  ["people", /(?<![\p{L}\p{N}/`])@((?:[^\s@\ufffc]{1,40}(?: [^\s@\ufffc]{1,40})?)?)$/u],
+  // In Thai, Japanese, Chinese and Korean, no space comes before the sign.
+  [
+    "people",
+    /(?<![/`]|(?![\u0e00-\u0eff\u3040-\u30ff\u3400-\u9fff\uac00-\ud7af])[\p{L}\p{N}])[@＠]((?:[^\s@\ufffc]{1,40}(?: [^\s@\ufffc]{1,40})?)?)$/u,
+  ],
   ["blocks", /(?<![^\s\ufffc])\/((?:[\p{L}\d][\p{L}\d' ]{0,30})?)$/u],
 ] as const;
 const NAMES = { titles: "Pages", people: "People", blocks: "Insert" };

@@ -13,6 +13,7 @@ import { formatBar } from "./bar.ts";
 import { frontMatterFirst, insertBlock, isFrontMatter } from "./blocks.ts";
 import { completion } from "./completion.ts";
 import { inlineOf } from "./dialogs.ts";
+import { directions } from "./directions.ts";
 import { handles } from "./handles.ts";
 import { caretHints, linkHints } from "./hints.ts";
 import type { Host } from "./host.ts";
@@ -55,6 +56,7 @@ function stateOf(doc: Node, menu: Menu, host: Host, binding: Binding, anchors: A
     tableEditing({ allowTableNodeSelection: true }),
     tidyTables,
     frontMatterFirst,
+    directions,
     caretHints,
     linkHints,
     mentions(host),
@@ -90,7 +92,7 @@ export class Editor {
         role: "textbox",
         "aria-multiline": "true",
         "aria-label": "Text of the page",
-        dir: "auto",
+        lang: place.dataset.lang ?? "",
       },
       scrollMargin: COVERED_PX,
       scrollThreshold: COVERED_PX,

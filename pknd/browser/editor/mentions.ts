@@ -18,7 +18,7 @@ function marker(view: EditorView, host: Host): PluginView {
   function textsWithSigns(): [string, number][] {
     const found: [string, number][] = [];
     view.state.doc.descendants((node, pos) => {
-      if (node.text?.includes("@") && isPlainText(node)) found.push([node.text, pos]);
+      if (node.text && /[@＠]/.test(node.text) && isPlainText(node)) found.push([node.text, pos]);
       return !node.type.spec.code;
     });
     return found;

@@ -20,6 +20,9 @@ const sizedWords = ({ alt, label }: Attrs): string =>
 export const widthOf = (attrs: Attrs) => Number(SIZE.exec(sizedWords(attrs))?.[1] ?? 0);
 export const descriptionOf = (attrs: Attrs) => sizedWords(attrs).replace(SIZE, "");
 
+export const captionOf = (attrs: Attrs): string =>
+  attrs.title ?? (FILE_NAME.test(descriptionOf(attrs)) ? "" : descriptionOf(attrs));
+
 export const embedLabel = (words: string, width: number) => [words, width].filter(Boolean).join("|") || null;
 
 const takesWidth = ({ type, attrs }: Node) => type === schema.nodes.image || attrs.embed;

@@ -94,6 +94,19 @@ _FREQUENT_WORD_SCORE = 6
 """The score that a frequent word adds to its language, on the scale of the module `letters`."""
 _DEFAULT_LANGUAGE_SCORE = 6
 _MIN_SCORE_MARGIN = 4
+_KNOWN_SCRIPT_SHARE_DIVISOR = 2
+_KNOWN_SCORE_MARGIN = 12
+"""A language counts as known only on more evidence than a guess needs."""
+_MAX_JUDGED_CHARS = 6_000
+_SCRIPT_LANGUAGES = {lang for _, _, lang in _SCRIPT_RANGES} | {"fa", "ne", "yi"}
+_PROOF_OF_LANGUAGE = {
+    # Persian and Urdu have their own forms of these letters.
+    "ar": lazy_pattern(r"(?s)\A(?!.*[کی]).*[ةيكى]"),
+    "ru": lazy_pattern("[ыэЫЭ]"),
+    # Japanese without kana lacks these frequent words.
+    "zh": lazy_pattern("[这這们們么麼说說吗嗎没沒个是你]|的[^的，]*+[的，]"),
+}
+"""The signs that tell a language from others in its script."""
 _FENCED_CODE = lazy_pattern(r"```.*?(?:```|\Z)", re.DOTALL)
 _INLINE_CODE_TAG_OR_URL = lazy_pattern(r"`[^`\n]*`|<[^<>]*>|https?://\S+")
 _WORD_PATTERN = lazy_pattern(r"[^\W\d_]+")
@@ -126,13 +139,7 @@ def guess_language(text: str, default: str) -> str:
 
     Only the writer's own machine uses the guess. Peers go by the record's `lang` field alone.
     """
-    prose = _FENCED_CODE.sub(" ", text) if "```" in text else text
-    sample = prose
-    if len(prose) > 2 * _SAMPLE_CHARS:
-        middle_offset = len(prose) // 2
-        sample = f"{prose[:_SAMPLE_CHARS]} {prose[middle_offset : middle_offset + _SAMPLE_CHARS]}"
-    if "`" in sample or "<" in sample or "http" in sample:
-        sample = _INLINE_CODE_TAG_OR_URL.sub(" ", sample)
+    sample = _take_sample(text)
     return (
         guess_by_telltale_words(sample, default)
         or _guess_by_script(sample)
@@ -141,7 +148,45 @@ def guess_language(text: str, default: str) -> str:
     )
 
 
-def _guess_by_script(text: str) -> str | None:
+def known_language(text: str, recorded: str | None = None, default: str | None = None) -> str:
+    """Return the language to name to a screen reader or a translator, or "" if it is only a weak guess.
+
+    `recorded` is the record's `lang`. Its writer may have stated it, but `guess_language` also fills it on
+    little evidence, or with the `default`.
+    """
+    by_script = None
+    if not text.isascii():
+        beginning = _without_code(text[:_MAX_JUDGED_CHARS])
+        by_script = _guess_by_script(beginning, _KNOWN_SCRIPT_SHARE_DIVISOR)
+    if by_script:
+        if recorded and recorded != by_script and primary(recorded) not in LATIN_LANGUAGES:
+            return recorded
+        proof = _PROOF_OF_LANGUAGE.get(by_script)
+        is_proven = proof is None or proof.search(beginning)
+        return guess_by_telltale_words(_take_sample(text), "") or (by_script if is_proven else "")
+    if recorded and recorded not in _SCRIPT_LANGUAGES and (recorded != default or recorded == "en"):
+        return recorded
+    sample = _take_sample(text)
+    guess = guess_by_telltale_words(sample, "") or _guess_by_words(sample, "", _KNOWN_SCORE_MARGIN)
+    return guess if guess and guess not in _SCRIPT_LANGUAGES else ""
+
+
+def _without_code(text: str) -> str:
+    return _INLINE_CODE_TAG_OR_URL.sub(" ", _FENCED_CODE.sub(" ", text))
+
+
+def _take_sample(text: str) -> str:
+    prose = _FENCED_CODE.sub(" ", text) if "```" in text else text
+    sample = prose
+    if len(prose) > 2 * _SAMPLE_CHARS:
+        middle_offset = len(prose) // 2
+        sample = f"{prose[:_SAMPLE_CHARS]} {prose[middle_offset : middle_offset + _SAMPLE_CHARS]}"
+    if "`" in sample or "<" in sample or "http" in sample:
+        sample = _INLINE_CODE_TAG_OR_URL.sub(" ", sample)
+    return sample
+
+
+def _guess_by_script(text: str, share_divisor: int = _MIN_SCRIPT_SHARE_DIVISOR) -> str | None:
     if text.isascii():
         return None
     letter_count = 0
@@ -161,12 +206,12 @@ def _guess_by_script(text: str) -> str | None:
             and counts[specific_lang] * _SPECIAL_LETTER_SHARE_DIVISOR >= counts[base_lang]
         ):
             counts[specific_lang] += counts.pop(base_lang, 0)
-    if sum(counts.values()) * _MIN_SCRIPT_SHARE_DIVISOR < max(letter_count, 1):
+    if sum(counts.values()) * share_divisor < max(letter_count, 1):
         return None
     return max(sorted(counts), key=lambda lang: counts[lang])
 
 
-def _guess_by_words(text: str, default: str) -> str | None:
+def _guess_by_words(text: str, default: str, margin: int = _MIN_SCORE_MARGIN) -> str | None:
     """Guess the language of a text in Latin script, by its frequent words and its letter trigrams."""
     raw_words = set(
         text.translate(_NON_LETTERS_TO_SPACES).split() if text.isascii() else _WORD_PATTERN.findall(text)
@@ -182,7 +227,7 @@ def _guess_by_words(text: str, default: str) -> str | None:
         total += lane(default, _DEFAULT_LANGUAGE_SCORE)
     scores = _LANGUAGE_SCORES_STRUCT.unpack(total.to_bytes(_LANGUAGE_SCORES_STRUCT.size, "little"))
     second_best, best = sorted(scores)[-2:]
-    return LATIN_LANGUAGES[scores.index(best)] if best - second_best >= _MIN_SCORE_MARGIN else None
+    return LATIN_LANGUAGES[scores.index(best)] if best - second_best >= margin else None
 
 
 @word_cache(maxsize=16_384)

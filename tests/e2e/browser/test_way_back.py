@@ -87,7 +87,7 @@ def test_a_colleague_with_the_defaults_comes_back(chromium: Browser, tmp_path: P
         bea.control.ask("PUT", f"/v1/items/{diary}/favourite")
         her.press("New page", within="#sidebar")
         page.get_by_label("Title").fill("Plans")
-        expect(page.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
+        expect(page.locator(".saved").get_by_text("Draft", exact=True)).to_be_visible()
         her.press("works", within="#sidebar")
         her.sees("Only this computer has 1 item and 1 draft")
         her.take_clicks()

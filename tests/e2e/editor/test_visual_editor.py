@@ -170,7 +170,7 @@ def test_an_edit_changes_only_what_was_touched(chromium: Browser, tmp_path: Path
             keys.type(" --> C")
             text.locator("math").click()
             keys.type("\nr^3\n")
-            expect(page.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
+            expect(page.locator(".saved").get_by_text("Draft", exact=True)).to_be_visible()
             new = OLD.replace("# Oven", "# Big oven").replace("Slow|", "Slower|").replace("r^2", "r^3")
             new = new.replace("Test\n", "Test\n* [ ] Use **it**\n").replace("> B\n", "> B --> C\n")
             new = new.replace("<<<<<<<\nBake at 250 degrees.\n=======\n", "").replace(">>>>>>>\n", "")

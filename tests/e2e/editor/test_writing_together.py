@@ -65,7 +65,7 @@ def test_two_colleagues_write_one_page(chromium: Browser, tmp_path: Path) -> Non
             settle()
             caret_behind(his, "Friday")
             his.keyboard.type("s")
-            expect(his.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
+            expect(his.locator(".saved").get_by_text("Draft", exact=True)).to_be_visible()
             his.reload()
             expect(visual(his)).to_contain_text("secret two")
             expect(his.get_by_text("This is your draft")).to_be_visible()
@@ -111,7 +111,7 @@ def test_a_text_that_was_written_apart_joins_when_its_writer_says_so(
             # Anna closes a draft, and Bruno begins without it.
             caret_behind(hers, "Oven")
             hers.keyboard.type(" door")
-            expect(hers.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
+            expect(hers.locator(".saved").get_by_text("Draft", exact=True)).to_be_visible()
             address = hers.url
             hers.get_by_text("Leave without publishing").click()
             settle()
@@ -155,7 +155,7 @@ def test_a_text_that_was_written_apart_joins_when_its_writer_says_so(
             go(hers, address)
             caret_behind(hers, "door")
             hers.keyboard.type(" mistake")
-            expect(hers.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
+            expect(hers.locator(".saved").get_by_text("Draft", exact=True)).to_be_visible()
             hers.reload()
             hers.get_by_role("button", name="Discard it").click()
             hers.wait_for_url("**draft=*")
@@ -199,7 +199,7 @@ def test_composed_letters_and_a_done_in_markdown_double_nothing(
                 caret = {"selectionStart": len(text), "selectionEnd": len(text)}
                 keyboard.send("Input.imeSetComposition", {"text": text, **caret})
                 his.keyboard.type(key)
-                expect(his.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
+                expect(his.locator(".saved").get_by_text("Draft", exact=True)).to_be_visible()
             keyboard.send("Input.insertText", {"text": "日本"})
             line = "The end日本1234." if is_first else "The1234 end日本."
             for page in (hers, his):
@@ -232,7 +232,7 @@ def test_drafts_with_different_starts_join_by_themselves(chromium: Browser, tmp_
             for page, place, words in ((hers, "Oven", " door"), (his, "The end", " of it")):
                 caret_behind(page, place)
                 page.keyboard.type(words)
-                expect(page.get_by_role("status").get_by_text("Draft", exact=True)).to_be_visible()
+                expect(page.locator(".saved").get_by_text("Draft", exact=True)).to_be_visible()
             run(split.aclose())
             for page in (hers, his):
                 expect(visual(page)).to_contain_text(re.compile("Warm.*Oven door.*end of it"))

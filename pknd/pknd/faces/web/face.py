@@ -39,6 +39,7 @@ from pkn_protocol.news_words import RATING_WORDS
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.reader_sets import MAX_NAMED_READERS
 from pkn_protocol.search.passage_lines import shown_lines
+from pkn_protocol.text.languages import known_language
 from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
 from pknd.faces.services import Services
@@ -47,6 +48,7 @@ from pknd.faces.web.common import icons
 from pknd.faces.web.common.advice import link_for_hint
 from pknd.faces.web.common.mentions import link_mentions
 from pknd.faces.web.common.named_readers import list_reader_choices, name_fellow_readers, with_ticked_readers
+from pknd.faces.web.common.names import list_names, mark_name, split_code_spans
 from pknd.faces.web.common.pending import PendingFiles
 from pknd.faces.web.common.relationships import describe_missing_trust, describe_step, reader_words
 from pknd.faces.web.common.words import (
@@ -71,6 +73,7 @@ from pknd.faces.web.gate import Gate
 from pknd.faces.web.notices.board import SHARING_PAUSED
 from pknd.faces.web.phone.access import PhoneAccess
 from pknd.faces.web.routing import ROUTES
+from pknd.formats.html.directions import direct_view
 from pknd.formats.html.renderer import Renderer, renderer_fingerprint
 from pknd.social.circles.members.offered_teams import list_offered_teams
 from pknd.social.trust.audiences import audience_label
@@ -350,6 +353,9 @@ class Face:
             "with_mentions": link_mentions,
             "in_words": with_advice,
             "author": name_author,
+            "name": mark_name,
+            "names": list_names,
+            "code_spans": split_code_spans,
             "far_expert": name_far_expert,
         }
         self._templates.globals |= {
@@ -375,6 +381,7 @@ class Face:
             "marked": icons.marked,
             "passage_lines": shown_lines,
             "hue": icons.hue,
+            "language": self._name_language,
             "drafted": services.library.drafts.drafted_items,
             "circle_names": services.library.collections.circle_names,
             "notifications": services.notifications,
@@ -414,6 +421,10 @@ class Face:
         the value differs from the one that it was rendered with.
         """
         return f"{self._run_id}-{self.changes.count(*VIEW_TOPICS)}"
+
+    def _name_language(self, text: str | None, recorded: str | None = None) -> str:
+        """Return the value of a text's attribute `lang`. `recorded` is the language that its record names."""
+        return known_language(text or "", recorded, self.library.publisher.default_lang)
 
     def left_teams(self) -> list[str]:
         """List the teams and sections that the user is no longer in, by the names that their pages show."""
@@ -540,7 +551,7 @@ class Face:
 
     def render_text(self, request: web.Request, template: str, **context: Any) -> str:
         """Render a template to a string, with the values that all templates get."""
-        return self._templates.get_template(template).render(
+        view = self._templates.get_template(template).render(
             here=context.pop("here", request.path),
             stamp=request.get(TREE_STAMP, 0),
             revision=request.get(REVISION, ""),
@@ -552,6 +563,7 @@ class Face:
             token=context.pop("token", None) or self.gate.form_token(request.get(COOKIE, "")),
             **context,
         )
+        return direct_view(view)
 
     def redirect_with_warnings(
         self, request: web.Request, address: str, warnings: Sequence[str]

@@ -17,6 +17,7 @@ from pkn_protocol.text.conflicts import (
 
 if TYPE_CHECKING:
     from markupsafe import Markup
+from pknd.formats.html.directions import RTL, direction_of, has_rtl_letters
 
 EMPTY_WORDING_HTML = "<p><em>(nothing)</em></p>"
 FRAME_START = '<div class="callout-wordings">'
@@ -80,7 +81,14 @@ def render_with_frames(text: str, render: Callable[[str], str], task_mark: str =
 
 def render_verbatim(text: str, task_mark: str = "") -> str:
     """Render a text unchanged as a block of code, with a frame around each conflict."""
-    return render_with_frames(text, lambda piece: f"<pre><code>{html.escape(piece)}</code></pre>", task_mark)
+    return render_with_frames(text, _render_lines, task_mark)
+
+
+def _render_lines(text: str) -> str:
+    if has_rtl_letters(text) and direction_of(text) == RTL:
+        # Such a text is prose, and the browser directs each of its lines.
+        return f'<pre dir="auto">{html.escape(text)}</pre>'
+    return f"<pre><code>{html.escape(text)}</code></pre>"
 
 
 def prepend_notice(markup: str, notice: str) -> str:

@@ -35,6 +35,7 @@ _WORD = lazy_pattern(
     re.DOTALL,
 )
 _ID = re.compile(r' id="[^"]*"|("[^"]*")')
+_DIRECTION = re.compile(r' dir="[a-z]+"(?=>)')
 _ATTRIBUTE = re.compile(r' [a-z-]+="[^"]*"')
 _VOID_ELEMENTS = frozenset({"br", "col", "hr", "img", "input", "source", "wbr"})
 _ELEMENTS_COMPARED_WHOLE = _VOID_ELEMENTS | {"math", "audio", "video"}
@@ -147,7 +148,7 @@ def _normalise_tag(part: re.Match[str]) -> str:
     if part[2] in (_ADDED_TEXT_TAG, _REMOVED_TEXT_TAG):
         # A text's own marks must not pass for changes.
         return f"<{part[1]}{'u' if part[2] == _ADDED_TEXT_TAG else 's'}>"
-    if part[2] in ("input", "audio", "video") and not part[1]:
+    if part[2] in ("input", "audio", "video", "pre") and not part[1]:
         # The sanitizer adds its attributes in any order.
         return f"<{part[2]}{''.join(sorted(_ATTRIBUTE.findall(part[0])))}>"
     return part[0]
@@ -200,6 +201,11 @@ def _without_ids(html: str) -> str:
     return _TAG_OR_TEXT.sub(strip_ids, html) if ' id="' in html else html
 
 
+def _comparable(html: str) -> str:
+    """Leave out ids and directions, which may change with the words around an unchanged block."""
+    return _DIRECTION.sub("", _without_ids(html))
+
+
 def _force_details_tag_open(block: _Node) -> str:
     """Return a block's start tag, with `open` added to a collapsed `<details>`.
 
@@ -240,8 +246,7 @@ class _Comparison:
         """Yield the HTML of each block, and whether it has changed."""
         before = _group_blocks(old)
         after = _group_blocks(new)
-        # Headings of equal words are numbered, so an id may change by itself.
-        old_html, new_html = ([_without_ids(block.html) for block in side] for side in (before, after))
+        old_html, new_html = ([_comparable(block.html) for block in side] for side in (before, after))
         for is_same, old_range, new_range in self._match_runs(old_html, new_html):
             if is_same:
                 yield from ((block.html, False) for block in after[new_range])
@@ -269,7 +274,9 @@ class _Comparison:
                         match = index
             # A cell keeps its column, and a list its place, whatever they say now.
             is_counterpart = (
-                is_same_count and next_old_index <= number and before[number].start_tag == block.start_tag
+                is_same_count
+                and next_old_index <= number
+                and _DIRECTION.sub("", before[number].start_tag) == _DIRECTION.sub("", block.start_tag)
             )
             if is_counterpart and (block.name in ("td", "th") or (match is None and not _is_prose(block))):
                 match = number
@@ -375,12 +382,12 @@ def _word_set(block: _Node) -> set[str]:
 
 
 def _block_kind(block: _Node) -> str:
-    """Return a block's start tag without its id. A block counts as an edit of another if these tags match.
+    """Return a block's comparable start tag. A block counts as an edit of another if these tags match.
 
     Bare text counts as a `<p>`, since adding one blank line to a Markdown list wraps every item's text in a
     paragraph.
     """
-    return _without_ids(block.start_tag) or "<p>"
+    return _comparable(block.start_tag) or "<p>"
 
 
 def _is_prose(block: _Node) -> bool:

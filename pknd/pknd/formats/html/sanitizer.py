@@ -18,6 +18,7 @@ from pknd.formats.capture.syntax.entities import unescape_whole_entities
 from pknd.formats.capture.syntax.html import body_text
 from pknd.formats.html.anchors import anchor_of_link, normalise_anchor
 from pknd.formats.html.diagrams import DIAGRAM_URL_PREFIX
+from pknd.formats.html.directions import direct_blocks
 
 LinkResolver = Callable[[str], "str | None"]
 """Function that returns the URL of the item that a link refers to, or None if there is no such item."""
@@ -58,10 +59,14 @@ _ALLOWED_ATTRIBUTES: dict[str, set[str]] = {
 }
 _PLAYER_ATTRIBUTES = {"controls": "", "preload": "none"}
 """Attributes forced on audio and video elements, so that no media is loaded until the user presses play."""
+_UNTRANSLATED = {"translate": "no"}
 _ALWAYS_SET_ATTRIBUTES = {
     "input": {"disabled": "", "aria-label": "Done"},
     "img": {"loading": "lazy"},
-    "pre": {"tabindex": "0"},
+    "pre": {"tabindex": "0", **_UNTRANSLATED},
+    "code": _UNTRANSLATED,
+    "kbd": _UNTRANSLATED,
+    "samp": _UNTRANSLATED,
     "audio": _PLAYER_ATTRIBUTES,
     "video": _PLAYER_ATTRIBUTES,
 }
@@ -80,6 +85,8 @@ def sanitize_html(
     rendered: str, resolve_link: LinkResolver, resolve_media: LinkResolver | None = None
 ) -> Markup:
     """Sanitize rendered HTML, and rewrite its links and pictures to the URLs of the items that they name.
+
+    Each block also gets its direction of writing.
 
     `resolve_link` returns the URL of the item that a link refers to.
 
@@ -126,7 +133,7 @@ def sanitize_html(
         url_schemes={"http", "https", "mailto", "pkn"},
         set_tag_attribute_values=_ALWAYS_SET_ATTRIBUTES,
     )
-    return Markup(sanitized)  # noqa: S704 - cleaned just now
+    return Markup(direct_blocks(sanitized))  # noqa: S704 - cleaned just now
 
 
 def sanitize_or_strip(
@@ -137,7 +144,7 @@ def sanitize_or_strip(
         return sanitize_html(rendered, resolve_link, resolve_media)
     except LibraryError:
         lines = filter(str.strip, body_text(rendered).splitlines())
-        return Markup().join(Markup("<p>{}</p>").format(line) for line in lines)
+        return Markup().join(Markup('<p dir="auto">{}</p>').format(line) for line in lines)
 
 
 def find_sanitizer_failure() -> LibraryError | None:

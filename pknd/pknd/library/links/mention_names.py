@@ -86,21 +86,21 @@ class MentionIndex:
         for start, next_start in pairwise([*find_at_signs(text), len(text)]):
             # Ending near the next sign keeps the work linear.
             rest = text[start + 1 : min(start + _MAX_NAME_CHARS, next_start + 2)].partition("\n\n")[0]
-            if mention := self._match_longest_name(start, rest):
+            if mention := self._match_longest_name(start, text[start], rest):
                 yield mention
             elif (word := _WORD.match(rest)) and _NAME_END_PATTERN.match(rest, word.end()):
-                yield MentionMatch(start, f"@{word[0]}", ())
+                yield MentionMatch(start, text[start] + word[0], ())
 
-    def _match_longest_name(self, start: int, rest: str) -> MentionMatch | None:
+    def _match_longest_name(self, start: int, sign: str, rest: str) -> MentionMatch | None:
         for end in reversed([match.start() for match in _NAME_END_PATTERN.finditer(rest)]):
             name = normalise_name(rest[:end])
             people = self._find_people(name)
             if people and (key := _KEY_SUFFIX_PATTERN.match(rest, end)):
                 person = self._person_by_key_suffix.get(key[1])
-                return MentionMatch(start, f"@{rest[: key.end()]}", () if person is None else (person,))
+                return MentionMatch(start, sign + rest[: key.end()], () if person is None else (person,))
             if people or name in self._people_by_petname:
                 return MentionMatch(
-                    start, f"@{rest[:end]}", people or (*self._people_by_petname[name],), not people
+                    start, sign + rest[:end], people or (*self._people_by_petname[name],), not people
                 )
         return None
 

@@ -15,6 +15,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, parse_did_key
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.parsed_content import ParsedContent
+from pknd.formats.capture.syntax.at_signs import has_at_sign
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.links.mention_names import MentionIndex, MentionMatch
 from pknd.library.references import find_item
@@ -82,7 +83,7 @@ def _build_index(view: PeopleView, readers: MentionAudience) -> MentionIndex:
 
 def mentioned_readers(view: PeopleView, text: str, readers: MentionAudience) -> tuple[AuthorId, ...]:
     """List the readers whom a text mentions by `@Name`."""
-    if "@" not in text:
+    if not has_at_sign(text):
         return ()
     mentions = _build_index(view, readers).find_mentions(text)
     people = dict.fromkeys(
@@ -101,7 +102,7 @@ def with_mentions(body: Item, parsed: ParsedContent, audience: str, view: People
         if _is_prose(parsed.kind, body)
         else ""
     )
-    if "@" not in text or audience == PRIVATE:
+    if not has_at_sign(text) or audience == PRIVATE:
         return body
     return replace(body, mentions=mentioned_readers(view, text, readers_of_audience(view, audience)))
 
@@ -126,7 +127,9 @@ def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: Autho
 def _prepend_title_with_mentions(item: Item, text: str) -> str:
     """Prepend an item's title to its text if the title has mentions that the text lacks."""
     return (
-        text if all(word in text for word in re.findall(r"@\w+", item.title)) else f"{item.title}\n\n{text}"
+        text
+        if all(word in text for word in re.findall(r"[@＠]\w+", item.title))
+        else f"{item.title}\n\n{text}"
     )
 
 
@@ -136,7 +139,7 @@ def _is_prose(kind: str, item: Item) -> bool:
 
 def without_petnames(view: PeopleView, text: str, *, old_text: str = "") -> str:
     """Replace the user's private nicknames in `@Name` mentions by the people's public names."""
-    if "@" not in text:
+    if not has_at_sign(text):
         return text
     index = _build_index(view, readers_of_audience(view, PUBLIC))
     for mention in reversed(list(index.find_mentions(text))):
@@ -152,7 +155,7 @@ def without_petnames(view: PeopleView, text: str, *, old_text: str = "") -> str:
 
 def mention_warnings(view: PeopleView, text: str, readers: MentionAudience) -> tuple[str, ...]:
     """Warn about each `@Name` in a text that may fail to notify the person meant."""
-    if "@" not in text:
+    if not has_at_sign(text):
         return ()
     index = _build_index(view, readers)
     notified_people = mentioned_readers(view, text, readers)
@@ -199,7 +202,7 @@ def comment_mentions(
 
 
 def has_mentions(request: _Request) -> bool:
-    return any("@" in part for part in (request.title, request.text) if part)
+    return any(has_at_sign(part) for part in (request.title, request.text) if part)
 
 
 class Mentions:
@@ -219,7 +222,7 @@ class Mentions:
         People who can read the text come first.
         """
         view = self._people.view
-        word_prefix = " " + normalise_name(typed.removeprefix("@"))
+        word_prefix = " " + normalise_name(typed.lstrip("@＠"))
 
         def list_completions(db: sqlite3.Connection) -> list[MentionCompletion]:
             readers = self._find_readers(db, to, item)

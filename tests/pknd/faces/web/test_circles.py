@@ -87,7 +87,7 @@ async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
         await b.social.circles.create("sales", CircleRequest())
         link = await b.network.invitations.invite(InviteRequest(circle="sales"))
         _, page = await browser.send("/connect", address=link.invitation)
-        assert "Welcome to <bdi>sales" in page and "can read them. If you have just joined" in page
+        assert "Welcome to sales" in page and "can read them. If you have just joined" in page
         await browser.send("/circles/default", name="sales")
         assert 'value="sales" checked' in (await browser.get("/write"))[1]
         assert 'value="sales" selected' in (await browser.get("/machine"))[1]

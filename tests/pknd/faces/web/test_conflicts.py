@@ -309,7 +309,7 @@ async def test_a_site_has_the_order_of_the_tree_and_the_merged_texts(anna: Insid
     contents = (tmp_path / "site" / "contents.html").read_text()
     assert re.findall("Our loaves|Spelt|Dark rye", contents) == ["Our loaves", "Spelt", "Dark rye"]
     page = (tmp_path / "site" / re.findall(r'href="([^"]+)">Dark rye', contents)[0]).read_text()
-    assert all(words in page for words in ("Two wordings", "240", "250", "Previous: Spelt"))
+    assert all(words in page for words in ("Two wordings", "240", "250", "Previous: <bdi>Spelt"))
     assert "<input" not in page and "<button" not in page
 
     bundle = tmp_path / "bread.car"

@@ -29,7 +29,7 @@ from pknd.faces.web.server import all_routes
 from pknd.storage.config.settings import parse_value
 from tests.support.apart import awake
 from tests.support.inside import Inside
-from tests.support.page import Browser, anna, browser, browser_of, published
+from tests.support.page import Browser, anna, browser, browser_of, published, without_name_markup
 from tests.support.removed import removed_laptop
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, wiki
@@ -222,7 +222,7 @@ async def test_pairing_and_certificate_outlast_restarts_and_a_taken_port(tmp_pat
         await settle()
         assert (await anna.daemon.faces.browser.phones.phones()).phones[0].reachable
         answer = await session.get(phone.address, ssl=accepted)
-        assert "Hello, Anna" in await answer.text()
+        assert "Hello, Anna" in without_name_markup(await answer.text())
 
 
 async def test_the_pages_avoid_a_port_that_windows_has_reserved(anna, monkeypatch):

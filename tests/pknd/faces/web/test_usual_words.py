@@ -27,7 +27,7 @@ TECHNICAL = re.compile(
 DETAILS = re.compile(
     r'{% call parts\.details\(.*?{% endcall %}|<details class="details".*?</details>', re.DOTALL
 )
-COMMAND = re.compile(r"<code>pkn ([a-z]+)")
+COMMAND = re.compile(r"<code[^<>]*>pkn ([a-z]+)")
 TEMPLATES = sorted(Path(web.__file__).with_name("templates").rglob("*.html"))
 
 

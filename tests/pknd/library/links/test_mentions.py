@@ -34,6 +34,7 @@ THIS_KIM = f"@Kim#{did_key(KIM)[-6:]}"
         ("@Seán: please", [SEAN]),
         ("@Anna/@Seán", [ANNA, SEAN]),
         ("これは@田中さんへ", [TANAKA]),
+        ("これは＠田中さんへ me＠Anna", [TANAKA]),
         (f"{THIS_KIM}?", [KIM]),
         ("@Kim @Kim#zzzzzz @Outsider @Annabel \\@Anna", []),
         ("me@Anna x_@anna.org @anna@example.org @anna/ui https://example.org/@anna [x](a/@Anna)", []),
@@ -61,7 +62,7 @@ def test_only_prose_becomes_a_link() -> None:
     kept = '<code>@Anna</code><a href="/">@Anna</a><img alt="> @Anna"> me@Anna @Annabel '
     found = mentions_in(VIEW, "@Anna @Seán O'Neil @Kim", [ANNA, SEAN], None)
     page = link_mentions(Markup(kept) + "@Seán O'Neil @Kim", found)
-    assert page == f'{kept}<a class="mention" href="/people/{did_key(SEAN)}">@Seán O&#39;Neil</a> @Kim'
+    assert page == f'{kept}<a class="mention" href="/people/{did_key(SEAN)}" translate="no">@Seán O&#39;Neil</a> @Kim'
 
 
 @given(

@@ -31,7 +31,7 @@ def link_mentions(safe_html: Markup, mentions: Sequence[Mention]) -> Markup:
     mention_pattern = re.compile(rf"(?<!`){AT_SIGN}({names}){NAME_END}")
 
     def to_link(match: re.Match[str]) -> str:
-        return f'<a class="mention" href="/people/{person_by_name[match[1]]}">{match[0]}</a>'
+        return f'<a class="mention" href="/people/{person_by_name[match[1]]}" translate="no">{match[0]}</a>'
 
     parts = _HTML_TAG_PATTERN.split(str(safe_html))
     unlinkable_element_depth = 0

@@ -89,7 +89,7 @@ async def _post_comment(request: web.Request) -> web.StreamResponse:
         reason, text = error.line(), form_field(fields, "text")
         # The quote may have been erased, so neither the form nor the reason repeats it.
         if isinstance(error, QuoteMissingError):
-            reason = "the passage has changed since you selected it"
+            reason = await _explain_missing_quote(face, ref, fields)
         if form_field(fields, "quote"):
             reason += ". Another try puts your comment on the whole page"
         return face.render(
@@ -98,6 +98,16 @@ async def _post_comment(request: web.Request) -> web.StreamResponse:
     # Warnings stand at the top. A resolved thread is folded away, and the reader goes on in the text.
     fragment = "" if warnings or form_field(fields, "mark") == RESOLVED else f"#c-{comment_id}"
     return face.redirect_with_warnings(request, f"/items/{ref}{fragment}", warnings)
+
+
+async def _explain_missing_quote(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+    item = await face.library.items.show(ref, fetch=False, timeout_s=0)
+    if set(form_field(fields, "base").split()) != set(item.shown or [item.id]):
+        return "the passage has changed since you selected it"
+    return (
+        "the page’s own text does not have the selected words. "
+        "If your browser has translated the page, select them in the original"
+    )
 
 
 async def _post_comment_as_json(face: Face, ref: str, fields: Mapping[str, Any]) -> web.StreamResponse:

@@ -2,6 +2,7 @@
 // Browsers open six connections to a host. So one tab listens to the daemon, and tells the others.
 import { follow } from "./events.js";
 import "./notifications.js";
+import { announce } from "./workplace/announcer.js";
 
 const tabs = new BroadcastChannel("changes");
 let latest = null;
@@ -14,12 +15,14 @@ function show(state) {
   if (run === shownRun && Number(changes) < Number(shownChanges)) return;
   const count = document.querySelector("#unread");
   if (count.textContent !== `${state.unread} unread`) {
+    if (state.unread > Number(count.firstChild.textContent)) announce(`New in your inbox: ${state.unread} unread.`);
     const title = count.hidden ? document.title : document.title.replace(/^\(\d+\) /, "");
     count.hidden = !state.unread;
     count.firstChild.textContent = state.unread;
     document.title = state.unread ? `(${state.unread}) ${title}` : title;
   }
   const ownTurns = document.querySelector("#own-turns");
+  if (state.ownTurns > Number(ownTurns.firstChild.textContent)) announce("A question waits for you.");
   ownTurns.hidden = !state.ownTurns;
   if (ownTurns.firstChild.textContent !== `${state.ownTurns}`) ownTurns.firstChild.textContent = state.ownTurns;
   if (state.revision === document.body.dataset.revision) return;

@@ -1,4 +1,5 @@
 // Copying the link to an item or a heading, and going on from a link that was clicked on another site.
+import { announce } from "./workplace/announcer.js";
 import { onView } from "./workplace/view.js";
 
 onView((signal) => {
@@ -17,7 +18,8 @@ onView((signal) => {
     code.textContent = box.dataset.link + fragment;
     try {
       await navigator.clipboard.writeText(code.textContent);
-      box.querySelector("[role=status]").textContent = "Copied.";
+      box.querySelector("strong").textContent = "Copied.";
+      announce("The link is copied.");
       return true;
     } catch {
       box.open = true;
@@ -32,6 +34,8 @@ onView((signal) => {
       if (heading.querySelector(".copy-link")) continue;
       const button = Object.assign(document.createElement("button"), { type: "button", className: "copy-link", title: "Copy link" });
       button.setAttribute("aria-label", button.title);
+      // Without a label of its own, the heading's name would end in the button's.
+      heading.setAttribute("aria-label", heading.textContent);
       heading.append(button);
     }
   };

@@ -1,5 +1,8 @@
 // What scripts add: results while one types, a few keys, news that appear by themselves.
 // Without this file every view reads, searches, writes and publishes all the same.
+import { announce, watchNews } from "./workplace/announcer.js";
+import "./workplace/fields.js";
+import { keepingFocus } from "./workplace/focus.js";
 import { onView, typedIn } from "./workplace/view.js";
 
 const textAt = (address) => fetch(address).then((answer) => (answer.ok ? answer.text() : "")).catch(() => null);
@@ -15,7 +18,6 @@ onView((signal) => {
   results.hidden = true;
   const status = document.createElement("p");
   status.className = "note";
-  status.setAttribute("role", "status");
   const list = document.createElement("ol");
   list.className = "list results after";
   results.append(status, list);
@@ -24,6 +26,10 @@ onView((signal) => {
   const readersHome = readers?.parentElement;
   let asking = false;
   let wantsFirst = false;
+  let announcing = 0;
+  const TYPING_PAUSE_MS = 700;
+  const menu = document.querySelector("#sidebar");
+  menu?.addEventListener("toggle", (event) => event.target === menu && results.isConnected && showFor(field.value.trimStart()), { signal });
   signal.addEventListener("abort", () => {
     results.remove();
     for (const one of fields) if (one.value) one.value = "";
@@ -41,7 +47,9 @@ onView((signal) => {
     if (words !== field.value.trimStart()) return showFor(field.value.trimStart());
     results.hidden = !show;
     if (!show) results.remove();
-    else if (!results.isConnected) main.after(results);
+    // On a narrow screen, the open menu covers the view.
+    else if (field.closest(":popover-open")) field.form.after(results);
+    else if (results.previousSibling !== main) main.after(results);
     if (readers && main.hidden !== show) (show ? results : readersHome).prepend(readers);
     main.hidden = show;
     if (!show) return;
@@ -50,6 +58,8 @@ onView((signal) => {
       ? `${list.children.length} on this computer. Press Enter to search other computers too.`
       : "Nothing on this computer. Press Enter to search other computers, or to ask people.";
     if (rows === null) status.textContent = "pkn sends no results just now.";
+    clearTimeout(announcing);
+    announcing = setTimeout(() => results.isConnected && announce(status.textContent), TYPING_PAUSE_MS);
     if (wantsFirst && field === document.activeElement) list.querySelector("h2 a")?.focus();
   };
   // Each letter asks at once. Letters typed meanwhile make one next question, so questions never pile up.
@@ -100,16 +110,18 @@ onView((signal) => {
   let asked = 0;
   const inUse = (part) =>
     typedIn(part).length ||
-    part.querySelector("details[open]:not(.callout, .suggestion, .same), :focus-visible, :active, [aria-busy], [data-dragged]") ||
+    part.querySelector("details[open]:not(.callout, .suggestion, .same), :focus-visible:not([tabindex='-1']), :popover-open, :active, [aria-busy], [data-dragged]") ||
     [...part.querySelectorAll("audio, video")].some((one) => one.currentTime && !one.ended);
   let isFirstDay = Boolean(document.querySelector("#first"));
   // A reload would cancel the link that the user has just followed.
   if (isFirstDay) addEventListener("beforeunload", () => (isFirstDay = false), { signal });
+  const announceNews = watchNews(document);
   const take = (view) => {
     clearTimeout(waiting);
     if (signal.aborted) return;
     // The view of the first day becomes another one with the first note.
     if (isFirstDay && !view.querySelector("#first") && !typedIn(document).length && !window.navigation?.transition) return location.reload();
+    announceNews(view);
     let left = false;
     for (const old of document.querySelectorAll("[data-part]")) {
       const fresh = view.getElementById(old.id);
@@ -118,7 +130,7 @@ onView((signal) => {
       else {
         old.dataset.part = fresh.dataset.part;
         const open = [...old.querySelectorAll("details.callout")].map((one) => one.open);
-        old.innerHTML = fresh.innerHTML;
+        keepingFocus(old, () => (old.innerHTML = fresh.innerHTML));
         old.querySelectorAll("details.callout").forEach((one, index) => (one.open = open[index] ?? one.open));
       }
     }
@@ -154,7 +166,7 @@ function copyOnClick(button, source) {
   button.hidden = false;
   button.addEventListener("click", () =>
     navigator.clipboard.writeText(source.textContent).then(
-      () => (button.textContent = "Copied"),
+      () => announce((button.textContent = "Copied")),
       () => getSelection().selectAllChildren(source),
     ),
   );

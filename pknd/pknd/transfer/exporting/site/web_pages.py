@@ -10,7 +10,9 @@ from itertools import pairwise
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from pkn_protocol import amounts
+from pkn_protocol.text.languages import known_language
 from pkn_protocol.values import dataclass, value_class
+from pknd.formats.html.directions import LTR, direct_view, direction_of
 from pknd.formats.html.sanitizer import read_text_style_sheet
 from pknd.transfer.exporting.atom import format_timestamp
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX_FILE, SlugAllocator
@@ -69,7 +71,7 @@ class SiteRenderer:
             auto_reload=False,
         )
         self._templates.globals.update(site=title, tags=self._tag_paths, contents=contents)
-        self._templates.filters.update(day=_format_day, size=amounts.size)
+        self._templates.filters.update(day=_format_day, size=amounts.size, language=known_language)
 
     def render_item(self, entry: SiteEntry, text: str, backlinks: Sequence[SiteEntry]) -> bytes:
         neighbours = {
@@ -91,7 +93,7 @@ class SiteRenderer:
         yield "search.html", self._render("search", "", title="Search")
         # A script, since a web page on the disk may not fetch a file of JSON.
         rows = [
-            (entry.path, entry.title, entry.excerpt, " ".join(entry.tags), entry.words)
+            (entry.path, entry.title, entry.excerpt, " ".join(entry.tags), entry.words, *_directions(entry))
             for entry in self._entries
         ]
         yield SEARCH_INDEX_FILE, f"const ENTRIES = {json.dumps(rows, ensure_ascii=False)};\n".encode()
@@ -113,7 +115,11 @@ class SiteRenderer:
 
     def _render(self, template: str, path: str, **values: object) -> bytes:
         text = self._templates.get_template(f"{template}.html").render(top="../" * path.count("/"), **values)
-        return text.encode("utf-8", "replace")
+        return direct_view(text).encode("utf-8", "replace")
+
+
+def _directions(entry: SiteEntry) -> list[str]:
+    return [direction_of(text) or LTR for text in (entry.title, entry.excerpt)]
 
 
 def _format_day(time: int) -> str:

@@ -1,7 +1,8 @@
 // Titles after [[ and people after @, in every textarea[data-complete]. Ctrl+Enter sends its form.
 import { composes, element, inCodeBlock, lineStart, replace } from "./tools.js";
 
-const SOURCES = { titles: /\[\[([^[\]|]{0,100})$/, people: /(?<![\p{L}\p{N}/`])@((?:[^\s@]{1,40}(?: [^\s@]{1,40})?)?)$/u };
+// In Thai, Japanese, Chinese and Korean, no space comes before the sign.
+const SOURCES = { titles: /\[\[([^[\]|]{0,100})$/, people: /(?<![/`]|(?![\u0e00-\u0eff\u3040-\u30ff\u3400-\u9fff\uac00-\ud7af])[\p{L}\p{N}])[@＠]((?:[^\s@]{1,40}(?: [^\s@]{1,40})?)?)$/u };
 const popup = element("ul", { id: "completions", className: "menu", role: "listbox", ariaLabel: "Completions" });
 let open = null; // { field, now, choices, at, chosen }
 let asked = 0;

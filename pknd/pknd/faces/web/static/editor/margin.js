@@ -1,5 +1,6 @@
 // The editor's margin: the contents, and each thread at the height of its passage.
 // Beside plain text it is a list. A narrow screen shows the caret's thread below its passage, and the list on request.
+import { directionOf } from "../workplace/direction.js";
 import { element, part } from "./tools.js";
 
 /** @import { Attachments } from "./attachments.js" */
@@ -151,7 +152,11 @@ export class Margin {
         event.preventDefault();
         this.goTo(this.headings[index], "start");
       };
-      const row = element("li", {}, element("a", { href: "#editor", dir: "auto", onclick }, textContent));
+      const row = element(
+        "li",
+        {},
+        element("a", { href: "#editor", dir: directionOf(textContent), onclick }, textContent),
+      );
       row.dataset.depth = levels.indexOf(tagName);
       return row;
     });

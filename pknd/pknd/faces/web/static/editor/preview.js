@@ -7,7 +7,7 @@ const PAUSE_MS = 200;
 // The marks of a hidden comment that the visual editor has taken for text.
 const PLAIN_MARKS = /\\%\\%|\\<!--/;
 const UNHIDDEN = "Readers will see the words between %% or <!-- -->. To hide words, type / and choose “Hidden comment”.";
-const LINKS = /\[\[[^[\]\n]*|\]\([^()\n]*|@\S*/g;
+const LINKS = /\[\[[^[\]\n]*|\]\([^()\n]*|[@＠]\S*/g;
 
 function fragmentOf(innerHTML, attachments) {
   // Nothing in a template is loaded yet.

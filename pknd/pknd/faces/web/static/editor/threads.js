@@ -1,4 +1,5 @@
 // A page's threads while it is edited. Their forms are sent from here, so the editor stays as it is.
+import { announce, watchNews } from "../workplace/announcer.js";
 import { fragmentFor, spanOf, squeezed } from "../workplace/passages.js";
 import { pulse } from "../workplace/pulse.js";
 import { keepWords, restoreWords } from "../workplace/typed.js";
@@ -41,6 +42,8 @@ async function outcome(/** @type {Response} */ answer) {
 export class Threads {
   /** @type {WeakMap<Element, string>} Each card's HTML, as the daemon sent it. */
   sent = new WeakMap();
+  /** @type {ReturnType<typeof watchNews> | undefined} */
+  announceNews;
   load = oneAtATime(() => this.fetchCards());
   highlight = oneAtATime(() => this.findPassages());
 
@@ -96,6 +99,8 @@ export class Threads {
     const answer = await fetch(`${this.address}threads`);
     if (!answer.ok) return;
     const fresh = element("template", { innerHTML: await answer.text() }).content;
+    this.announceNews ??= watchNews(fresh);
+    this.announceNews(fresh);
     for (const old of this.margin.cards())
       if (!fresh.getElementById(old.id) && !typedIn(old).length) old.remove();
     for (const card of [...fresh.children]) {
@@ -214,6 +219,7 @@ export class Threads {
     }
     if (!saved) return;
     if (message) this.margin.attachments.say(message);
+    else announce(event.submitter?.dataset.done ?? "Your comment is sent.");
     form.reset();
     form.closest("details")?.removeAttribute("open");
     if (form === this.asking || body.has("mark"))

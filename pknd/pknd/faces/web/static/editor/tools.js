@@ -15,7 +15,7 @@ export const newId = () => crypto.getRandomValues(new Uint32Array(2)).join("");
 
 export const action = (words, onclick) => element("button", { type: "button", className: "button plain", onclick }, words);
 
-// Say in the top bar whether the draft is saved. Screen readers speak each change.
+// Say in the top bar whether the draft is saved. Screen readers speak only the trouble.
 export function showState(words, trouble = "") {
   for (const [name, text] of [["state", words], ["trouble", trouble]]) {
     const place = document.querySelector(`[data-draft-${name}]`);

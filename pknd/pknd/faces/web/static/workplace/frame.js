@@ -3,6 +3,8 @@ import "./moving.js";
 import "./naming.js";
 import "./navigation.js";
 import "./place.js";
+import "./popovers.js";
+import "./times.js";
 import "./tree.js";
 import "./typed.js";
 import { onView } from "./view.js";

@@ -39,8 +39,9 @@ document.addEventListener("click", ({ target }) => {
 });
 
 // Paper cannot be unfolded.
+const FOLDED = ":is(.prose details, .question #threads > details):not([open], .diagram-source, .answer)";
 addEventListener("beforeprint", () => {
-  for (const folded of document.querySelectorAll(".prose details:not([open], .diagram-source)")) {
+  for (const folded of document.querySelectorAll(FOLDED)) {
     folded.setAttribute("open", "");
     addEventListener("afterprint", () => folded.removeAttribute("open"), { once: true });
   }

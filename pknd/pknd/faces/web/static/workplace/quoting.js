@@ -1,4 +1,7 @@
 // Selected words of a page get a comment or a link. A highlight leads to its thread, and a link to its passage.
+import { announce } from "./announcer.js";
+import { directionOf } from "./direction.js";
+import { focusOn } from "./focus.js";
 import { fragmentOf, rangeOf, selectedRange, split } from "./passages.js";
 import { say } from "./toast.js";
 import { keepWords, restoreWords } from "./typed.js";
@@ -32,6 +35,9 @@ function highlight(name, range) {
   document.documentElement.classList.toggle("highlights", CSS.highlights?.size > 0);
 }
 
+const blockOf = (/** @type {Range | null} */ range) =>
+  range?.endContainer.parentElement?.closest("p, li, th, td, pre, h1, h2, h3, h4, h5, h6, .prose");
+
 onView((signal) => {
   const offer = document.querySelector("#quote");
   const form = document.querySelector("#quoting");
@@ -42,6 +48,7 @@ onView((signal) => {
   const label = offer.querySelector("[name=link] span");
   /** @type {Range | null} */
   let quoted = null;
+  let offered = "";
   const place = () => {
     const range = selectedRange();
     offer.hidden = true;
@@ -54,6 +61,7 @@ onView((signal) => {
     "selectionchange",
     () => {
       if (label) label.textContent = "Copy link";
+      if (getSelection()?.isCollapsed) offered = "";
       place();
     },
     { signal },
@@ -69,12 +77,31 @@ onView((signal) => {
     field("before").value = before.slice(-CONTEXT_CHARS);
     field("after").value = after.slice(0, CONTEXT_CHARS);
     field("base").value = document.querySelector("#shown")?.getAttribute("value") ?? "";
-    form.querySelector("q")?.replaceChildren(shown);
+    Object.assign(form.querySelector("q") ?? {}, { textContent: shown, dir: directionOf(shown) });
     highlight("quoted", quoted);
     getSelection()?.removeAllRanges();
     place();
   };
-  offer.querySelector("[name=comment]")?.addEventListener("click", () => {
+  const button = /** @type {HTMLElement} */ (offer.querySelector("[name=comment]"));
+  // The buttons follow all comments, and a field on the way there would end the selection.
+  const onKey = (/** @type {KeyboardEvent} */ event) => {
+    const { key, target, ctrlKey, metaKey, altKey, shiftKey } = event;
+    if (ctrlKey || metaKey || altKey || !(target instanceof Element)) return;
+    if (target.matches("input, textarea, select") || !selectedRange()) return;
+    place();
+    if (key.toLowerCase() === "c") button.click();
+    else if (key === "Tab" && !shiftKey && !offer.contains(target) && offered !== String(getSelection())) {
+      // Later presses go on through the view.
+      offered = String(getSelection());
+      button.focus({ preventScroll: true });
+    } else if (key === "Escape" && offer.contains(target)) {
+      focusOn(blockOf(selectedRange()));
+      getSelection()?.removeAllRanges();
+    } else return;
+    event.preventDefault();
+  };
+  document.addEventListener("keydown", onKey, { signal });
+  button.addEventListener("click", () => {
     const range = selectedRange();
     if (!range) return;
     quote(range.cloneRange());
@@ -89,7 +116,7 @@ onView((signal) => {
     below.value = `${below.value}\n\n${field("text").value}`.trim();
     keepWords(below);
     form.reset();
-    say("The passage has changed, so your unsent comment is now below the page.");
+    say("The passage is no longer shown, so your unsent comment is now below the page.");
   };
   // The field below the page gets its own words first.
   const restored = () => restoreWords().then(reopen);
@@ -102,6 +129,7 @@ onView((signal) => {
     try {
       await navigator.clipboard.writeText(address);
       if (label) label.textContent = "Copied";
+      announce("The link is copied.");
     } catch {
       // Where the browser refuses the clipboard, the address is shown and selected.
       const code = box.querySelector("code");
@@ -111,6 +139,7 @@ onView((signal) => {
     }
   });
   form.addEventListener("reset", () => {
+    if (form.contains(document.activeElement)) focusOn(blockOf(quoted));
     quoted = null;
     highlight("quoted", null);
     place();

@@ -1,14 +1,16 @@
 // The line at the foot of a view that tells what happened, or that pkn is still working.
+import { announce } from "./announcer.js";
 import { onView } from "./view.js";
 
 const SHOWN_MS = 6000;
 const PATIENCE_MS = 500;
-const toast = Object.assign(document.createElement("p"), { className: "toast", role: "status" });
+const toast = Object.assign(document.createElement("p"), { className: "toast" });
 let timer = 0;
 
 /** Show words until the next ones, or the next view. */
 export function show(/** @type {string} */ words) {
   clearTimeout(timer);
+  if (words !== toast.textContent) announce(words);
   toast.textContent = words;
 }
 

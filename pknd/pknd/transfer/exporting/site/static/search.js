@@ -7,8 +7,8 @@ const UNSPACED = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Thai}\p{sc=Lao}
 
 const folded = (text) =>
   text.normalize("NFKD").toLowerCase().replace(/[\u0300-\u036f]/g, "").replace(/[^\p{L}\p{M}\p{N}]+/gu, " ");
-const entries = ENTRIES.map(([path, title, excerpt, tags, words]) => (
-  { path, title, excerpt, fields: [title, tags, excerpt, words].map((text) => ` ${folded(text)}`) }
+const entries = ENTRIES.map(([path, title, excerpt, tags, words, ...directions]) => (
+  { path, title, excerpt, directions, fields: [title, tags, excerpt, words].map((text) => ` ${folded(text)}`) }
 ));
 
 function score(entry, words) {
@@ -32,9 +32,9 @@ function search(question) {
   const found = entries.map((entry) => [score(entry, words), entry]).filter(([sum]) => sum).sort((a, b) => b[0] - a[0]);
   document.getElementById("count").textContent = words.length ? `${found.length} found` : "";
   document.getElementById("found").replaceChildren(...found.slice(0, MOST_SHOWN).map(([, entry]) =>
-    element("section", { className: "entry", dir: "auto" },
-      element("h2", {}, element("a", { href: encodeURI(entry.path) }, entry.title)),
-      element("p", {}, entry.excerpt))));
+    element("section", { className: "entry" },
+      element("h2", { dir: entry.directions[0] }, element("a", { href: encodeURI(entry.path) }, entry.title)),
+      element("p", { dir: entry.directions[1] }, entry.excerpt))));
 }
 
 const field = document.getElementById("question");

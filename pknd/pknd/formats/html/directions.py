@@ -1,0 +1,185 @@
+"""The direction of writing: a block runs the way that most of its letters do.
+
+The letters of code, formulas and web addresses do not count. `static/workplace/direction.js` has the same
+count for the editor and for fields.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from pkn_protocol.patterns import lazy_pattern
+
+LTR = "ltr"
+RTL = "rtl"
+_AUTO = "auto"
+
+_RTL_CHARS = "\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\U00010800-\U00010fff\U0001e800-\U0001efff"
+"""Unicode's blocks for Hebrew, Arabic and the other scripts that run from right to left."""
+_RTL_WORD = lazy_pattern(f"[{_RTL_CHARS}]+")
+_UNCOUNTED = lazy_pattern(r"&#?\w++;|`[^`]*+`|(?:https?://|www\.)\S++")
+_NAME_IN_SENTENCE = lazy_pattern(
+    rf"(?<=“)[^“”{_RTL_CHARS}]*+[{_RTL_CHARS}][^“”]*+(?=”)|[{_RTL_CHARS}]++(?>[ \u200c-]++[{_RTL_CHARS}]++)*+"
+)
+"""Pattern for a quotation with right-to-left letters, or else for a run of such words."""
+_TAG = lazy_pattern(r'(<(?>"[^"]*"|[^">])*+>)')
+_TAG_NAME = lazy_pattern(r"</?([a-zA-Z0-9]*)")
+_STATED_DIRECTION = lazy_pattern(r' dir="(\w+)"')
+_VOID_ELEMENTS = frozenset({"", "br", "col", "hr", "img", "input", "link", "meta", "source", "use", "wbr"})
+_CODE_ELEMENTS = frozenset({"code", "kbd", "math", "pre", "samp"})
+_IMPLIED_DIRECTIONS = {"bdi": _AUTO}
+_LISTS = frozenset({"ol", "ul"})
+_BLOCKS = (
+    _LISTS
+    | {"p", "h1", "h2", "h3", "h4", "h5", "h6", "li", "dl", "dt", "dd", "blockquote", "details", "summary"}
+    | {"table", "caption", "th", "td", "figure", "figcaption", "div", "section"}
+)
+_FIXED_FRAMES = ('<div class="callout-wording', '<div id="text-embedded-note')
+"""The beginnings of the tags that later steps look for, and which must therefore stay as they are."""
+_UNMARKED_ELEMENTS = frozenset({"code", "option", "pre", "textarea", "title"})
+"""Code, and the elements that can hold no markup. A view leaves them as they are."""
+
+
+def has_rtl_letters(text: str) -> bool:
+    return not text.isascii() and _RTL_WORD.search(text) is not None
+
+
+def direction_of(text: str) -> str | None:
+    """Return the direction of most letters of a plain text, or None if neither has more."""
+    return _direction_of_lead(_count_lead(text))
+
+
+def _count_lead(text: str) -> int:
+    """Count by how many letters right to left leads. The result is negative if left to right does."""
+    words = _UNCOUNTED.sub("", text)
+    rtl_count = sum(map(str.isalpha, "".join(_RTL_WORD.findall(words))))
+    return 2 * rtl_count - sum(map(str.isalpha, words))
+
+
+def _direction_of_lead(lead: int) -> str | None:
+    if lead == 0:
+        return None
+    return RTL if lead > 0 else LTR
+
+
+@dataclass(slots=True)
+class _Element:
+    name: str
+    index: int
+    """The place of the start tag among the parts of the HTML."""
+    parent: _Element | None
+    stated: str = ""
+    """The value of the attribute `dir`."""
+    ruling: str = ""
+    """The nearest stated direction, of this element or one around it."""
+    lead: int = 0
+    direction: str = LTR
+
+
+def _read_elements(parts: list[str]) -> tuple[list[_Element], list[_Element]]:
+    """List the elements, beginning with a root, and the element around each piece of text.
+
+    `parts` has pieces of text and tags by turns.
+    """
+    current = _Element("", 0, None)
+    elements = [current]
+    holders = [current]
+    for index in range(1, len(parts), 2):
+        tag = parts[index]
+        name = match[1] if (match := _TAG_NAME.match(tag)) else ""
+        if name in _VOID_ELEMENTS or tag.endswith("/>"):
+            pass
+        elif not tag.startswith("</"):
+            match = _STATED_DIRECTION.search(tag)
+            stated = match[1].lower() if match else _IMPLIED_DIRECTIONS.get(name, "")
+            current = _Element(name, index, current, stated, stated or current.ruling)
+            elements.append(current)
+        elif name == current.name:
+            current = current.parent or current
+        holders.append(current)
+    return elements, holders
+
+
+def _sum_up_counts(elements: list[_Element]) -> None:
+    for element in reversed(elements):
+        if (parent := element.parent) is None or element.name in _CODE_ELEMENTS:
+            continue
+        # An item's bullet stays beside its own words, whatever the list below them has.
+        if element.name in _LISTS and parent.name == "li":
+            parent = parent.parent or parent
+        parent.lead += element.lead
+
+
+def _with_direction(tag: str, direction: str) -> str:
+    undirected = tag[:-1].replace(' dir="auto"', "")
+    return f'{undirected} dir="{direction}">'
+
+
+def direct_blocks(sanitized: str) -> str:
+    """Give `dir` to each block of a sanitized text that runs another way than the block around it.
+
+    The text as a whole runs from left to right. A block without letters follows the one around it, or at the
+    top the one before it. A direction that the writer has stated stays.
+    """
+    if not has_rtl_letters(sanitized):
+        return sanitized
+    parts = _TAG.split(sanitized)
+    elements, holders = _read_elements(parts)
+    for holder, text in zip(holders, parts[::2], strict=True):
+        if not text.isspace():
+            holder.lead += _count_lead(text)
+    root = elements[0]
+    # HTML may have words outside of all blocks.
+    root.direction = _direction_of_lead(root.lead) or LTR
+    _sum_up_counts(elements)
+    for element in _find_turning_blocks(elements, parts):
+        parts[element.index] = _with_direction(parts[element.index], element.direction)
+    directed = "".join(parts)
+    return directed if root.direction == LTR else f'<div dir="{RTL}">{directed}</div>'
+
+
+def _find_turning_blocks(elements: list[_Element], parts: list[str]) -> Iterator[_Element]:
+    previous = elements[0].direction
+    for element in elements:
+        if (parent := element.parent) is None:
+            continue
+        is_top = parent.parent is None
+        element.direction = parent.direction
+        if element.stated in (LTR, RTL):
+            element.direction = element.stated
+        elif element.name in _BLOCKS and not parts[element.index].startswith(_FIXED_FRAMES):
+            element.direction = _direction_of_lead(element.lead) or (previous if is_top else parent.direction)
+            if element.direction != parent.direction or element.stated:
+                yield element
+        if is_top and element.name in _BLOCKS:
+            previous = element.direction
+
+
+def direct_view(view: str) -> str:
+    """Apply the rule to a whole view, whose own words are English.
+
+    Browsers direct `<bdi>` and `dir="auto"` by the first letter, so these get the direction of most letters.
+    Right-to-left words anywhere else are names or titles within a sentence, and are isolated from it.
+    """
+    if not has_rtl_letters(view):
+        return view
+    parts = _TAG.split(view)
+    elements, holders = _read_elements(parts)
+    for number, holder in enumerate(holders):
+        text = parts[2 * number]
+        if holder.ruling == _AUTO:
+            holder.lead += _count_lead(text)
+        elif not holder.ruling and holder.name not in _UNMARKED_ELEMENTS and has_rtl_letters(text):
+            parts[2 * number] = _NAME_IN_SENTENCE.sub(_isolate_name, text)
+    _sum_up_counts(elements)
+    for element in elements:
+        is_undecided = element.stated == _AUTO and element.name not in _UNMARKED_ELEMENTS
+        if is_undecided and (direction := _direction_of_lead(element.lead)):
+            parts[element.index] = _with_direction(parts[element.index], direction)
+    return "".join(parts)
+
+
+def _isolate_name(name: re.Match[str]) -> str:
+    return f'<bdi dir="{direction_of(name[0]) or RTL}">{name[0]}</bdi>'
