@@ -7,6 +7,7 @@ import random
 import pytest
 from lxml import etree
 
+from pknd.formats.capture.parsed_content import fingerprint_of
 from pknd.formats.capture.secrets.credentials import find_credentials
 from pknd.formats.capture.syntax.html import body_with_rows
 from pknd.formats.media.documents.blocks import paragraph_texts
@@ -152,6 +153,15 @@ def test_a_label_is_believed_however_it_is_joined(form: str) -> None:
         f"https://news.test/post?id=7&token={letters(32)}&utm_source=mail",
         f'"NextToken": "{letters(40)}"',
         f"PublicKey = {letters(43)}=",
+        "If this machine dies, the key is in the password manager.",
+        "The machine asks for a password twice.",
+        "With nmcli you need no password prompt.",
+        "## Hashing the password - 14:45",
+        "3. Resetting your password - overview",
+        "- `pwd`: where you are",
+        "pwd - print working directory",
+        "passwd: files ldap",
+        "docker run -e MYSQL_ROOT_PASSWORD=password mysql:5.7",
         "| Field | Type |\n|---|---|\n| password | string |\n| email | string |",
     ],
 )
@@ -190,6 +200,80 @@ def test_a_files_name_is_a_label(name: str, text: str, is_found: bool) -> None:
 )
 def test_a_known_form_is_found_once_and_is_certain(text: str) -> None:
     assert [found.is_certain for found in find_credentials(text)] == [True]
+
+
+NOTATIONS = [
+    "{name}={value}",
+    "export {name}='{value}'",
+    "  {name}: {value}  # staging",
+    '{{"{name}":"{value}","port":80}}',
+    '{{\\"{name}\\": \\"{value}\\"}}',
+    "const {name}: string = '{value}';",
+    'config["{name}"] = b"{value}"',
+    "'{name}' => '{value}',",
+    "define('{name}', '{value}');",
+    "<{name}>{value}</{name}>",
+    '<add key="{name}" value="{value}"/>',
+    "<key>{name}</key>\r\n  <string>{value}</string>",
+    "- name: {name}\n  value: {value}",
+    "{name}: >-\n  {value}",
+    "ENV {name} {value}",
+    "tool --{name} {value} run",
+    "curl 'https://api.test/v1?{name}={value}&page=2'",
+    "| {name} | {value} | staging |",
+    "{name}\t{value}",
+    "- **{name}:** `{value}`",
+    "The {name} is {value}.",
+]
+RANDOM_VALUES = [letters(32), f"{letters(20)}+/{letters(21)}=", random.Random(1).randbytes(16).hex()]
+
+
+@pytest.mark.parametrize("notation", NOTATIONS)
+def test_a_setting_with_a_random_value_is_found_once_in_any_notation(notation: str) -> None:
+    names = (
+        "MAILER_KEY",
+        "SECRET_KEY_BASE",
+        "deploy-token-2",
+        "smtp.pass",
+        "DB_PASSWORD_PROD",
+        "HMAC_SECRET",
+    )
+    for name in names:
+        for value in RANDOM_VALUES:
+            found = find_credentials(notation.format(name=name, value=value))
+            assert [credential.fingerprint for credential in found] == [fingerprint_of(value)], name
+
+
+@pytest.mark.parametrize(
+    "form", ["key: {}", "stripeKey: '{}',", "pass: {}", "Licence key: {}", "KEY {}", "githubToken2={}"]
+)
+def test_nearly_all_generated_values_look_random(form: str) -> None:
+    chance = random.Random(1)
+    values = [letters(24, seed) for seed in range(200)] + [chance.randbytes(16).hex() for _ in range(200)]
+    assert sum(not find_credentials(form.format(value)) for value in values) <= 8
+
+
+@pytest.mark.parametrize("notation", NOTATIONS)
+def test_public_keys_ids_and_cursors_pass(notation: str) -> None:
+    names = ("PUBLIC_KEY", "KEY_ID", "nextPageToken", "partitionKey", "key-fingerprint", "turkey_batch")
+    for name in names:
+        assert not find_credentials(notation.format(name=name, value=letters(32))), name
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        *("customerAddressLine2", "photos/2024/kiln-07.jpg", "2024-05-01T10:15:00Z", "4815162342108"),
+        *(
+            f"pk_live_{letters(24)}",
+            f"ssh-ed25519 AAAAC3{letters(60)}",
+            f"{letters(20)} ...",
+            "$MAILER_KEY_2",
+        ),
+    ],
+)
+def test_a_weak_label_needs_a_random_value(value: str) -> None:
+    assert not find_credentials(f"mailer_key: {value}")
 
 
 def test_no_mix_of_labels_and_signs_raises() -> None:

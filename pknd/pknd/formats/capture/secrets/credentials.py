@@ -1,6 +1,6 @@
 """Detection of credentials within a text: by their published forms, and by their labels (`labels.py`).
 
-Nothing is guessed from how random a word looks, since notes are full of hashes and ids.
+A word is never a secret only because it looks random, since notes are full of hashes and ids.
 """
 
 from __future__ import annotations

@@ -1,12 +1,14 @@
 """Detection of values that a label calls secret: a file's name, a column, an assignment or an address.
 
-`passwords.py` knows how a password follows its label, and `values.py` tells real values from placeholders.
+`passwords.py` knows how a password follows its label, and `settings.py` the weaker labels of pasted settings.
+`values.py` tells real values from placeholders.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
 from typing import NamedTuple
 
 from pkn_protocol.patterns import lazy_pattern
@@ -17,6 +19,7 @@ from pknd.formats.capture.secrets.passwords import (
     find_below,
     find_in_line,
 )
+from pknd.formats.capture.secrets.settings import find_settings
 from pknd.formats.capture.secrets.values import MARKUP_CHARS, is_identifier, is_key, is_mixed, is_real, trim
 from pknd.formats.table_marks import CELL_LINE_BREAK, without_table_marks
 
@@ -57,6 +60,10 @@ _CELL_OR_LINE_END = lazy_pattern(
 _BAR_WITHOUT_SPACE = lazy_pattern(r"(?<![\s\\])\|")
 _INLINE_TAG = lazy_pattern(r"(?i)</?(?:b|i|u|em|strong|span|code)(?:\s[^<>]*+)?>")
 _MAX_HEADER_WORDS = 4
+_MAX_COMPARED_VALUES = 20
+_MAX_NAME_LINE_CHARS = 120
+_VALUE_FOLLOWS = lazy_pattern(r"[*_]{0,2} ?[:=][*_]{0,2}(?: [|>]-?| ?\\)?$")
+_VALUE_FIELD = lazy_pattern(r"""["']?[Vv]alue["']? ?[:=]|<string>""")
 _PICTURE_OR_NEWSLETTER = lazy_pattern(
     r"(?i)\.(?:png|jpe?g|gif|webp|avif|svg)\?|[?&;](?:alt=media|utm_)|unsubscribe"
 )
@@ -100,6 +107,8 @@ def find_labelled_secrets(text: str, name: str) -> Iterator[LabelledSecret]:
                 yield LabelledSecret(index + 1, kind, value)
         if below := find_below(lines, index):
             yield LabelledSecret(below[0] + 1, _PASSWORD, below[1])
+        for kind, value in _in_setting_below(lines, index):
+            yield LabelledSecret(index + 2, kind, value)
         if index >= table_end:
             secrets, table_end = _in_table(lines, index)
             yield from secrets
@@ -124,6 +133,10 @@ def _in_line_and_cells(line: str) -> Iterable[tuple[str, str]]:
         cells += [part for cell in cells for part in _BAR_WITHOUT_SPACE.split(cell)]
     parts = dict.fromkeys([without_table_marks(line), *cells])
     secrets = dict.fromkeys(secret for part in parts for secret in _in_line(part))
+    # A label may have found the same value, with other characters at its ends.
+    labelled_values = "\n".join(value for _, value in islice(secrets, _MAX_COMPARED_VALUES))
+    settings = (secret for part in parts for secret in _in_settings(part))
+    secrets |= dict.fromkeys(secret for secret in settings if secret[1] not in labelled_values)
     # In the whole line, a value runs on into the next cell.
     first_words = {value for _, value in secrets if " " not in value}
     return [
@@ -144,17 +157,32 @@ def _in_line(line: str) -> Iterator[tuple[str, str]]:
     for match in _KEY_ASSIGNMENT.finditer(line) if any(marker in folded for marker in _KEY_MARKERS) else ():
         value = match["quoted"] or trim(match["bare"])
         is_cursor = _NO_SECRET_BEFORE.search(line, max(match.start() - 15, 0), match.start("sign"))
-        if is_key(value) and not (is_cursor or _is_link_token(match)):
+        sign = match.start("sign")
+        is_link_token = line.endswith(("&token", "&amp;token"), 0, sign) and _is_in_harmless_link(line, sign)
+        if is_key(value) and not (is_cursor or is_link_token):
             yield _KEY, value
     yield from ((_PASSWORD, value) for value in find_in_line(line))
 
 
-def _is_link_token(assignment: re.Match[str]) -> bool:
-    """Tell whether this is the `&token=` that image hosts and newsletters add to their links."""
-    line = assignment.string
-    sign = assignment.start("sign")
-    if not line.endswith(("&token", "&amp;token"), 0, sign):
-        return False
+def _in_settings(text: str) -> Iterator[tuple[str, str]]:
+    for setting in find_settings(text):
+        if not _is_in_harmless_link(text, setting.name_end):
+            yield _PASSWORD if setting.is_password else _KEY, setting.value
+
+
+def _in_setting_below(lines: Sequence[str], index: int) -> Iterator[tuple[str, str]]:
+    """Find a setting whose value stands in the line below its name."""
+    below = lines[index + 1].strip() if index + 1 < len(lines) else ""
+    line = lines[index].rstrip()[-_MAX_NAME_LINE_CHARS:]
+    if " " not in below and (opening := _VALUE_FOLLOWS.search(line)):
+        line = line[: opening.start()] + ":"
+    elif not _VALUE_FIELD.match(below):
+        return
+    yield from (secret for secret in _in_settings(f"{line} {below}") if secret[1] in below)
+
+
+def _is_in_harmless_link(line: str, sign: int) -> bool:
+    """Tell whether `sign` lies in a picture's or newsletter's address, to which its host adds tokens."""
     before = _ADDRESS_END.split(line[max(sign - _MAX_ADDRESS_CHARS, 0) : sign])[-1]
     after = _ADDRESS_END.split(line[sign : sign + _MAX_ADDRESS_CHARS])[0]
     return _PICTURE_OR_NEWSLETTER.search(before + after) is not None

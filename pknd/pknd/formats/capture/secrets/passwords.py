@@ -66,13 +66,23 @@ _SHORT_OPENING = lazy_pattern(r"(?:^|[,;|.] )[\W\d]*+(?>[\w'’-]++[ /]){0,3}+[\
 _DEFAULT = lazy_pattern(r"(?i)\b(?:default|standard)[ -]?$")
 _ATTRIBUTE = lazy_pattern(r"[a-z_]++\d?(?>\.[a-z_]++(?>[A-Z][a-z]++)*+\d?)++")
 _INSTRUCTION = lazy_pattern(r"(?i)\b(?:enter|your|reset|forgot|change|set|retype|confirm|with|without)\b")
+_TOPIC_HEADING = lazy_pattern(
+    r"(?i)^[\W\d]*+(?:[a-z]{2,}ing (?:the|an?|your)|how to \w++(?: \w++)?|(?:reset|change|forgot)(?: \w++)?) $"
+)
+_COMMAND_EXPLANATION = lazy_pattern(
+    r"(?i)(?:print|show|display|return|output|tell|get|change|update|set)s? |(?:files|compat) "
+)
+"""First words of a command's description, and of the line `passwd:` in nsswitch.conf."""
 _ARGUMENT = r"""(?P<value>"[^"]{1,200}+"|'[^']{1,200}+'|`[^`]{1,200}+`|[^\s"'`]{1,200}+)"""
 _COMMANDS = lazy_pattern(
     r"(?:(?<![\w-])--?(?:[a-z]{1,12}-){0,2}(?i:password|passwd|passphrase|pass) +(?:pass:)?(?!-)"
     r"|\b(?:mysql\w*|mariadb)\b.{0,200}? -p"
     r"|\b(?:sshpass|(?:docker|podman|az|oc) login)\b.{0,200}? -p ?"
     r"|\bredis-cli\b.{0,200}? -a +"
-    r"|\b(?:nmcli|machine)\b.{0,200}? (?:password|wifi-sec\.psk) +"
+    r"|\bnmcli +(?:-|[dc]\w*+ ).{0,200}? (?:password|wifi-sec\.psk) +"
+    # A line of .netrc
+    r"|(?:^\W*+machine +\S++|\bmachine +(?:\S++ +(?:login|port|account) +\S++|\w++[.:\d-]\S++))"
+    r"(?> +(?:login|port|account) +\S++){0,2}+ +password +"
     r"|\b(?:htpasswd -\w*b\w* \S+ \S+|wpa_passphrase \S+|^\s*requirepass|-pass(?:in|out) pass:) *"
     r"|(?i:\bidentified (?:with \w+ )?by "
     r"""|(?:\bwith|\bencrypted|\blogin) password |-SecureString )(?=["'])"""
@@ -86,7 +96,7 @@ _ENCLOSED = (
     lazy_pattern(r"WIFI:.{0,200}?(?<=[:;])P:(?P<value>[^;]{1,200}+);"),
 )
 _BESIDE = (
-    lazy_pattern(rf"(?i)(?<![\w/-])(?!passwd){_LABEL}[*_]{{0,2}} +\(?(?P<value>\S{{1,200}}+)"),
+    lazy_pattern(rf"(?i)(?<![\w/=-])(?!passwd){_LABEL}[*_]{{0,2}} +\(?(?P<value>\S{{1,200}}+)"),
     lazy_pattern(
         rf"(?i)(?<!\S)(?P<value>\S{{1,200}}+) (?:as|is|als|ist) "
         rf"(?:the |das |my |our )?(?:[\w-]+ )?{_LABEL}\b"
@@ -209,12 +219,21 @@ def _is_entry(label: re.Match[str], before: str, rest: str, words: str) -> bool:
     is_method = re.fullmatch(r"(?>[A-Z][a-z]++)++\.[a-z_]++", words)
     if is_lower_case and (is_in_object or is_method or re.search(r"[({][^)}]*+$", before)):
         return False
+    if _is_explanation(label, before, words):
+        return False
     if " " not in words:
         return is_phrase(words) if words == trim(rest) else is_unlike_prose(words)
     is_plain_label = _SHORT_OPENING.search(before) and not _INSTRUCTION.search(before)
     if is_plain_label and label["colon"] in (":", "：") and not rest.rstrip().endswith(":"):
         return is_phrase(words)
     return words.islower() and len(words.split()) > 2 and is_unlike_prose(words)
+
+
+def _is_explanation(label: re.Match[str], before: str, words: str) -> bool:
+    """Tell whether words explain the command `pwd` or `passwd`, or end a heading about passwords."""
+    if label[0].startswith(("pwd", "passwd")) and " " in words:
+        return before.endswith("`") or _COMMAND_EXPLANATION.match(words) is not None
+    return label["colon"] in ("-", "–", "—") and _TOPIC_HEADING.search(before) is not None
 
 
 def _is_unmistakable(value: str) -> bool:

@@ -45,12 +45,13 @@ _ORDINARY_VALUES = frozenset(
     foobar insecure 0000
     public private anonymous welcome true false null none empty blank unset unknown required optional
     enabled disabled string text varchar boolean bool integer number object value bytes same above below
-    hidden encrypted hashed changed unchanged forgotten reset expired incorrect invalid wrong correct todo
+    hidden encrypted hash hashed changed unchanged forgotten reset expired incorrect invalid wrong correct todo
     never always prompt done type description write read keins keines leer unbekannt undefined""".split()  # noqa: SIM905
 )
 """Well-known defaults, and words that say something about a password."""
 _MEASURE = lazy_pattern(
     r"(?i)\d+[+-]?(?:bit|byte|char|digit|day)\w*|(?:sha|aes|base|utf|argon)-?\d.*|\d{4}-\d\d-\d\d"
+    r"|\d?\d(?::[0-5]\d){1,2}"
 )
 _CALL = lazy_pattern(
     r"(?:[a-z_][a-z\d_.:]*+|[A-Za-z_.:]++)(?:[(\[<](?:[\"'$:)\]]|(?:[A-Z_]++|[A-Z]?[a-z_.]*+)[)\]>(,]*+$))"
@@ -62,6 +63,11 @@ _IDENTIFIER = lazy_pattern(
 _VARIABLE = lazy_pattern(
     r"[A-Z]++\d?(?>_[A-Z]++\d?)++|(?:self|this|args|config|settings|env|var|process|os|req)\.[\w.]++"
 )
+_WORD = lazy_pattern(r"[A-Z]?[a-z]{3,}+|(?<![A-Za-z\d])[A-Z]{3,}+(?!\d?[A-Za-z\d]\w|[a-z])")
+_STRUCTURED = lazy_pattern(
+    r"^[\W\d]++[A-Za-z]{0,2}+$|^\d{4}-\d\d-\d\d|^v?\d++\.\d++\.\d|\.[a-z]{2,4}$|\\x|^(?:[\dA-Fa-f]{2}:){5}"
+)
+"""Numbers, dates, versions, names of files and hosts, bytes in a program, and fingerprints."""
 _POINTER_WORDS = frozenset(
     """ask see please same as in on at from via use used using enter type leave choose set select specify
     provide must should will can may not no none n/a if when only any each this that it is was to for with
@@ -76,7 +82,7 @@ _SMALL_WORDS = _POINTER_WORDS | frozenset(
 _PHRASE_OPENINGS = ("a", "an", "in", "on", "at")
 _ABOUT_PASSWORDS = lazy_pattern(
     r"(?i)\b(?:characters?|zeichen|users?|username|account|database|default|manager|vault|string|login)\b"
-    r"|[的请见在是。，]"
+    r"|\b(?:director(?:y|ies)|(?:current|working) (?:dir|folder|path)|\w*verzeichnis)\b|[的请见在是。，]"
 )
 _ADJECTIVE = lazy_pattern(
     r"[a-z]{2,}(?:ed|ing|ly|[ai]ble|ive|ous|ful|less|[ao]ry|ig|lich)|ge[a-zäöü]+(?:t|en)"
@@ -124,6 +130,20 @@ def is_key(value: str) -> bool:
     is_call = re.search(r"^[\w.:]++[(\[<]", value)
     is_attribute = re.fullmatch(r"(?i:[a-z_]++(?>\.[a-z_]\w*+)++)|[a-z\d]++(?>\.[a-z-]++){2,}", value)
     return len(value) >= _MIN_KEY_CHARS and is_mixed(value) and not (is_example or is_call or is_attribute)
+
+
+def looks_random(value: str) -> bool:
+    """Tell whether a value seems to be generated: less than half of it can be read as words."""
+    if not value.isascii() or not is_mixed(value) or _STRUCTURED.search(value):
+        return False
+    words = (word for word in _WORD.findall(value) if _is_pronounceable(word.lower()))
+    return 2 * sum(map(len, words)) < sum(map(str.isalnum, value))
+
+
+def _is_pronounceable(word: str) -> bool:
+    vowel_count = sum(map(word.count, "aeiouy"))
+    is_hex = not word.strip("abcdef")
+    return 4 * vowel_count >= len(word) and not is_hex and not re.search("[^aeiouy]{5}|q[^u]", word)
 
 
 def is_identifier(value: str) -> bool:

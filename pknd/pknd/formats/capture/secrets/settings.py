@@ -1,0 +1,88 @@
+"""Pasted settings: a name with a part such as "key" or "token", and a value that looks random."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pkn_protocol.patterns import lazy_pattern
+from pknd.formats.capture.secrets.values import is_key, is_real, looks_random, trim
+
+_MAX_NAME_CHARS = 80
+_SETTING = lazy_pattern(
+    r"(?P<name>(?i:key|secret|token|pass)[\w.-]{0,40}+)"
+    r"(?=(?: (?:for|of|für) [\w .'-]{1,30}?| \([^()]{1,30}+\))?(?:"
+    # An assignment, which may state a type.
+    r"""[\\"'*_`\]]{0,4}+(?:: ?&?\w{1,12}+(?= =))?[ \t\xa0]{0,40}+(?:=>|[:?]?=|::|[:：|]|->|→| [-–—] )"""
+    r"| (?:is|ist|lautet):? "
+    # XML, a function's arguments, and the lines `name:` and `value:`.
+    r"""|>|</key>\s{0,40}+<string>|["']?,?\s{1,40}+["']?[Vv]alue["']? ?[=:]|["'], ?(?=["'][^"']{1,500}+["']\))"""
+    r"|(?P<space>[ \t])"
+    r""")(?:\*\*|__)?[ \t\xa0]{0,40}+(?:[a-z]?\\?["'`“„])?(?P<value>[^\s"'`“”;,<>|]{8,500}+))"""
+)
+_NEXT_PARAMETER = lazy_pattern(r"(?<==)&")
+_NAME_START = lazy_pattern(r"(?:[A-Za-z]++ )?[\w.-]*+$")
+_NAME_PART = lazy_pattern(r"[A-Z]?[a-z]++|[A-Z]++(?![a-z])|[A-Z]+(?=[A-Z][a-z])")
+_PASSWORD_PARTS = frozenset({"pass", "password", "passwd", "passphrase"})
+_KEY_PARTS = frozenset({"key", "keys", "secret", "secrets", "token", "tokens"})
+_HARMLESS_PARTS = frozenset(
+    """public pub publishable site host ssh gpg pgp recv authorized
+    cursor next page pagination continuation starting marker idempotency csrf xsrf authenticity postman socket
+    foreign partition sort row cache object block routing""".split()  # noqa: SIM905
+)
+"""Parts of the names of public keys, cursors, and keys that only find something."""
+_HARMLESS_LAST_PARTS = frozenset(
+    """id ids uuid guid identifier name arn ref version fingerprint thumbprint hash digest checksum sha md
+    file path dir url uri address type algorithm""".split()  # noqa: SIM905
+)
+"""Last parts of the names of facts about a secret, such as `token_id`."""
+_CURSOR_PARTS = frozenset({"client", "request", "change", "task", "sync"})
+"""Parts that make a token harmless, but not a key."""
+_PUBLIC_VALUE = lazy_pattern(
+    r"ssh-|ecdsa-|AAAA[BCE]|MII\w{3}ANBgkq|MFkwEw|pk_|pk\.|age1|npub1|did:|(?i:sha\d*+[:-])|0x[0-9a-fA-F]{40}$"
+)
+
+
+class SecretSetting(NamedTuple):
+    name_end: int
+    value: str
+    is_password: bool
+
+
+def find_settings(text: str) -> Iterator[SecretSetting]:
+    """Yield the secret settings in a line, or in the two lines of a name and its value."""
+    for match in _SETTING.finditer(text):
+        value = trim(_NEXT_PARAMETER.split(match["value"])[0])
+        is_shortened = text.startswith((" ...", " …"), match.end("value"))
+        if is_shortened or not looks_random(value) or _PUBLIC_VALUE.match(value):
+            continue
+        name = _whole_name(match)
+        parts = [part.lower() for part in _NAME_PART.findall(name)]
+        # In a sentence, a word such as "key" is followed by anything.
+        is_prose = match["space"] and name.split()[-1].isalpha() and not name.isupper()
+        if is_prose or _is_harmless(name, parts):
+            continue
+        if not _PASSWORD_PARTS.isdisjoint(parts) and is_real(value):
+            yield SecretSetting(match.end(), value, is_password=True)
+        elif not _KEY_PARTS.isdisjoint(parts) and is_key(value):
+            yield SecretSetting(match.end(), value, is_password=False)
+
+
+def _whole_name(match: re.Match[str]) -> str:
+    """Return the name in which a match begins. A plain word gets the one before it, as in "public key"."""
+    before = match.string[max(match.start() - _MAX_NAME_CHARS, 0) : match.start()]
+    start = _NAME_START.search(before)
+    name = (start[0] if start else "") + match["name"].rstrip(".")
+    last_word = name.split()[-1]
+    return name if last_word.isalpha() else last_word
+
+
+def _is_harmless(name: str, parts: list[str]) -> bool:
+    # Document databases name a record's id so.
+    if name == "_key":
+        return True
+    is_cursor = "token" in parts and not _CURSOR_PARTS.isdisjoint(parts)
+    is_private = "private" in parts or "secret" in parts or not _PASSWORD_PARTS.isdisjoint(parts)
+    is_public = not is_private and not _HARMLESS_PARTS.isdisjoint(parts)
+    return is_cursor or is_public or parts[-1] in _HARMLESS_LAST_PARTS
