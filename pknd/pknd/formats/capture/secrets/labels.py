@@ -59,6 +59,7 @@ _CELL_OR_LINE_END = lazy_pattern(
 )
 _BAR_WITHOUT_SPACE = lazy_pattern(r"(?<![\s\\])\|")
 _INLINE_TAG = lazy_pattern(r"(?i)</?(?:b|i|u|em|strong|span|code)(?:\s[^<>]*+)?>")
+_LINK_TOKENS = ("&token", "&amp;token", "?auth_key")
 _MAX_HEADER_WORDS = 4
 _MAX_COMPARED_VALUES = 20
 _MAX_NAME_LINE_CHARS = 120
@@ -158,16 +159,15 @@ def _in_line(line: str) -> Iterator[tuple[str, str]]:
         value = match["quoted"] or trim(match["bare"])
         is_cursor = _NO_SECRET_BEFORE.search(line, max(match.start() - 15, 0), match.start("sign"))
         sign = match.start("sign")
-        is_link_token = line.endswith(("&token", "&amp;token"), 0, sign) and _is_in_harmless_link(line, sign)
+        is_link_token = line.endswith(_LINK_TOKENS, 0, sign) and _is_in_harmless_link(line, sign)
         if is_key(value) and not (is_cursor or is_link_token):
             yield _KEY, value
     yield from ((_PASSWORD, value) for value in find_in_line(line))
 
 
 def _in_settings(text: str) -> Iterator[tuple[str, str]]:
-    for setting in find_settings(text):
-        if not _is_in_harmless_link(text, setting.name_end):
-            yield _PASSWORD if setting.is_password else _KEY, setting.value
+    for value, is_password in find_settings(text):
+        yield _PASSWORD if is_password else _KEY, value
 
 
 def _in_setting_below(lines: Sequence[str], index: int) -> Iterator[tuple[str, str]]:

@@ -67,7 +67,8 @@ _DEFAULT = lazy_pattern(r"(?i)\b(?:default|standard)[ -]?$")
 _ATTRIBUTE = lazy_pattern(r"[a-z_]++\d?(?>\.[a-z_]++(?>[A-Z][a-z]++)*+\d?)++")
 _INSTRUCTION = lazy_pattern(r"(?i)\b(?:enter|your|reset|forgot|change|set|retype|confirm|with|without)\b")
 _TOPIC_HEADING = lazy_pattern(
-    r"(?i)^[\W\d]*+(?:[a-z]{2,}ing (?:the|an?|your)|how to \w++(?: \w++)?|(?:reset|change|forgot)(?: \w++)?) $"
+    r"(?i)^[\W\d]*+(?:[a-z]{2,}ing (?:the|an?|your)|how to \w++(?: \w++)?"
+    r"|(?:reset|change|forgot)(?: \w++)?) $"
 )
 _COMMAND_EXPLANATION = lazy_pattern(
     r"(?i)(?:print|show|display|return|output|tell|get|change|update|set)s? |(?:files|compat) "
@@ -75,8 +76,10 @@ _COMMAND_EXPLANATION = lazy_pattern(
 """First words of a command's description, and of the line `passwd:` in nsswitch.conf."""
 _ARGUMENT = r"""(?P<value>"[^"]{1,200}+"|'[^']{1,200}+'|`[^`]{1,200}+`|[^\s"'`]{1,200}+)"""
 _COMMANDS = lazy_pattern(
-    r"(?:(?<![\w-])--?(?:[a-z]{1,12}-){0,2}(?i:password|passwd|passphrase|pass) +(?:pass:)?(?!-)"
-    r"|\b(?:mysql\w*|mariadb)\b.{0,200}? -p"
+    r"(?:(?<![\w-])--?(?!no-|ask-|disabled-)(?:[a-z]{1,12}-){0,2}(?i:password|passwd|passphrase|pass)"
+    # A help text describes the option after several spaces.
+    r"(?! {2,}+[A-Za-z][a-z]++ [a-z]) +(?:pass:)?(?!-)"
+    r"|\b(?:mysql\w*|mariadb)\b.{0,200}? -p(?!assword )"
     r"|\b(?:sshpass|(?:docker|podman|az|oc) login)\b.{0,200}? -p ?"
     r"|\bredis-cli\b.{0,200}? -a +"
     r"|\bnmcli +(?:-|[dc]\w*+ ).{0,200}? (?:password|wifi-sec\.psk) +"
@@ -84,7 +87,8 @@ _COMMANDS = lazy_pattern(
     r"|(?:^\W*+machine +\S++|\bmachine +(?:\S++ +(?:login|port|account) +\S++|\w++[.:\d-]\S++))"
     r"(?> +(?:login|port|account) +\S++){0,2}+ +password +"
     r"|\b(?:htpasswd -\w*b\w* \S+ \S+|wpa_passphrase \S+|^\s*requirepass|-pass(?:in|out) pass:) *"
-    r"|(?i:\bidentified (?:with \w+ )?by "
+    r"|(?i:(?:(?<!(?-i:[a-z]) )\b|\b(?:user|grant|role)\b.{0,200}? |(?=(?-i:IDENT)))"
+    r"identified (?:with \w+ )?by "
     r"""|(?:\bwith|\bencrypted|\blogin) password |-SecureString )(?=["'])"""
     rf"""|(?i:{_LABEL}["'] *(?:value=|, *(?=["'][^"']*+["']\);))))"""
     rf"{_ARGUMENT}"
@@ -96,7 +100,7 @@ _ENCLOSED = (
     lazy_pattern(r"WIFI:.{0,200}?(?<=[:;])P:(?P<value>[^;]{1,200}+);"),
 )
 _BESIDE = (
-    lazy_pattern(rf"(?i)(?<![\w/=-])(?!passwd){_LABEL}[*_]{{0,2}} +\(?(?P<value>\S{{1,200}}+)"),
+    lazy_pattern(rf"(?i)(?<![\w/=-])(?!passwd){_LABEL}[*_]{{0,2}} +\(?(?!\^)(?P<value>\S{{1,200}}+)"),
     lazy_pattern(
         rf"(?i)(?<!\S)(?P<value>\S{{1,200}}+) (?:as|is|als|ist) "
         rf"(?:the |das |my |our )?(?:[\w-]+ )?{_LABEL}\b"
@@ -181,6 +185,8 @@ def _read_value(label: re.Match[str], before: str, rest: str) -> str | None:
     if not rest.strip():
         return None
     word = trim(rest.split()[0])
+    if _is_list_of_fields(label, before, word) or _is_shell_setting(label, before, word):
+        return None
     is_change = (label["verb"] or "").lower().endswith("to")
     if is_mixed(word):
         is_sure = _is_unmistakable(word) if is_change else is_real(word)
@@ -195,6 +201,18 @@ def _read_value(label: re.Match[str], before: str, rest: str) -> str | None:
     else:
         is_value = _is_entry(label, before, rest, words)
     return words if is_value else None
+
+
+def _is_list_of_fields(label: re.Match[str], before: str, word: str) -> bool:
+    """Tell whether the label is one of several parts between colons, as in `name:password:uid:gid`."""
+    is_between_colons = (before.endswith(":") or label[0] == "pwd:") and label[0].endswith(":")
+    return is_between_colons and ":" in word and not re.search(r"[\d!#$%&*+?^]", word)
+
+
+def _is_shell_setting(label: re.Match[str], before: str, word: str) -> bool:
+    """Tell whether this is the shell's current folder, a container's volume, or a rule of sudo."""
+    is_folder = label[0] in ("pwd`:", "PWD=") and word.startswith("/") and not before.endswith(("_", ";"))
+    return is_folder or (before.endswith("NO") and label[0].startswith("PASSWD:"))
 
 
 def _is_setting(label: re.Match[str], before: str, rest: str, words: str) -> bool:
@@ -231,6 +249,8 @@ def _is_entry(label: re.Match[str], before: str, rest: str, words: str) -> bool:
 
 def _is_explanation(label: re.Match[str], before: str, words: str) -> bool:
     """Tell whether words explain the command `pwd` or `passwd`, or end a heading about passwords."""
+    if before.endswith("/etc/"):
+        return True
     if label[0].startswith(("pwd", "passwd")) and " " in words:
         return before.endswith("`") or _COMMAND_EXPLANATION.match(words) is not None
     return label["colon"] in ("-", "–", "—") and _TOPIC_HEADING.search(before) is not None

@@ -17,11 +17,16 @@ _SETTING = lazy_pattern(
     r"""[\\"'*_`\]]{0,4}+(?:: ?&?\w{1,12}+(?= =))?[ \t\xa0]{0,40}+(?:=>|[:?]?=|::|[:：|]|->|→| [-–—] )"""
     r"| (?:is|ist|lautet):? "
     # XML, a function's arguments, and the lines `name:` and `value:`.
-    r"""|>|</key>\s{0,40}+<string>|["']?,?\s{1,40}+["']?[Vv]alue["']? ?[=:]|["'], ?(?=["'][^"']{1,500}+["']\))"""
+    r"""|>|</key>\s{0,40}+<string>|["']?,?\s{1,40}+["']?[Vv]alue["']? ?[=:]"""
+    r"""|["'], ?(?=["'][^"']{1,500}+["']\))"""
     r"|(?P<space>[ \t])"
     r""")(?:\*\*|__)?[ \t\xa0]{0,40}+(?:[a-z]?\\?["'`“„])?(?P<value>[^\s"'`“”;,<>|]{8,500}+))"""
 )
-_NEXT_PARAMETER = lazy_pattern(r"(?<==)&")
+_NEXT_PARAMETER = lazy_pattern(r"&[A-Za-z_]++=")
+_MAX_ADDRESS_CHARS = 1000
+_ADDRESS_END = lazy_pattern(r"""[\s"'<>()\[\]]""")
+_API_ADDRESS = lazy_pattern(r"api|hook|/v\d/")
+_DOWNLOADER = lazy_pattern(r"\b(?:curl|wget) ")
 _NAME_START = lazy_pattern(r"(?:[A-Za-z]++ )?[\w.-]*+$")
 _NAME_PART = lazy_pattern(r"[A-Z]?[a-z]++|[A-Z]++(?![a-z])|[A-Z]+(?=[A-Z][a-z])")
 _PASSWORD_PARTS = frozenset({"pass", "password", "passwd", "passphrase"})
@@ -37,6 +42,8 @@ _HARMLESS_LAST_PARTS = frozenset(
     file path dir url uri address type algorithm""".split()  # noqa: SIM905
 )
 """Last parts of the names of facts about a secret, such as `token_id`."""
+_HARMLESS_NAMES = ("_key", "proxy_pass", "fastcgi_pass", "uwsgi_pass", "grpc_pass")
+"""A record's id in document databases, and the servers behind nginx."""
 _CURSOR_PARTS = frozenset({"client", "request", "change", "task", "sync"})
 """Parts that make a token harmless, but not a key."""
 _PUBLIC_VALUE = lazy_pattern(
@@ -45,7 +52,6 @@ _PUBLIC_VALUE = lazy_pattern(
 
 
 class SecretSetting(NamedTuple):
-    name_end: int
     value: str
     is_password: bool
 
@@ -61,12 +67,20 @@ def find_settings(text: str) -> Iterator[SecretSetting]:
         parts = [part.lower() for part in _NAME_PART.findall(name)]
         # In a sentence, a word such as "key" is followed by anything.
         is_prose = match["space"] and name.split()[-1].isalpha() and not name.isupper()
-        if is_prose or _is_harmless(name, parts):
+        if is_prose or _is_in_ordinary_link(text, match.start()) or _is_harmless(name, parts):
             continue
         if not _PASSWORD_PARTS.isdisjoint(parts) and is_real(value):
-            yield SecretSetting(match.end(), value, is_password=True)
+            yield SecretSetting(value, is_password=True)
         elif not _KEY_PARTS.isdisjoint(parts) and is_key(value):
-            yield SecretSetting(match.end(), value, is_password=False)
+            yield SecretSetting(value, is_password=False)
+
+
+def _is_in_ordinary_link(text: str, offset: int) -> bool:
+    """Tell whether a name is a parameter of a page's address, where sites call many an id a key."""
+    before = text[max(offset - _MAX_ADDRESS_CHARS, 0) : offset]
+    address = _ADDRESS_END.split(before)[-1]
+    is_parameter = "&" in address or ("://" in address and "?" in address)
+    return is_parameter and not (_API_ADDRESS.search(address.partition("?")[0]) or _DOWNLOADER.search(before))
 
 
 def _whole_name(match: re.Match[str]) -> str:
@@ -79,8 +93,7 @@ def _whole_name(match: re.Match[str]) -> str:
 
 
 def _is_harmless(name: str, parts: list[str]) -> bool:
-    # Document databases name a record's id so.
-    if name == "_key":
+    if name in _HARMLESS_NAMES:
         return True
     is_cursor = "token" in parts and not _CURSOR_PARTS.isdisjoint(parts)
     is_private = "private" in parts or "secret" in parts or not _PASSWORD_PARTS.isdisjoint(parts)

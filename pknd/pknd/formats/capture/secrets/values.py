@@ -24,6 +24,7 @@ _TEMPLATE = lazy_pattern(
     r"|\{\{[\w .\"|()'-]*+(?:\}\}|$)|[$#]\{[\w.:?-]++(?:\}|$)"
     r"|^\$\([a-zA-Z]|^<%|^<\w++>|://|^arn:|^--[a-z]|^!![a-z]"
     # Variables, hashes and paths
+    r"|^u?'?(?:sha1|sha256|argon2):|^\{S?SHA\d*+\}|^[\w.-]++:\$(?:2[aby]|apr1)\$|^//[\w.-]++@|^#\{\$"
     r"|^\$(?:\d\w?\$|(?:apr1|argon2\w*)\$|(?:(?>[A-Z_]++\d?)++|[a-z_:.]++|[A-Za-z]?[a-z:]++(?>[A-Z][a-z]++)++)$)"
     r"|^[@&:][a-z_]++$|^!(?:vault|include|env)$|^(?:~|\.\.?)?/[a-z_.-]++(?:/[\w./-]*+)?$|^[A-Z]:\\\w"
 )
@@ -38,24 +39,27 @@ _FILLER = lazy_pattern(
     r"|admin|root|user|test|temp|new|old|some|the|my|db|sql|foo|bar|baz|[ _.!?-]"
 )
 """Parts of which manuals make their examples, such as `MySuperSecret123!`."""
-_NAMES_PASSWORD = lazy_pattern(r"(?i)passw(?:or[dt]|d)|passphrase|kennwort|парол|密码|パスワード")
+_NAMES_PASSWORD = lazy_pattern(r"(?i)passw(?:or[dt]|d)|passphrase|kennwort|парол|密码|パスワード|비밀번호")
 _ORDINARY_VALUES = frozenset(
     """admin administrator root toor guest user username test testing demo default pass postgres mysql redis
     oracle tiger raspberry ubuntu vagrant alpine cisco ubnt minioadmin elastic grafana neo4j hunter letmein
     foobar insecure 0000
     public private anonymous welcome true false null none empty blank unset unknown required optional
     enabled disabled string text varchar boolean bool integer number object value bytes same above below
-    hidden encrypted hash hashed changed unchanged forgotten reset expired incorrect invalid wrong correct todo
-    never always prompt done type description write read keins keines leer unbekannt undefined""".split()  # noqa: SIM905
+    hidden encrypted hash hashed changed unchanged forgotten reset expired incorrect invalid wrong correct
+    todo x-oauth-basic never always prompt done type description write read keins keines leer
+    unbekannt undefined latest""".split()  # noqa: SIM905
 )
 """Well-known defaults, and words that say something about a password."""
+_ACCOUNT_PREFIX = lazy_pattern(r"^(?:pi|ubnt|admin|root|user|guest)/")
+"""The first half of a well-known default such as `pi/raspberry`."""
 _MEASURE = lazy_pattern(
-    r"(?i)\d+[+-]?(?:bit|byte|char|digit|day)\w*|(?:sha|aes|base|utf|argon)-?\d.*|\d{4}-\d\d-\d\d"
+    r"(?i)\d+[+-]?(?:bit|byte|char|digit|day)\w*|(?:sha|aes|rsa|base|utf|argon)-?\d.*|\d{4}-\d\d-\d\d"
     r"|\d?\d(?::[0-5]\d){1,2}"
 )
 _CALL = lazy_pattern(
     r"(?:[a-z_][a-z\d_.:]*+|[A-Za-z_.:]++)(?:[(\[<](?:[\"'$:)\]]|(?:[A-Z_]++|[A-Z]?[a-z_.]*+)[)\]>(,]*+$))"
-    r"|[A-Za-z_]{2,}+(?>\.[A-Za-z_]{2,}+)++\("
+    r"|[A-Za-z_]{2,}+(?>\.[A-Za-z_]{2,}+)++\(|[A-Za-z_]{4,}+\([a-z_]{4,}+=|string\(\d++$"
 )
 _IDENTIFIER = lazy_pattern(
     r"[A-Za-z]*+_[A-Za-z_]*+|[a-z]++(?>[A-Z][a-z]++)++|[A-Z]++|[a-z_]++(?>\.[A-Za-z_]\w*+)++"
@@ -65,9 +69,10 @@ _VARIABLE = lazy_pattern(
 )
 _WORD = lazy_pattern(r"[A-Z]?[a-z]{3,}+|(?<![A-Za-z\d])[A-Z]{3,}+(?!\d?[A-Za-z\d]\w|[a-z])")
 _STRUCTURED = lazy_pattern(
-    r"^[\W\d]++[A-Za-z]{0,2}+$|^\d{4}-\d\d-\d\d|^v?\d++\.\d++\.\d|\.[a-z]{2,4}$|\\x|^(?:[\dA-Fa-f]{2}:){5}"
+    r"^[\W\d]++[A-Za-z]{0,2}+$|^\d{4}-\d\d-\d\d|^v?\d++\.\d++\.\d|\.[a-z]{2,4}$"
+    r"|\\x|^(?:[\dA-Fa-f]{2}:){5}|\]\(|^[a-z]{3,}+[\d_-]++$"
 )
-"""Numbers, dates, versions, names of files and hosts, bytes in a program, and fingerprints."""
+"""Numbers, dates, versions, names of files and hosts, bytes, fingerprints, links and numbered names."""
 _POINTER_WORDS = frozenset(
     """ask see please same as in on at from via use used using enter type leave choose set select specify
     provide must should will can may not no none n/a if when only any each this that it is was to for with
@@ -82,6 +87,7 @@ _SMALL_WORDS = _POINTER_WORDS | frozenset(
 _PHRASE_OPENINGS = ("a", "an", "in", "on", "at")
 _ABOUT_PASSWORDS = lazy_pattern(
     r"(?i)\b(?:characters?|zeichen|users?|username|account|database|default|manager|vault|string|login)\b"
+    r"|\b(?:authentication|successfully)\b"
     r"|\b(?:director(?:y|ies)|(?:current|working) (?:dir|folder|path)|\w*verzeichnis)\b|[的请见在是。，]"
 )
 _ADJECTIVE = lazy_pattern(
@@ -97,7 +103,7 @@ def is_real(value: str) -> bool:
     if not _MIN_PASSWORD_CHARS <= len(value) <= _MAX_PASSWORD_CHARS or not any(map(str.isalnum, value)):
         return False
     folded = value.lower()
-    if folded.rstrip("1234!?") in _ORDINARY_VALUES or not _FILLER.sub("", folded):
+    if _ACCOUNT_PREFIX.sub("", folded).rstrip("1234!?") in _ORDINARY_VALUES or not _FILLER.sub("", folded):
         return False
     has_own_digits = re.search(r"\d", _FILLER.sub("", folded))
     if not has_own_digits and (_NAMES_PASSWORD.search(value) or _PLACEHOLDER_WORD.search(value)):
@@ -136,6 +142,8 @@ def looks_random(value: str) -> bool:
     """Tell whether a value seems to be generated: less than half of it can be read as words."""
     if not value.isascii() or not is_mixed(value) or _STRUCTURED.search(value):
         return False
+    if value.islower() and not any(map(str.isdigit, value)):
+        return False  # such as ctrl+shift+d
     words = (word for word in _WORD.findall(value) if _is_pronounceable(word.lower()))
     return 2 * sum(map(len, words)) < sum(map(str.isalnum, value))
 
