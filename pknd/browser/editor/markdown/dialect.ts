@@ -1,8 +1,7 @@
 // Markdown as the daemon reads it.
 
-import MarkdownIt, { type Env } from "markdown-it";
+import MarkdownIt from "markdown-it";
 import { blockRules } from "./block-rules.ts";
-import type { Masks } from "./comments.ts";
 import { inlineRules } from "./inline-rules.ts";
 import { lightTokens } from "./light-tokens.ts";
 import { proseRules } from "./prose.ts";
@@ -16,15 +15,3 @@ export const markdown = MarkdownIt("commonmark", { html: true, maxNesting: MOST_
   .use(blockRules)
   .use(inlineRules)
   .use(lightTokens);
-
-/** The parts of a whole text that are needed to read a piece of it. */
-export interface Context {
-  masks: Masks;
-  references: NonNullable<Env["references"]>;
-  /** The elements that have an end tag. */
-  closed: ReadonlySet<string>;
-  /** Pasted Markdown keeps its line breaks, and the signs within its words. */
-  isPasted?: boolean;
-  /** Read as release 0.4.0 did. The steps of shared drafts count in that document, so it must never change. */
-  isFormer?: boolean;
-}

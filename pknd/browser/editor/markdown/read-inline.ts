@@ -3,7 +3,8 @@
 import type { Token } from "markdown-it";
 import { Mark, type Node } from "prosemirror-model";
 import { OPEN, withoutStandIns } from "./comments.ts";
-import { type Context, markdown } from "./dialect.ts";
+import type { Context } from "./context.ts";
+import { markdown } from "./dialect.ts";
 import { schema, TAGS } from "./schema.ts";
 
 /** A mark with the signs that open and close it. */

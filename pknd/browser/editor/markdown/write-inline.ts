@@ -2,7 +2,8 @@
 
 import type { Mark, Node } from "prosemirror-model";
 import { asHtml, OPEN } from "./comments.ts";
-import { type Context, markdown } from "./dialect.ts";
+import type { Context } from "./context.ts";
+import { markdown } from "./dialect.ts";
 import { matches } from "./diff.ts";
 import { ALPHANUMERIC, needsEscape, signsOf, spellAtom } from "./escapes.ts";
 import { EAST_ASIAN } from "./prose.ts";

@@ -3,7 +3,7 @@
 import type { Node } from "prosemirror-model";
 import { differenceOf, inlineForm } from "./check.ts";
 import { commentSpans, Masks, OPEN, withoutStandIns } from "./comments.ts";
-import type { Context } from "./dialect.ts";
+import type { Context } from "./context.ts";
 import { matchTexts } from "./diff.ts";
 import { escapeLineStart, fenceFor } from "./escapes.ts";
 import type { Line, Origin } from "./origin.ts";
