@@ -166,9 +166,11 @@ export function insertChoices(view: EditorView, host: Host): Entry[] {
 }
 
 /** Without an axis, the choices for both. */
-export function tableChoices({ state, dom }: EditorView, axis?: tables.Axis): Entry[] {
-  const { map, top, bottom, left, right } = selectedRect(state);
-  const [start, end] = dom.matches(":dir(rtl)") ? ["right", "left"] : ["left", "right"];
+export function tableChoices(view: EditorView, axis?: tables.Axis): Entry[] {
+  const { map, tableStart, top, bottom, left, right } = selectedRect(view.state);
+  // Such a table is mirrored, and so is the alignment of its columns.
+  const isRtl = (view.nodeDOM(tableStart - 1) as Element).matches(":dir(rtl)");
+  const [start, end] = isRtl ? (["right", "left"] as const) : (["left", "right"] as const);
   const rows = [
     entry("Add a row below", "plus", tables.add("row", "after")),
     entry("Add a row above", "plus", tables.add("row", "before")),
@@ -199,15 +201,19 @@ export function tableChoices({ state, dom }: EditorView, axis?: tables.Axis): En
       end,
       tables.move("column", (from) => from + 1),
     ),
-    entry("Align left", "align-left", tables.align("left")),
+    entry("Align left", "align-left", tables.align(start)),
     entry("Align in the centre", "align-center", tables.align("center"), { also: "center" }),
-    entry("Align right", "align-right", tables.align("right")),
+    entry("Align right", "align-right", tables.align(end)),
     entry(right - left > 1 ? "Delete the columns" : "Delete the column", "trash", deleteColumn, {
       isPossible: () => right - left < map.width,
     }),
   ];
   const whole = entry("Delete the table", "trash", deleteTable);
-  return possible(state, [...(axis === "column" ? [] : rows), ...(axis === "row" ? [] : columns), whole]);
+  return possible(view.state, [
+    ...(axis === "column" ? [] : rows),
+    ...(axis === "row" ? [] : columns),
+    whole,
+  ]);
 }
 
 export function blockChoices(state: EditorState): Entry[] {

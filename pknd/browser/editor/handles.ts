@@ -40,7 +40,8 @@ class TableHandles implements PluginView {
     if (!this.cell || !frame) return;
     const box = this.cell.getBoundingClientRect();
     const middle = Math.max(frame.left, Math.min(box.left + box.width / 2, frame.right));
-    moveTo(row, this.view.dom.matches(":dir(rtl)") ? frame.right : frame.left, box.top + box.height / 2);
+    const isRtl = this.cell.parentElement?.matches(":dir(rtl)");
+    moveTo(row, isRtl ? frame.right : frame.left, box.top + box.height / 2);
     moveTo(column, middle, frame.top);
   }
 
@@ -189,8 +190,8 @@ class Gutter implements PluginView {
     this.block = block;
     this.dom.hidden = false;
     const { top } = block.getBoundingClientRect();
-    const { left, right } = this.view.dom.getBoundingClientRect();
-    moveTo(this.dom, this.view.dom.matches(":dir(rtl)") ? right : left - this.dom.offsetWidth, top);
+    const { left } = this.view.dom.getBoundingClientRect();
+    moveTo(this.dom, left - this.dom.offsetWidth, top);
   }
 
   private pos(): number | null {

@@ -94,9 +94,9 @@ _FREQUENT_WORD_SCORE = 6
 """The score that a frequent word adds to its language, on the scale of the module `letters`."""
 _DEFAULT_LANGUAGE_SCORE = 6
 _MIN_SCORE_MARGIN = 4
-_KNOWN_SCRIPT_SHARE_DIVISOR = 2
 _KNOWN_SCORE_MARGIN = 12
 """A language counts as known only on more evidence than a guess needs."""
+_ASCII_BYTES = bytes(range(128))
 _MAX_JUDGED_CHARS = 6_000
 _SCRIPT_LANGUAGES = {lang for _, _, lang in _SCRIPT_RANGES} | {"fa", "ne", "yi"}
 _PROOF_OF_LANGUAGE = {
@@ -154,11 +154,8 @@ def known_language(text: str, recorded: str | None = None, default: str | None =
     `recorded` is the record's `lang`. Its writer may have stated it, but `guess_language` also fills it on
     little evidence, or with the `default`.
     """
-    by_script = None
-    if not text.isascii():
-        beginning = _without_code(text[:_MAX_JUDGED_CHARS])
-        by_script = _guess_by_script(beginning, _KNOWN_SCRIPT_SHARE_DIVISOR)
-    if by_script:
+    beginning = text[:_MAX_JUDGED_CHARS]
+    if by_script := _find_main_script(beginning):
         if recorded and recorded != by_script and primary(recorded) not in LATIN_LANGUAGES:
             return recorded
         proof = _PROOF_OF_LANGUAGE.get(by_script)
@@ -171,8 +168,20 @@ def known_language(text: str, recorded: str | None = None, default: str | None =
     return guess if guess and guess not in _SCRIPT_LANGUAGES else ""
 
 
-def _without_code(text: str) -> str:
-    return _INLINE_CODE_TAG_OR_URL.sub(" ", _FENCED_CODE.sub(" ", text))
+def _find_main_script(text: str) -> str | None:
+    """Return the language of the script that has at least half of a text's letters, unless that is Latin."""
+    if not _count_script_letters(without_ascii(text)):
+        return None
+    prose = _INLINE_CODE_TAG_OR_URL.sub(" ", _FENCED_CODE.sub(" ", text))
+    for lang, count in _count_script_letters(prose).most_common(1):
+        if 2 * count >= sum(map(str.isalpha, prose)):
+            return lang
+    return None
+
+
+def without_ascii(text: str) -> str:
+    """Drop a text's ASCII, which is several times quicker than searching it for other scripts."""
+    return text.encode(errors="replace").translate(None, _ASCII_BYTES).decode()
 
 
 def _take_sample(text: str) -> str:
@@ -186,15 +195,21 @@ def _take_sample(text: str) -> str:
     return sample
 
 
-def _guess_by_script(text: str, share_divisor: int = _MIN_SCRIPT_SHARE_DIVISOR) -> str | None:
-    if text.isascii():
+def _guess_by_script(text: str) -> str | None:
+    counts = _count_script_letters(text)
+    if not counts or counts.total() * _MIN_SCRIPT_SHARE_DIVISOR < sum(map(str.isalpha, text)):
         return None
-    letter_count = 0
+    return max(sorted(counts), key=lambda lang: counts[lang])
+
+
+def _count_script_letters(text: str) -> Counter[str]:
+    """Count the letters of each script but Latin, by the language that it indicates."""
     counts: Counter[str] = Counter()
+    if text.isascii():
+        return counts
     for char, count in Counter(text).items():
         if not char.isalpha():
             continue
-        letter_count += count
         index = bisect_right(_SCRIPT_STARTS, ord(char)) - 1
         if index >= 0 and ord(char) <= _SCRIPT_RANGES[index][1]:
             counts[_SCRIPT_RANGES[index][2]] += count
@@ -206,9 +221,7 @@ def _guess_by_script(text: str, share_divisor: int = _MIN_SCRIPT_SHARE_DIVISOR) 
             and counts[specific_lang] * _SPECIAL_LETTER_SHARE_DIVISOR >= counts[base_lang]
         ):
             counts[specific_lang] += counts.pop(base_lang, 0)
-    if sum(counts.values()) * share_divisor < max(letter_count, 1):
-        return None
-    return max(sorted(counts), key=lambda lang: counts[lang])
+    return counts
 
 
 def _guess_by_words(text: str, default: str, margin: int = _MIN_SCORE_MARGIN) -> str | None:

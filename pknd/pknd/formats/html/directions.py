@@ -7,10 +7,12 @@ count for the editor and for fields.
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 
 from pkn_protocol.patterns import lazy_pattern
+from pkn_protocol.text.languages import without_ascii
 
 LTR = "ltr"
 RTL = "rtl"
@@ -21,9 +23,15 @@ _RTL_CHARS = "\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\U00010800-\U00010fff\U0001
 _RTL_WORD = lazy_pattern(f"[{_RTL_CHARS}]+")
 _UNCOUNTED = lazy_pattern(r"&#?\w++;|`[^`]*+`|(?:https?://|www\.)\S++")
 _NAME_IN_SENTENCE = lazy_pattern(
-    rf"(?<=“)[^“”{_RTL_CHARS}]*+[{_RTL_CHARS}][^“”]*+(?=”)|[{_RTL_CHARS}]++(?>[ \u200c-]++[{_RTL_CHARS}]++)*+"
+    rf"(?<=“)[^“”{_RTL_CHARS}]*+[{_RTL_CHARS}][^“”]*+(?=”)"
+    rf"|(?<= &#34;)(?:(?!&#34;)[^{_RTL_CHARS}])*+[{_RTL_CHARS}](?:(?!&#34;).)*+(?=&#34;)"
+    rf"|[{_RTL_CHARS}]++(?>[ \u200c-]++[{_RTL_CHARS}]++)*+"
 )
 """Pattern for a quotation with right-to-left letters, or else for a run of such words."""
+_CODE_SPAN = lazy_pattern(r"(?<!`)`++[^`\n]++`++")
+_MARKED_CODE_SPAN = r'<span class="code-start"></span>\g<0><span class="code-end"></span>'
+"""A difference may have tags that begin or end within the code, so no element can enclose it."""
+_PIECE_SEPARATOR = "<>"
 _TAG = lazy_pattern(r'(<(?>"[^"]*"|[^">])*+>)')
 _TAG_NAME = lazy_pattern(r"</?([a-zA-Z0-9]*)")
 _STATED_DIRECTION = lazy_pattern(r' dir="(\w+)"')
@@ -38,12 +46,13 @@ _BLOCKS = (
 )
 _FIXED_FRAMES = ('<div class="callout-wording', '<div id="text-embedded-note')
 """The beginnings of the tags that later steps look for, and which must therefore stay as they are."""
+_CALLOUT_CLASS = ' class="callout '
 _UNMARKED_ELEMENTS = frozenset({"code", "option", "pre", "textarea", "title"})
 """Code, and the elements that can hold no markup. A view leaves them as they are."""
 
 
 def has_rtl_letters(text: str) -> bool:
-    return not text.isascii() and _RTL_WORD.search(text) is not None
+    return not text.isascii() and _RTL_WORD.search(without_ascii(text)) is not None
 
 
 def direction_of(text: str) -> str | None:
@@ -64,7 +73,7 @@ def _direction_of_lead(lead: int) -> str | None:
     return RTL if lead > 0 else LTR
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class _Element:
     name: str
     index: int
@@ -72,8 +81,8 @@ class _Element:
     parent: _Element | None
     stated: str = ""
     """The value of the attribute `dir`."""
-    ruling: str = ""
-    """The nearest stated direction, of this element or one around it."""
+    ruler: _Element | None = None
+    """The nearest element that states a direction: this one, or one around it."""
     lead: int = 0
     direction: str = LTR
 
@@ -94,7 +103,9 @@ def _read_elements(parts: list[str]) -> tuple[list[_Element], list[_Element]]:
         elif not tag.startswith("</"):
             match = _STATED_DIRECTION.search(tag)
             stated = match[1].lower() if match else _IMPLIED_DIRECTIONS.get(name, "")
-            current = _Element(name, index, current, stated, stated or current.ruling)
+            current = _Element(name, index, current, stated, current.ruler)
+            if stated:
+                current.ruler = current
             elements.append(current)
         elif name == current.name:
             current = current.parent or current
@@ -128,7 +139,7 @@ def direct_blocks(sanitized: str) -> str:
     parts = _TAG.split(sanitized)
     elements, holders = _read_elements(parts)
     for holder, text in zip(holders, parts[::2], strict=True):
-        if not text.isspace():
+        if not (text.isspace() or _is_callout_label(holder, parts)):
             holder.lead += _count_lead(text)
     root = elements[0]
     # HTML may have words outside of all blocks.
@@ -138,6 +149,12 @@ def direct_blocks(sanitized: str) -> str:
         parts[element.index] = _with_direction(parts[element.index], element.direction)
     directed = "".join(parts)
     return directed if root.direction == LTR else f'<div dir="{RTL}">{directed}</div>'
+
+
+def _is_callout_label(element: _Element, parts: list[str]) -> bool:
+    """Tell whether an element is pkn's own word before a callout's title, such as "Warning"."""
+    callout = element.parent and element.parent.parent
+    return element.name == "small" and callout is not None and _CALLOUT_CLASS in parts[callout.index]
 
 
 def _find_turning_blocks(elements: list[_Element], parts: list[str]) -> Iterator[_Element]:
@@ -166,19 +183,34 @@ def direct_view(view: str) -> str:
     if not has_rtl_letters(view):
         return view
     parts = _TAG.split(view)
-    elements, holders = _read_elements(parts)
+    _, holders = _read_elements(parts)
+    pieces_by_tag: defaultdict[int, list[int]] = defaultdict(list)
     for number, holder in enumerate(holders):
-        text = parts[2 * number]
-        if holder.ruling == _AUTO:
-            holder.lead += _count_lead(text)
-        elif not holder.ruling and holder.name not in _UNMARKED_ELEMENTS and has_rtl_letters(text):
-            parts[2 * number] = _NAME_IN_SENTENCE.sub(_isolate_name, text)
-    _sum_up_counts(elements)
-    for element in elements:
-        is_undecided = element.stated == _AUTO and element.name not in _UNMARKED_ELEMENTS
-        if is_undecided and (direction := _direction_of_lead(element.lead)):
-            parts[element.index] = _with_direction(parts[element.index], direction)
+        index = 2 * number
+        if holder.ruler is None:
+            if holder.name not in _UNMARKED_ELEMENTS and has_rtl_letters(parts[index]):
+                parts[index] = _NAME_IN_SENTENCE.sub(_isolate_name, parts[index])
+        elif holder.ruler.stated == _AUTO and holder.name not in _UNMARKED_ELEMENTS:
+            pieces_by_tag[holder.ruler.index].append(index)
+    for tag_index, piece_indexes in pieces_by_tag.items():
+        _direct_plain_text(parts, tag_index, piece_indexes)
     return "".join(parts)
+
+
+def _direct_plain_text(parts: list[str], tag_index: int, piece_indexes: list[int]) -> None:
+    """Direct an element by its pieces of text, and keep the code between backticks from left to right.
+
+    If its lines disagree, as a sentence and a command do, the browser directs each one, as in a field.
+    """
+    text = _PIECE_SEPARATOR.join(parts[index] for index in piece_indexes)
+    if not has_rtl_letters(text):
+        return
+    directions = {direction for line in text.split("\n") if (direction := direction_of(line))}
+    if len(directions) == 1:
+        parts[tag_index] = _with_direction(parts[tag_index], directions.pop())
+    marked = _CODE_SPAN.sub(_MARKED_CODE_SPAN, text)
+    for index, piece in zip(piece_indexes, marked.split(_PIECE_SEPARATOR), strict=True):
+        parts[index] = piece
 
 
 def _isolate_name(name: re.Match[str]) -> str:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
-from importlib.resources import files
+from pathlib import Path
 
 import pytest
 from lxml import html
 
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.text.languages import guess_language, known_language
+from pknd.faces import web
 from pknd.faces.web.common.names import list_names
 from tests.support.page import anna, browser, part_of, published  # noqa: F401
 
@@ -23,6 +24,7 @@ ARABIC = "المفتاح عند الحارس في الغرفة الثانية"
         (GERMAN, "de"),
         (ARABIC, "ar"),
         (f"Welcome to the team, and please read this page before you begin. {ARABIC}", "en"),
+        (f"Bruno Miller Anna Smith Carla {ARABIC} המפתח אצל השומר בחדר השני", ""),
         ("لطفا کلید اتاق کجاست", ""),
         ("این کتاب برای شما است", "fa"),
         ("東京都港区会議室予約", ""),
@@ -53,7 +55,7 @@ def test_no_template_lets_a_translator_at_code_or_at_a_text_that_is_saved():
     tag = re.compile(r"<(?:code|pre|textarea|ol class=\"six\")(?:\{\{.*?\}\}|\{%.*?%\}|[^<>])*>")
     exposed = [
         f"{path.name}: {found}"
-        for path in (files("pknd.faces.web") / "templates").rglob("*.html")
+        for path in Path(web.__file__).with_name("templates").rglob("*.html")
         for found in tag.findall(path.read_text("utf-8"))
         if 'translate="no"' not in found
     ]

@@ -46,6 +46,7 @@ def test_most_letters_decide(text, direction):
         ("- שלב ראשון\n- Done\n- 12", "ul li", "rtl rtl ltr rtl"),
         ("- Do:\n  - שלב ראשון ארוך", "ul li", "rtl ltr rtl rtl"),
         ("| الاسم | الدور |\n|-|-|\n| Bob | 25 |", "table th td", "rtl rtl rtl ltr rtl"),
+        ("> [!warning] تحذير\n> لا", "blockquote p", "rtl rtl rtl"),
         ("> ציטוט ארוך מאוד\n>\n> Yes", "blockquote p", "rtl rtl ltr"),
         ("שלום\n\n```\nls\n```\n\n2 + 2\n\nHello\n\n3", "p", "rtl rtl ltr ltr"),
         ('<p dir="ltr">שלום</p>\n\n<div dir="rtl"><p>שלום</p><p>Hello</p></div>', "p", "ltr rtl ltr"),
@@ -80,6 +81,13 @@ def test_a_list_that_turns_round_shows_only_its_new_item_as_changed():
         ("<bdi>דן <b>Miller</b></bdi>", '<bdi dir="ltr">דן <b>Miller</b></bdi>'),
         ("<p>By ليلى حسن, 5 ago</p>", '<p>By <bdi dir="rtl">ليلى حسن</bdi>, 5 ago</p>'),
         ("<p>“PC دليل” moved</p>", '<p>“<bdi dir="rtl">PC دليل</bdi>” moved</p>'),
+        ("<p>Al wrote: &#34;PC دليل!&#34;</p>", '<p>Al wrote: &#34;<bdi dir="rtl">PC دليل!</bdi>&#34;</p>'),
+        ('<p dir="auto">הריצו את הפקודה הזאת:\n./go /out/</p>', None),
+        (
+            '<p dir="auto">הריצו `./go <ins>/out/`</ins></p>',
+            '<p dir="rtl">הריצו <span class="code-start"></span>`./go <ins>/out/`'
+            '<span class="code-end"></span></ins></p>',
+        ),
         ('<textarea dir="auto">ليلى</textarea><option>ليلى</option><a title="> ليلى">x</a>', None),
         ('<div dir="ltr"><p>Say ليلى</p></div>', None),
     ],

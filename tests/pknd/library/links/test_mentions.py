@@ -62,7 +62,8 @@ def test_only_prose_becomes_a_link() -> None:
     kept = '<code>@Anna</code><a href="/">@Anna</a><img alt="> @Anna"> me@Anna @Annabel '
     found = mentions_in(VIEW, "@Anna @Seán O'Neil @Kim", [ANNA, SEAN], None)
     page = link_mentions(Markup(kept) + "@Seán O'Neil @Kim", found)
-    assert page == f'{kept}<a class="mention" href="/people/{did_key(SEAN)}" translate="no">@Seán O&#39;Neil</a> @Kim'
+    link = f'<a class="mention" href="/people/{did_key(SEAN)}" translate="no">@Seán O&#39;Neil</a>'
+    assert page == f"{kept}{link} @Kim"
 
 
 @given(
