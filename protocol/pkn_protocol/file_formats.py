@@ -13,7 +13,7 @@ class FileFormat(NamedTuple):
     """A file format, and the name of the reader that extracts its text.
 
     The usual suffix comes first in `suffixes`. `begins` is a pattern that matches the first bytes of a
-    document.
+    document. Mails have their own test, in `pkn_protocol.mails`.
     """
 
     media_type: str
@@ -23,6 +23,9 @@ class FileFormat(NamedTuple):
 
 
 PDF = "application/pdf"
+MAIL = "message/rfc822"
+OUTLOOK_MAIL = "application/vnd.ms-outlook"
+MAIL_TYPES = (MAIL, OUTLOOK_MAIL)
 NOTEBOOK = "application/x-ipynb+json"
 _ZIP_MAGIC = rb"PK\x03\x04"
 _ZIP_OR_ENCRYPTED_MAGIC = _ZIP_MAGIC + rb"|\xd0\xcf\x11\xe0"
@@ -74,7 +77,8 @@ DOCUMENTS = (
     ),
     FileFormat("application/epub+zip", (".epub",), "epub:read_epub", _ZIP_MAGIC),
     FileFormat("application/rtf", (".rtf",), "rtf:read_rtf", rb"\{\\rtf"),
-    FileFormat("message/rfc822", (".eml",), "mail:read_mail", rb"From |[!-9;-~]+:"),
+    FileFormat(MAIL, (".eml", ".emlx"), "mail:read_mail"),
+    FileFormat(OUTLOOK_MAIL, (".msg",), "outlook:read_outlook_mail"),
     FileFormat(NOTEBOOK, (".ipynb",), "notebook:read_notebook", rb"\{"),
 )
 """The formats whose text must be extracted. Each `reader` is a function in `pknd.formats.media.documents`.
@@ -92,10 +96,10 @@ STRUCTURED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".pptx", ".odp", ".xlsx", ".ods
 """Suffixes of the documents whose readers also extract headings, lists, tables and pictures."""
 SECTIONED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".xlsx", ".ods", ".epub", ".ipynb")
 """Suffixes of the documents whose passages are labelled with the heading, or the sheet's name, above them."""
-ONCE_PLAIN_TEXT = ("message/rfc822", NOTEBOOK)
+ONCE_PLAIN_TEXT = (MAIL, NOTEBOOK)
 """Media types of the documents that earlier releases published as notes in plain text."""
 UNREAD_SUFFIXES = (
-    *(".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".msg", ".pages", ".numbers", ".mobi"),
+    *(".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".pages", ".numbers", ".mobi"),
     *(".xmind", ".vsd", ".vsdx", ".one"),
 )
 """The suffixes of documents whose text pkn cannot extract.

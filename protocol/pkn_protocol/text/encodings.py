@@ -54,7 +54,13 @@ _SUPERSET_CODECS = {
     "shift_jis": "cp932",
     "euc_kr": "cp949",
     "big5": "big5hkscs",
+    "euc_jp": "euc_jis_2004",
 }
+_DOUBLE_BYTE_CODECS = frozenset({"gb18030", "cp932", "cp949", "big5hkscs", "euc_jis_2004"})
+_REPLACE_PAIR = "pkn-replace-pair"
+_ISO_2022_JP_RUN = re.compile(rb"\x1b(\$[@B]|\([BIJ])([^\x1b\r\n]*)")
+# A text with more bad characters than this, beyond the first, is not in the encoding that it claims.
+_MAX_BAD_CHAR_SHARE = 0.1
 # Python has codecs that are not text encodings. The first two take quadratic time.
 _NON_TEXT_CODECS = frozenset(
     {"punycode", "idna", "unicode-escape", "raw-unicode-escape", "undefined", "mbcs", "oem"}
@@ -73,24 +79,67 @@ _ALPHABET_END_CODE_POINTS = ("\u0300", "\u0400", "\u0530", "\u0590", "\u0600", "
 
 
 def decode_html(data: bytes, charset: str | None) -> str:
-    """Decode a web page or feed. `charset` is the server's claimed encoding, and may be wrong. Blocking."""
+    """Decode a web page, a feed or a part of a mail. `charset` is its label, and may be wrong. Blocking."""
+    if b"\x1b$" in data and data.isascii() and _ISO_2022_JP_RUN.search(data):
+        return str(_ISO_2022_JP_RUN.sub(_as_euc_jp, data), "euc_jis_2004", _REPLACE_PAIR)
     # Many servers claim Latin-1 for everything, and no other encoding gives valid UTF-8 by chance.
-    for name in (charset, "utf-8") if data.isascii() else ("utf-8-sig", charset):
-        codec = None if name is None else _text_codec(name)
+    labelled = _text_codec(charset) if charset else None
+    for codec in (labelled, "utf-8") if data.isascii() else ("utf-8-sig", labelled):
         try:
             if codec is not None:
                 return str(data, codec)
         # Some codecs do not decode bytes to text.
         except (LookupError, ValueError):
             continue
+    if labelled and (text := _decode_with_few_errors(data, labelled)) is not None:
+        return text
     decoded = decode_non_utf8(data)
     return str(data, "utf-8", "replace") if decoded is None else decoded[0]
 
 
-def _text_codec(name: str) -> str | None:
-    """Find the Python codec that reads a named text encoding as browsers do."""
+def _decode_with_few_errors(data: bytes, codec: str) -> str | None:
+    """Decode by the label, and replace each bad character. Return None if the label seems wrong."""
     try:
-        codec = codecs.lookup(name).name
+        text = str(data, codec, _REPLACE_PAIR if codec in _DOUBLE_BYTE_CODECS else "replace")
+    except (LookupError, ValueError):
+        return None
+    bad_count = text.count("\ufffd")
+    good_count = len(text) - len(text.encode("ascii", "ignore")) - bad_count
+    # Valid UTF-8 hardly comes about by chance.
+    allowed_count = good_count if codec == "utf-8" else 1 + good_count * _MAX_BAD_CHAR_SHARE
+    return text if bad_count <= allowed_count else None
+
+
+def _replace_pair(error: UnicodeError) -> tuple[str, int]:
+    """Skip both bytes of a bad character. Python skips one, and then misreads the rest of the line."""
+    if not isinstance(error, UnicodeDecodeError):
+        raise error
+    pair = error.object[error.start : error.start + 2]
+    is_pair = len(pair) == 2 and all(0x80 < byte < 0xFF for byte in pair)
+    return "\ufffd", error.start + (2 if is_pair else 1)
+
+
+codecs.register_error(_REPLACE_PAIR, _replace_pair)
+
+
+def _as_euc_jp(run: re.Match[bytes]) -> bytes:
+    """Recode a run of ISO-2022-JP, since Python's codec lacks signs that Windows writes, such as "①"."""
+    if run[1].startswith(b"$"):
+        return bytes(byte | 0x80 if byte > 0x20 else byte for byte in run[2])
+    if run[1] == b"(I":
+        return b"".join(bytes((0x8E, byte | 0x80)) for byte in run[2])
+    return run[2]
+
+
+def _text_codec(name: str) -> str | None:
+    """Find the Python codec for a label, by the web's table of labels, or else by Python's own names."""
+    import webencodings
+
+    try:
+        encoding = webencodings.lookup(name)
+        # Browsers refuse some encodings that old mails use, such as ISO-2022-KR.
+        is_listed = encoding is not None and encoding.name not in ("replacement", "x-user-defined")
+        codec: str = (encoding.codec_info if is_listed else codecs.lookup(name)).name
     except (LookupError, ValueError):
         return None
     return None if codec in _NON_TEXT_CODECS else _SUPERSET_CODECS.get(codec, codec)

@@ -39,6 +39,7 @@ _RENDERING = "pknd.formats.html.rendering"
 _NO_FORMATTING = "pages are shown as their source"
 _NO_DIAGRAMS = "diagrams are shown as their source"
 _NO_DOWNLOADS = "models cannot be downloaded"
+_NO_OUTLOOK = "Outlook's mails are not read"
 _NO_IGNORE_RULES = "folders with rules for ignoring files cannot be imported"
 
 LIBRARIES = {
@@ -56,6 +57,9 @@ LIBRARIES = {
         Library("lxml.etree", "lxml", "office documents, feeds and diagrams are not read"),
         Library("mammoth", "mammoth", "Word files are shown as plain text"),
         Library("striprtf.striprtf", "striprtf", "RTF files are not read", user=f"{_MEDIA}.documents.rtf"),
+        Library("oxmsg", "python-oxmsg", _NO_OUTLOOK, user=f"{_MEDIA}.documents.outlook"),
+        Library("olefile", "olefile", _NO_OUTLOOK),
+        Library("webencodings", "webencodings", "mails, feeds and web pages are not read"),
         Library(
             "PIL.Image", "pillow", "pictures get no previews, and scans are not read", user=f"{_MEDIA}.images"
         ),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import struct
+from collections.abc import Iterable
 from dataclasses import asdict
 
 from pkn_protocol.values import value_class
@@ -24,6 +25,9 @@ NOTEBOOK_PICTURE_PREFIX = "notebook-picture/"
 """The start of the address of a picture that a notebook holds. Its number follows."""
 COVERED_PICTURE_PREFIX = "a shape may cover a part of its"
 """The words with which each warning of a covered picture begins."""
+MAX_MAIL_FILES = 200
+"""Limit on the pictures and attachments of one mail. Its page must be able to link to all of them."""
+_LENGTH_BYTES = 4
 SIZE_HEADER = struct.Struct(">II")
 """The binary header before a picture's pixels. It holds the width and the height."""
 
@@ -58,6 +62,8 @@ class Facts:
     covered: tuple[str, ...] = ()
     """The numbers (from 1) of the pictures that may be partly hidden behind a shape."""
     asides: tuple[Aside, ...] = ()
+    left_out: tuple[str, ...] = ()
+    """The names of a mail's attachments that are missing from `pictures`."""
     heading_lines: tuple[int, ...] = ()
     """The numbers, from 0, of the lines of `text` that are headings. An empty one ends a section."""
     library_failure: str = ""
@@ -96,6 +102,22 @@ def covered_picture_warnings(picture_numbers: tuple[str, ...]) -> tuple[str, ...
     )
 
 
+def join_parts(parts: Iterable[bytes]) -> bytes:
+    """Join the parts of one reply, each behind its length."""
+    return b"".join(len(part).to_bytes(_LENGTH_BYTES) + part for part in parts)
+
+
+def split_parts(data: bytes) -> list[bytes]:
+    """Undo `join_parts`. Any parts beyond the limit are dropped."""
+    parts: list[bytes] = []
+    end = 0
+    while end < len(data) and len(parts) <= MAX_MAIL_FILES:
+        begin = end + _LENGTH_BYTES
+        end = begin + int.from_bytes(data[end:begin])
+        parts.append(data[begin:end])
+    return parts
+
+
 def encode_facts(facts: Facts) -> bytes:
     return json.dumps(asdict(facts), ensure_ascii=False).encode("utf-8", "replace")
 
@@ -112,13 +134,13 @@ def decode_facts(data: bytes) -> Facts:
     for number in map(fields.get, ("width", "height", "duration_ms", "pages", "dated", "lost_pictures")):
         if number is not None and (type(number) is not int or not 0 <= number < 2**48):
             raise ValueError(f"{number!r} is no size or duration")
-    for key in ("hidden", "asides", "pictures", "lost_words", "covered", "heading_lines"):
+    for key in ("hidden", "asides", "pictures", "lost_words", "covered", "left_out", "heading_lines"):
         if not isinstance(fields[key], list):
             raise ValueError(f"{key} is no list")
         fields[key] = tuple(fields[key])
     if not all(type(number) is int for number in fields["heading_lines"]):
         raise ValueError("headings are given by the numbers of their lines")
-    names = fields["pictures"] + fields["lost_words"] + fields["covered"]
+    names = fields["pictures"] + fields["lost_words"] + fields["covered"] + fields["left_out"]
     texts = (fields["title"], fields["text"], fields["html"], *names)
     if not all(isinstance(text, str) for text in texts) or type(fields["cover"]) is not bool:
         raise ValueError("title and text are texts, and cover is true or false")

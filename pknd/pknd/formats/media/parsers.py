@@ -14,7 +14,7 @@ from typing import Any, BinaryIO
 from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, PDF
 from pknd.formats.capture.traces.changes import ReadAt
 from pknd.formats.media.documents.extraction import document_facts
-from pknd.formats.media.facts import Facts, encode_facts
+from pknd.formats.media.facts import Facts, encode_facts, join_parts
 
 _Request = dict[str, Any]
 
@@ -53,6 +53,13 @@ def _extract_picture(file: BinaryIO, request: _Request) -> bytes:
     return extract_picture(file, request["name"])
 
 
+def _lay_out_mail(file: BinaryIO, request: _Request) -> bytes:
+    from pknd.formats.media.mails.layout import lay_out_mail
+
+    facts, files = lay_out_mail(DOCUMENT_BY_TYPE[request["type"]], file)
+    return join_parts([encode_facts(facts), *files])
+
+
 def _make_thumbnail(file: BinaryIO, request: _Request) -> bytes:
     from pknd.formats.media.images import make_thumbnail
 
@@ -88,6 +95,7 @@ HANDLERS: dict[str, Callable[[BinaryIO, _Request], bytes]] = {
     "facts": lambda file, request: encode_facts(_read_facts(file, request)),
     "layout": _read_layout,
     "picture": _extract_picture,
+    "mail": _lay_out_mail,
     "small": _make_thumbnail,
     "scanned": _flag_scanned_pages,
     "pixels": _render_page,

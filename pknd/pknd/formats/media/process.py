@@ -1,6 +1,7 @@
 """Sandboxed process that parses media files and documents: `python -m pknd.formats.media.process`.
 
 With the argument `feeds` or `articles`, the process parses feeds or web pages instead, with other libraries.
+With `outlook`, it also has the library for Outlook's mails.
 
 Such files come from other people, and parsers have had bugs that let a file run code. So the parsers run
 here, with access only to the bytes of one file. After starting, the process drops all the rights that the
@@ -9,7 +10,7 @@ variable but the module path.
 
 The daemon sends JSON requests (`pknd.base.worker`). "facts" asks for metadata and text, and "small" for a
 thumbnail. "layout" asks for a document as HTML, and "picture" for one of its pictures. "scanned" asks which
-pages are scans, and "pixels" for the image of one page.
+pages are scans, and "pixels" for the image of one page. "mail" asks for a mail as HTML, with its files.
 
 The process reads the file by asking the daemon for byte ranges.
 """
@@ -23,7 +24,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, BinaryIO
 
-from pkn_protocol.file_formats import DOCUMENTS
+from pkn_protocol.file_formats import DOCUMENTS, OUTLOOK_MAIL
 from pkn_system import system
 from pknd.base.libraries.catalogue import LIBRARY_BROKEN, find_culprit
 from pknd.base.worker import DONE, Pipes
@@ -83,9 +84,7 @@ def serve(pipes: Pipes, formats: str = "media", *broken_packages: str) -> None:
     sys.modules.update(dict.fromkeys(broken_packages))  # type: ignore[arg-type]
     import_eagerly()
     try:
-        handlers = {"media": _media_handlers, "feeds": _feed_handlers, "articles": _article_handlers}[
-            formats
-        ]()
+        handlers = {"feeds": _feed_handlers, "articles": _article_handlers}.get(formats, _media_handlers)()
     except Exception as error:
         pipes.receive()
         pipes.send(DONE, _report_failure(pipes, error))
@@ -93,7 +92,7 @@ def serve(pipes: Pipes, formats: str = "media", *broken_packages: str) -> None:
     preload_and_confine(
         MAX_MEMORY_BYTES,
         lambda name: pipes.send(FAILED, f"late import of {name}".encode()),
-        modules=_reader_modules() if formats == "media" else (),
+        modules=_reader_modules(formats),
         # The daemon sends feeds as UTF-8.
         guesses_encodings=formats != "feeds",
     )
@@ -123,10 +122,16 @@ def _report_failure(pipes: Pipes, error: Exception) -> bytes:
     return b""
 
 
-def _reader_modules() -> list[str]:
+def _reader_modules(formats: str) -> list[str]:
+    if formats not in ("media", "outlook"):
+        return []
     from pknd.formats.media.documents.extraction import reader_module
 
-    return [reader_module(file_format) for file_format in DOCUMENTS]
+    return [
+        reader_module(file_format)
+        for file_format in DOCUMENTS
+        if file_format.media_type != OUTLOOK_MAIL or formats == "outlook"
+    ]
 
 
 _RequestHandlers = dict[str, Callable[[BinaryIO, dict[str, Any]], bytes]]

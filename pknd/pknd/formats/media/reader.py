@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.file_formats import PDF, FileFormat
+from pkn_protocol.file_formats import OUTLOOK_MAIL, PDF, FileFormat
 from pknd.base import log
 from pknd.base.descriptors import OutOfDescriptors
 from pknd.base.failures import known_cause
@@ -17,7 +17,7 @@ from pknd.base.libraries.catalogue import COMPILED_PARSERS, LIBRARIES, LIBRARY_B
 from pknd.base.libraries.probe import find_failure
 from pknd.base.libraries.registry import LibraryError, known_failures
 from pknd.base.worker import Pipes, ProcessCrashed, ProcessKilled, Worker, WorkerFailed
-from pknd.formats.media.facts import SIZE_HEADER, Facts, decode_facts
+from pknd.formats.media.facts import SIZE_HEADER, Facts, decode_facts, split_parts
 from pknd.formats.media.process import (
     BYTE_RANGE,
     BYTES,
@@ -88,6 +88,8 @@ class MediaReader:
             start_seconds=_START_TIMEOUT_SECONDS,
             idle_seconds=IDLE_SECONDS,
         )
+        # A confined process can load no library, and few users need the one for Outlook.
+        self._outlook = MediaReader("outlook", raises_kills=raises_kills) if formats == "media" else None
 
     @property
     def pid(self) -> int | None:
@@ -112,6 +114,18 @@ class MediaReader:
     def read_layout(self, file_format: FileFormat, read: RangeReader, size: int) -> Facts:
         """Read a document as HTML instead of plain text. Blocking."""
         return self._request_document({"do": "layout", "type": file_format.media_type}, read, size)
+
+    def read_mail(self, media_type: str, read: RangeReader, size: int) -> tuple[Facts, list[bytes]]:
+        """Read a mail as HTML. Also return the content of each file that `pictures` names. Blocking."""
+        try:
+            reply = self.send_request({"do": "mail", "type": media_type, "size": size}, read, size)
+        except LibraryError as error:
+            return Facts(problem=ExtractionProblem.LIBRARY, library_failure=error.line()), []
+        parts = split_parts(reply or b"")
+        facts = _decode_reply(parts[0]) if parts else None
+        if facts is None or len(facts.pictures) != len(parts) - 1:
+            return Facts(problem=ExtractionProblem.READER), []
+        return facts, parts[1:]
 
     def _request_document(self, request: dict[str, object], read: RangeReader, size: int) -> Facts:
         try:
@@ -152,6 +166,8 @@ class MediaReader:
     def close(self) -> None:
         """End the process. A request in progress gets no result."""
         self._worker.close()
+        if self._outlook is not None:
+            self._outlook.close()
 
     def send_request(self, request: dict[str, object], read: RangeReader, size: int) -> bytes | None:
         """Send a request about a file and return the reply, which is None or empty on failure. Blocking.
@@ -161,6 +177,8 @@ class MediaReader:
             OutOfDescriptors: the process cannot start now.
         """
         media_type = str(request.get("type"))
+        if media_type == OUTLOOK_MAIL and self._outlook is not None:
+            return self._outlook.send_request(request, read, size)
         for _ in range(_MAX_TRIES):
             exchange = _Exchange(media_type, read, size)
             try:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import html
 import re
+from collections.abc import Callable
 from urllib.parse import unquote
 
 from pkn_protocol.patterns import lazy_pattern
@@ -40,6 +41,10 @@ _MARKDOWN_EXTENSION_SYNTAX = lazy_pattern(
     r"(?<![^ ])#(?=[^\s\d])|\$(?!\s)|(?<=%)%|(?<==)=|(?<=\{)[{%#]|\^(?=[\w-]+\s*$)"
 )
 """Pattern for characters that start hashtags, formulas, hidden comments, highlights, templates or anchors."""
+_STRANGERS_SYNTAX = lazy_pattern(
+    r"(?<![a-zA-Z0-9])(?:@|#(?!\s|\d+\b(?![-/_])))|[$^{]|%(?![\w .,;:)])|(?<=%)%|=(?==|\Z)|(?<!\\)~|(?<=pkn):"
+)
+"""The same for a sender who may want to trick pkn: with mentions, and marks that go on in the next element."""
 _PLAIN_TEXT = lazy_pattern(r" ?(?>[a-zA-Z0-9.,:;()?!/-]++ ?)*+")
 _EXTENSION_BLOCK_START = lazy_pattern(r"^(?=:[ :]|!!!|\?\?\?|\|)", re.MULTILINE)
 _CODE_LANGUAGE_CLASS = lazy_pattern(r"(?:language-|lang-|highlight-source-|brush: *)([\w#+-]{1,30})")
@@ -51,16 +56,20 @@ _CELL_BULLETS = {"- [x] ": "☑ ", "- [ ] ": "☐ ", "- ": "• "}
 _CELL_LIST_ITEM = lazy_pattern(r"^( *)(- (?:\[[x ]\] )?|(?=\d+\. ))", re.MULTILINE)
 
 
-def markdown_of_document(source: str | Element, replace: ReplaceHook = lambda _: None) -> str:
+def markdown_of_document(
+    source: str | Element, replace: ReplaceHook = lambda _: None, *, is_inert: bool = False
+) -> str:
     """Convert an HTML document, or one parsed element, to Markdown.
 
-    `replace` may return custom Markdown for an element, or None for the default conversion.
+    `replace` may return custom Markdown for an element, or None for the default conversion. With `is_inert`,
+    the text mentions nobody either.
     """
     root = parsed_html(source) if isinstance(source, str) else source
     if root is None:
         return escape_document_text(visible_text(source))
     clear_hidden(root)
-    return join_blocks(_DocumentConverter(root, replace).convert_blocks(root, 0))
+    escape = _escape_inert_text if is_inert else escape_document_text
+    return join_blocks(_DocumentConverter(root, replace, escape).convert_blocks(root, 0))
 
 
 def escape_document_text(text: str | None) -> str:
@@ -68,6 +77,10 @@ def escape_document_text(text: str | None) -> str:
     if not text or _PLAIN_TEXT.fullmatch(text):
         return text or ""
     return _MARKDOWN_EXTENSION_SYNTAX.sub(r"\\\g<0>", escape_markdown(CONTROL_CHARS.sub(" ", text)))
+
+
+def _escape_inert_text(text: str | None) -> str:
+    return _STRANGERS_SYNTAX.sub(r"\\\g<0>", escape_markdown(CONTROL_CHARS.sub(" ", text or "")))
 
 
 def is_hidden(element: Element) -> bool:
@@ -84,9 +97,9 @@ def clear_hidden(root: Element) -> None:
 class _DocumentConverter(MarkdownConverter):
     """Converter of a whole HTML document to Markdown, which keeps its tables, anchors and callouts."""
 
-    def __init__(self, root: Element, replace: ReplaceHook) -> None:
+    def __init__(self, root: Element, replace: ReplaceHook, escape: Callable[[str | None], str]) -> None:
         super().__init__(replace, is_foreign=True)
-        self._escape = escape_document_text
+        self._escape = escape
         self._cell_depth = 0  # Markdown has no blocks within a cell.
         hrefs = (link.get("href") or "" for link in root.iter("a"))
         self._linked_ids = {unquote(href[1:]) for href in hrefs if href.startswith("#")}

@@ -1,0 +1,102 @@
+"""The one test that tells from a file's content whether it holds no mail, one, or several."""
+
+from __future__ import annotations
+
+from pkn_protocol.file_formats import MAIL, OUTLOOK_MAIL, suffix_of
+from pkn_protocol.patterns import lazy_pattern
+
+_HEAD_BYTES = 64 * 1024
+_COMPOUND_FILE = b"\xd0\xcf\x11\xe0"
+_OUTLOOK_STREAM = "__substg1.0_".encode("utf-16-le")
+_OFFICE_SUFFIXES = (".doc", ".xls", ".ppt", ".pub", ".vsd")
+"""Compound files that may have a mail embedded."""
+_APPLE_LENGTH = lazy_pattern(rb"(\d{1,10}) *\r?\n")
+_ENVELOPE = rb"From (?!:)[^\r\n]*+\r?\n"
+_LEADING_ENVELOPE = lazy_pattern(rb">?" + _ENVELOPE)
+_LATER_HEAD = lazy_pattern(rb"\n(" + _ENVELOPE + rb"[\w-]++:[^\n]*+(?>\n(?!From )[^\r\n][^\n]*+)*+)")
+_GIT_ENVELOPE = lazy_pattern(rb"From [0-9a-f]{40,64} Mon Sep 17 00:00:00 2001")
+_DIFF = lazy_pattern(rb"\n(?:diff --git |--- [^\n]*+\n\+\+\+ )")
+_FIELD = lazy_pattern(rb"([!-9;-~]{1,200}+)[ \t]?:([^\n]*+(?>\n[ \t][^\n]*+)*+)\n?")
+_BOUNDARY = lazy_pattern(rb"""(?i)boundary\s?=\s?(?:"([^"]{1,200})"|([^\s;]{1,200}))""")
+_PEOPLE_FIELDS = frozenset({b"from", b"sender", b"to", b"cc", b"bcc"})
+_TRANSPORT_FIELDS = frozenset(
+    {b"received", b"return-path", b"delivered-to", b"message-id", b"dkim-signature", b"x-mozilla-status"}
+)
+_COMPOSER_FIELDS = frozenset(
+    {b"mime-version", b"content-type", b"content-transfer-encoding", b"x-mailer", b"user-agent"}
+)
+
+
+def mail_type(head: bytes, name: str = "") -> str | None:
+    """Return the media type of a file that begins with a mail, or None. `head` has its first bytes."""
+    head = head[:_HEAD_BYTES]
+    suffix = suffix_of(name)
+    if head.startswith(_COMPOUND_FILE):
+        is_mail = suffix == ".msg" or (_OUTLOOK_STREAM in head and suffix not in _OFFICE_SUFFIXES)
+        return OUTLOOK_MAIL if is_mail else None
+    return MAIL if _begins_with_mail(_without_prefix(head), suffix) else None
+
+
+def has_several_mails(data: bytes) -> bool:
+    """Tell whether further mails follow the one with which `data` begins, as in an mbox."""
+    if data.startswith(_COMPOUND_FILE):
+        return False
+    # An attached mail may have an envelope line too.
+    boundary = _BOUNDARY.search(_read_fields(bare_mail(data[:_HEAD_BYTES])).get(b"content-type", b""))
+    start = 0 if boundary is None else data.find(b"\n--" + (boundary[1] or boundary[2]) + b"--")
+    offset = max(start, len(data) - len(_without_prefix(data)))
+    return any(_begins_with_mail(head[1], "") for head in _LATER_HEAD.finditer(data, offset))
+
+
+def has_envelope(head: bytes) -> bool:
+    """Tell whether a mail begins with the line that separates the mails of an mbox."""
+    return _LEADING_ENVELOPE.match(_without_prefix(head)) is not None
+
+
+def bare_mail(data: bytes) -> bytes:
+    """Return a mail without what its program has put around it: an envelope line, or Apple's flags."""
+    length = _APPLE_LENGTH.match(data)
+    if length is not None:
+        # Programs that change line ends leave the length wrong.
+        flags = data.rfind(b"<?xml", length.end() + int(length[1]) * 9 // 10)
+        data = data[:flags] if flags > 0 and b"<plist" in data[flags:] else data
+    data = _without_prefix(data)
+    envelope = _LEADING_ENVELOPE.match(data)
+    return data if envelope is None else data[envelope.end() :]
+
+
+def _without_prefix(data: bytes) -> bytes:
+    length = _APPLE_LENGTH.match(data)
+    return data.removeprefix(b"\xef\xbb\xbf").lstrip() if length is None else data[length.end() :]
+
+
+def _begins_with_mail(head: bytes, suffix: str) -> bool:
+    envelope = _LEADING_ENVELOPE.match(head)
+    fields = _read_fields(head if envelope is None else head[envelope.end() :])
+    if not fields or suffix in (".eml", ".emlx"):
+        return bool(fields)
+    # A mail that was delivered is a mail, even if it brings a patch.
+    is_patch_file = suffix in (".patch", ".diff") or not fields.keys() & {b"received", b"return-path"}
+    if is_patch_file and (_GIT_ENVELOPE.match(head) or _is_patch(head, fields, suffix)):
+        return False
+    people = [value for name, value in fields.items() if name in _PEOPLE_FIELDS]
+    if not _TRANSPORT_FIELDS.isdisjoint(fields):
+        return bool(people) or b"subject" in fields
+    # A note quotes only the fields that a mail program shows, and a saved web page is from nobody.
+    is_from_program = envelope is not None or not _COMPOSER_FIELDS.isdisjoint(fields)
+    return is_from_program and any(b"@" in value or envelope is not None for value in people)
+
+
+def _is_patch(head: bytes, fields: dict[bytes, bytes], suffix: str) -> bool:
+    is_unsent = b"to" not in fields and b"message-id" not in fields
+    return (suffix in (".patch", ".diff") or is_unsent) and _DIFF.search(head) is not None
+
+
+def _read_fields(head: bytes) -> dict[bytes, bytes]:
+    """Read the header fields with which a text begins, by their names in lower case."""
+    fields: dict[bytes, bytes] = {}
+    position = 0
+    while (field := _FIELD.match(head, position)) is not None:
+        fields.setdefault(field[1].lower(), field[2])
+        position = field.end()
+    return fields
