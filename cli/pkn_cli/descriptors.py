@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import re
 from pathlib import Path
+from typing import BinaryIO
 
 import click
 
@@ -63,13 +64,20 @@ def input_path_for_daemon(path: str) -> str:
     """
     if not is_descriptor(path):
         return path_for_daemon(path)
+    with Path(path).open("rb") as stream:
+        return copy_stream(stream, "input")
+
+
+def copy_stream(stream: BinaryIO, name: str, head: bytes = b"") -> str:
+    """Copy a stream, of which `head` has been read, to a file that lasts until the command ends."""
     import shutil
     import tempfile
 
     context = click.get_current_context()
     parent = None if has_temporary_folder() else context.obj.home
     folder = context.with_resource(tempfile.TemporaryDirectory(prefix="pkn-input-", dir=parent))
-    copy = Path(folder, "input")
-    with Path(path).open("rb") as stream, copy.open("wb") as file:
+    copy = Path(folder, name)
+    with copy.open("wb") as file:
+        file.write(head)
         shutil.copyfileobj(stream, file)
     return str(copy)

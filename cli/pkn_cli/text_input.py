@@ -5,10 +5,13 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
+from contextlib import AbstractContextManager, nullcontext
+from typing import Any, BinaryIO
 
 import click
 
 from pkn_cli.context import EDITOR_FILES_KEY, WRITTEN_TEXT_KEY
+from pkn_cli.descriptors import copy_stream
 from pkn_cli.editor import EditorFile, open_editor
 from pkn_cli.failures import Exit, Failure
 from pkn_cli.output.terminal import is_terminal
@@ -23,23 +26,44 @@ def text_from_stdin() -> str:
     Raises:
         Failure: it is empty, too long, or not UTF-8.
     """
-    data = sys.stdin.buffer.read(MAX_TEXT_BYTES + 1)
+    return text_from_stream("-")
+
+
+def text_from_stream(name: str) -> str:
+    """Read `-`, or a path such as /dev/stdin, as `text_from_stdin` does."""
+    with _open_stream(name) as stream:
+        return _streamed_text(stream.read(MAX_TEXT_BYTES + 1), name)
+
+
+def text_or_mail_from_stream(name: str) -> dict[str, Any]:
+    """Read `-`, or a path such as /dev/stdin, into the fields of a request to publish.
+
+    A mail may be too large for a request, or in any encoding. The daemon then gets it as a file.
+    """
+    from pkn_protocol.mails import mail_type
+
+    with _open_stream(name) as stream:
+        head = stream.read(MAX_TEXT_BYTES + 1)
+        if (len(head) > MAX_TEXT_BYTES or not head.isascii()) and mail_type(head) is not None:
+            return {"path": copy_stream(stream, "mail.eml", head), "copy": True}
+    return {"text": _streamed_text(head, name)}
+
+
+def _open_stream(name: str) -> AbstractContextManager[BinaryIO]:
+    return nullcontext(sys.stdin.buffer) if name == "-" else open(name, "rb")  # noqa: PTH123
+
+
+def _streamed_text(data: bytes, name: str) -> str:
+    if name != "-":
+        text = _decode_text(data, name, "save it as a file and name that")
+        if not text.strip():
+            raise Failure("empty", f"{name} is empty", "check the command that writes it")
+        return text
     text = _decode_text(data, "standard input", "save the text as a file and name that")
     if not text.strip():
         raise Failure("empty", "standard input is empty", "pipe a text in, or name a file")
     if is_terminal(sys.stdin) and (context := click.get_current_context(silent=True)):
         context.meta[WRITTEN_TEXT_KEY] = text  # It was typed, so a refusal must not lose it.
-    return text
-
-
-def text_from_stream(name: str) -> str:
-    """Read `-`, or a path such as /dev/stdin, as `text_from_stdin` does."""
-    if name == "-":
-        return text_from_stdin()
-    with open(name, "rb") as stream:  # noqa: PTH123
-        text = _decode_text(stream.read(MAX_TEXT_BYTES + 1), name, "save it as a file and name that")
-    if not text.strip():
-        raise Failure("empty", f"{name} is empty", "check the command that writes it")
     return text
 
 

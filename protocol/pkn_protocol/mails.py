@@ -2,29 +2,35 @@
 
 from __future__ import annotations
 
+import re
+
 from pkn_protocol.file_formats import MAIL, OUTLOOK_MAIL, suffix_of
-from pkn_protocol.patterns import lazy_pattern
 
 _HEAD_BYTES = 64 * 1024
 _COMPOUND_FILE = b"\xd0\xcf\x11\xe0"
 _OUTLOOK_STREAM = "__substg1.0_".encode("utf-16-le")
 _OFFICE_SUFFIXES = (".doc", ".xls", ".ppt", ".pub", ".vsd")
 """Compound files that may have a mail embedded."""
-_APPLE_LENGTH = lazy_pattern(rb"(\d{1,10}) *\r?\n")
+_APPLE_LENGTH = re.compile(rb"(\d{1,10}) *\r?\n")
 _ENVELOPE = rb"From (?!:)[^\r\n]*+\r?\n"
-_LEADING_ENVELOPE = lazy_pattern(rb">?" + _ENVELOPE)
-_LATER_HEAD = lazy_pattern(rb"\n(" + _ENVELOPE + rb"[\w-]++:[^\n]*+(?>\n(?!From )[^\r\n][^\n]*+)*+)")
-_GIT_ENVELOPE = lazy_pattern(rb"From [0-9a-f]{40,64} Mon Sep 17 00:00:00 2001")
-_DIFF = lazy_pattern(rb"\n(?:diff --git |--- [^\n]*+\n\+\+\+ )")
-_FIELD = lazy_pattern(rb"([!-9;-~]{1,200}+)[ \t]?:([^\n]*+(?>\n[ \t][^\n]*+)*+)\n?")
-_BOUNDARY = lazy_pattern(rb"""(?i)boundary\s?=\s?(?:"([^"]{1,200})"|([^\s;]{1,200}))""")
+_LEADING_ENVELOPE = re.compile(rb">?" + _ENVELOPE)
+_LATER_HEAD = re.compile(rb"\n(" + _ENVELOPE + rb"[\w-]++:[^\n]*+(?>\n(?!From )[^\r\n][^\n]*+)*+)")
+_GIT_ENVELOPE = re.compile(rb"From [0-9a-f]{40,64} Mon Sep 17 00:00:00 2001")
+_DIFF = re.compile(rb"\n(?:diff --git |--- [^\n]*+\n\+\+\+ )")
+_FIELD = re.compile(rb"([!-9;-~]{1,200}+)[ \t]{0,9}+:([^\n]*+(?>\n[ \t][^\n]*+)*+)\n?")
+_BOUNDARY = re.compile(rb"""(?i)boundary\s?=\s?(?:"([^"]{1,200})"|([^\s;]{1,200}))""")
 _PEOPLE_FIELDS = frozenset({b"from", b"sender", b"to", b"cc", b"bcc"})
-_TRANSPORT_FIELDS = frozenset(
-    {b"received", b"return-path", b"delivered-to", b"message-id", b"dkim-signature", b"x-mozilla-status"}
-)
-_COMPOSER_FIELDS = frozenset(
-    {b"mime-version", b"content-type", b"content-transfer-encoding", b"x-mailer", b"user-agent"}
-)
+_ROUTE = re.compile(rb"(?is)\b(?:from|by|qmail) \S.{0,2000}?;.{0,60}?\d\d:\d\d")
+_TRANSPORT_MARKS = {
+    b"return-path": b"<",
+    b"delivered-to": b"@",
+    b"message-id": b"<",
+    b"dkim-signature": b"=",
+    b"x-mozilla-status": b"",
+}
+"""Fields that only a delivered or stored mail has, each with a sign that its value contains."""
+_COMPOSER_FIELDS = frozenset({b"mime-version", b"content-transfer-encoding", b"x-mailer", b"user-agent"})
+_MAIL_BODY = re.compile(rb"(?i)\s*+multipart/(?:mixed|alternative|signed|encrypted|report|digest)")
 
 
 def mail_type(head: bytes, name: str = "") -> str | None:
@@ -80,11 +86,16 @@ def _begins_with_mail(head: bytes, suffix: str) -> bool:
     if is_patch_file and (_GIT_ENVELOPE.match(head) or _is_patch(head, fields, suffix)):
         return False
     people = [value for name, value in fields.items() if name in _PEOPLE_FIELDS]
-    if not _TRANSPORT_FIELDS.isdisjoint(fields):
+    content_type = fields.get(b"content-type", b"")
+    if _ROUTE.search(fields.get(b"received", b"")[:3000]) or (
+        b"mime-version" in fields and _MAIL_BODY.match(content_type)
+    ):
+        return True
+    if any(name in fields and mark in fields[name] for name, mark in _TRANSPORT_MARKS.items()):
         return bool(people) or b"subject" in fields
     # A note quotes only the fields that a mail program shows, and a saved web page is from nobody.
-    is_from_program = envelope is not None or not _COMPOSER_FIELDS.isdisjoint(fields)
-    return is_from_program and any(b"@" in value or envelope is not None for value in people)
+    is_from_program = b"/" in content_type or not _COMPOSER_FIELDS.isdisjoint(fields)
+    return any(envelope is not None or (is_from_program and b"@" in value) for value in people)
 
 
 def _is_patch(head: bytes, fields: dict[bytes, bytes], suffix: str) -> bool:

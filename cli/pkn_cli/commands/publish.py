@@ -25,7 +25,7 @@ from pkn_cli.output.published import print_published, warn_of_no_readers
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.team_offer import TeamOffer
-from pkn_cli.text_input import text_from_arguments, text_from_stdin, text_from_stream
+from pkn_cli.text_input import text_from_arguments, text_from_stdin, text_or_mail_from_stream
 from pkn_protocol.amounts import count
 from pkn_protocol.control.audiences import on_one_line
 from pkn_protocol.control.codec import to_json
@@ -106,6 +106,9 @@ def publish(
     The page of a bookmark is fetched, and its text stays on your computers. Your readers get address, title,
     a short excerpt and your note, and find the bookmark by the page's words. An address in a private network,
     or with a password or token in it, stays private unless you give --to.
+
+    A mail, as a file or on standard input, becomes a page with its attachments when it gets readers. They do
+    not get the original, unless you give --kind file.
 
     A file with keys or passwords is shared only after you confirm. Other people get pictures and films
     without the place, owner and device that the camera wrote.
@@ -201,10 +204,10 @@ def _is_audience(app: App, word: str) -> bool:
 
 
 def _publish_source(
-    app: App, request: PublishRequest, source: dict[str, str], team_offer: TeamOffer, *, pictures: bool | None
+    app: App, request: PublishRequest, source: dict[str, Any], team_offer: TeamOffer, *, pictures: bool | None
 ) -> None:
     if source.get("text") == "-":
-        source["text"] = text_from_stdin()
+        source = text_or_mail_from_stream("-")
 
     def send(request: PublishRequest) -> JsonObject:
         return send_confirming_readers(
@@ -229,7 +232,7 @@ def _publish_source(
             app.note("to attach its pictures, repeat the command with --pictures")
 
 
-def _send_or_move(app: App, request: PublishRequest, source: dict[str, str], widen: bool) -> JsonObject:
+def _send_or_move(app: App, request: PublishRequest, source: dict[str, Any], widen: bool) -> JsonObject:
     """Send a request. If it only adds readers to a file's item, give that item these readers instead."""
     try:
         return _send_with_confirmation(app, replace(request, widen=widen or None), source)
@@ -285,7 +288,7 @@ def _print_outcome(app: App, published_item: Published) -> None:
 
 
 def _send_with_confirmation(
-    app: App, request: PublishRequest, source: dict[str, str], *, is_old_daemon: bool = False
+    app: App, request: PublishRequest, source: dict[str, Any], *, is_old_daemon: bool = False
 ) -> JsonObject:
     """Send a publish request, and ask the user to confirm if the content may reveal something secret.
 
@@ -312,12 +315,12 @@ def _send(app: App, request: PublishRequest, source: dict[str, Any]) -> JsonObje
         return app.client.json(PUBLISH, replace(request, **source))
 
 
-def _parse_source(argument: str, all_arguments: tuple[str, ...]) -> dict[str, str]:
+def _parse_source(argument: str, all_arguments: tuple[str, ...]) -> dict[str, Any]:
     """Return the part of the request that says what to publish: a path, a URL, or `-` for standard input."""
     if argument == "-":
         return {"text": "-"}
     if is_descriptor(argument):
-        return {"text": text_from_stream(argument)}
+        return text_or_mail_from_stream(argument)
     path = path_for_daemon(argument)
     if os.path.isdir(path):  # noqa: PTH112
         raise Failure(

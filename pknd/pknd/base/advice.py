@@ -54,6 +54,7 @@ STEP_TEXTS: Mapping[Step, str] = {
     Step.CHOOSE_READERS: "to share it, repeat the whole command with --to AUDIENCE",
     Step.CHANGE_READERS: "`{pkn} move {item} --to AUDIENCE` changes who reads it",
     Step.MAKE_PRIVATE: "`{pkn} move {item} --to private` takes it back",
+    Step.MAKE_FOLDER_PRIVATE: "`{pkn} move {folder} --to private` takes back all of that folder",
     Step.CONFIRM: "to do it anyway, repeat the command with --yes",
     Step.CONFIRM_READERS: "to confirm, repeat the command with --yes",
     Step.EDIT_AS_FILE: "`{pkn} edit {item} --kind file FILE` replaces the text with the file",

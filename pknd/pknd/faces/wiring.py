@@ -100,6 +100,7 @@ class FacesWing:
         report = self.report
         report.add_check(library.misread_items.status_alerts)
         report.add_check(library.misread_items.all_alerts, slow=True)
+        report.add_check(library.shared_mails.alerts)
         report.add_check(library.items.old_versions.alerts, slow=True)
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
         report.add_check(library.broken_libraries.try_all, slow=True)

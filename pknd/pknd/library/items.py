@@ -105,7 +105,7 @@ from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.files import find_source_path, warn_of_source_file
 from pknd.library.sources.note_pictures import find_pictures, is_picture_due
 from pknd.library.sources.older_copies import warn_of_older_copies
-from pknd.library.sources.publish import UnchangedItem, prepare_publication
+from pknd.library.sources.publish import UnchangedItem, is_piped_mail, prepare_publication
 from pknd.library.versions.author_view import read_author_payload, with_hidden_comments
 from pknd.library.versions.editors import check_may_edit, check_not_ended, editing_mode, may_correct
 from pknd.library.versions.history import read_history
@@ -257,7 +257,7 @@ class Items:
             request = replace(request, offer_teams=False)
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
-        if has_mentions(request):
+        if has_mentions(request) and not is_piped_mail(request):
             request = await self._env.store.read(partial(self.mentions.replace_petnames, request=request))
         conversion = await self.documents.convert_disk_file(request, default_audience)
         if conversion.record is not None:

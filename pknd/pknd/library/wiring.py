@@ -27,6 +27,7 @@ from pknd.library.editing.joins import JoinPublisher
 from pknd.library.editing.service import EditingService
 from pknd.library.items import Items
 from pknd.library.legacy.misread import MisreadItemAlerts
+from pknd.library.legacy.shared_mails import SharedMailsAlert
 from pknd.library.legacy.web_pages import convert_web_pages
 from pknd.library.live.colleagues import Colleagues
 from pknd.library.live.service import LiveEditing
@@ -161,6 +162,7 @@ class LibraryWing:
         self.repeated_audience_changes = RepeatedAudienceChanges(env, self.audience_changer)
         self.trusted_notes = TrustedNotes(env, self._people, self.audience_changer)
         self.misread_items = MisreadItemAlerts(env, self._people)
+        self.shared_mails = SharedMailsAlert(env)
         self.postponed_narrowing = PostponedNarrowing(env.store, self._people, self.items.retracting)
 
     def _background_loops(self) -> dict[str, Loop]:
@@ -181,6 +183,7 @@ class LibraryWing:
                 people, partial(self.repeated_audience_changes.run, network.caught_up_with_devices)
             ),
             "misread": self.misread_items.run,
+            "shared mails": self.shared_mails.run,
             "web pages": writing_loop(people, partial(convert_web_pages, env, publisher)),
             "joins": writing_loop(people, partial(join_publisher.run, network.sync)),
             "missed notices": writing_loop(

@@ -41,6 +41,7 @@ class Step(StrEnum):
     CHOOSE_READERS = "choose-readers"  # publish it again, and name its audience
     CHANGE_READERS = "change-readers"  # give the own `item` other readers
     MAKE_PRIVATE = "make-private"  # take the own `item` back from its readers, and keep it
+    MAKE_FOLDER_PRIVATE = "make-folder-private"  # the same for all items from `folder` on disk
     CONFIRM = "confirm"  # do it again, and say yes to the consequence
     CONFIRM_READERS = "confirm-readers"  # do it again, and say yes to more readers
     EDIT_AS_FILE = "edit-as-file"  # let a file take the place of the text of `item`

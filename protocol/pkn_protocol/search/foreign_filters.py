@@ -12,7 +12,7 @@ from pkn_protocol.search.filter_types import FILTER_TYPES, spell_filter
 
 _NAMES_BY_FILTER = {
     "tag": "label labels tags category topic",
-    "author": "from by owner creator user",
+    "author": "by owner creator user",
     "team": "circle space channel group workspace org",
     "folder": "path in dir directory notebook under",
     "title": "intitle allintitle subject file filename name",
@@ -49,6 +49,8 @@ class ForeignFilter(NamedTuple):
     """Whether the value may name a person, a team or a folder."""
     remark: str = f"the filters are {':, '.join(FILTER_TYPES)}:"
     """What to say if there is no replacement."""
+    aside: str = ""
+    """What to say before the replacement, if the word may also mean something else."""
 
 
 def recognise_foreign_filter(name: str, value: str) -> ForeignFilter | None:
@@ -65,6 +67,9 @@ def recognise_foreign_filter(name: str, value: str) -> ForeignFilter | None:
     if name in _INCLUSIVE_BOUNDS and FILTER_TYPES["before"].accepts(value):
         return ForeignFilter(" ".join(f"-{bound}:{value}" for bound in _INCLUSIVE_BOUNDS[name]))
     value = value.lstrip("@#") or value
+    if name == "from" and FILTER_TYPES["author"].accepts(value):
+        aside = f'"mail from {value}" finds the sender of a mail'
+        return ForeignFilter(spell_filter("author", value), is_private=True, aside=aside)
     for own_name, names in _NAMES_BY_FILTER.items():
         filter_type = FILTER_TYPES[own_name]
         if name in names.split() and filter_type.accepts(value):

@@ -120,6 +120,12 @@ class ParsedContent:
     """The numbers of the lines of a document's `text` that are headings."""
     has_new_marks: bool = False
     """Whether the file keeps something back by a mark that releases up to 0.9.0 did not know."""
+    is_from_mail: bool = False
+    """Whether it is a mail's page or file, whose sender can neither mention people nor link notes."""
+    stays_whole: bool = False
+    """Whether readers may get it in its original form although it is a mail or a mailbox."""
+    file_digests: tuple[bytes, bytes | None] | None = None
+    """For a mail's page, the digests of its file and of that file's content, by which the file is known."""
 
     def kept_private(self, reason: str) -> ParsedContent:
         """Return a copy that is private, whatever its text says and whatever the user overrules."""

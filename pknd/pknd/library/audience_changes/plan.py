@@ -22,6 +22,7 @@ from pknd.formats.capture.fields.audience import GuessedLine
 from pknd.formats.capture.files.reading import capture_file, format_path
 from pknd.formats.capture.files.unreadable import UNREADABLE
 from pknd.formats.capture.parsed_content import CaptureError, ItemKind
+from pknd.formats.media.pages.mails import MailPage
 from pknd.library.audience_changes.circle_folders import FolderMove
 from pknd.library.audience_changes.signatures import AnnexPlan, plan_annexes
 from pknd.library.contents.stored_findings import agreed_lines
@@ -85,6 +86,8 @@ class ReplacedItem:
     outdated_copy: StoredRecord | None = (
         None  # The copy of an interrupted move, if the item was edited since.
     )
+    page: MailPage | None = None  # The item is a mail, and the new readers get this page instead.
+    stays_whole: bool = False  # The item is a mail, and the new readers get its file.
 
     @property
     def version(self) -> StoredRecord:
@@ -117,6 +120,7 @@ class AudienceChangePlan:
     source: bytes | None = None  # names the original in a folder's copy
     base: StoredRecord | None = None  # the version of an earlier copy that this one updates
     guessed_lines: tuple[GuessedLine, ...] = ()  # lines of the item's file that need the user's yes
+    hands_over_file: bool = False  # the item is a mail that stays, and its file on disk goes to its page
     preconditions: tuple[Precondition, ...] = ()
 
 

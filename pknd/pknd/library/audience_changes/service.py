@@ -30,6 +30,7 @@ from pknd.library.audience_changes.endings import (
     preconditions_of,
     warn_of_former_readers,
 )
+from pknd.library.audience_changes.mails import as_mail_page, convert_mails
 from pknd.library.audience_changes.plan import (
     AudienceChangePlan,
     OriginalFate,
@@ -62,6 +63,7 @@ from pknd.library.editing.item_service import ItemService
 from pknd.library.links.targets import hrefs_of, item_id_in_link
 from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.drafts import content_warnings
+from pknd.library.publishing.mails import is_stored_mail, with_mail_files
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import retry_on_conflict, same_heads
 from pknd.library.publishing.publisher import Publisher
@@ -76,6 +78,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
+from pknd.storage.store.sources.source_files import Source, put_sources, sources_of
 
 _FETCH_SECONDS = 30.0
 _ReplacementHook = Callable[[sqlite3.Connection, Cid, Cid], None]
@@ -114,7 +117,7 @@ class AudienceChanger:
             plan, parsed = await self._prepare_plan(cid_text(item), ReadersRequest(audience, confirmed=True))
             if plan.audience == plan.item.audience:
                 return  # It has come along with a note.
-            if plan.item.fate is OriginalFate.STAYS:
+            if plan.item.fate is OriginalFate.STAYS and plan.item.page is None:
                 raise DomainError(ErrorCode.CONFLICT, "others have written in it")
             attachments = [attachment for attachment in plan.attachments if attachment.id not in staying]
             plan = replace(plan, attachments=attachments)
@@ -244,7 +247,9 @@ class AudienceChanger:
 
         def read_plan(db: sqlite3.Connection) -> AudienceChangePlan:
             same_heads(state)(db)
-            plan = plan_audience_change(db, store.files, head, text, request, people, folder)
+            # A mail's kind is chosen when it is converted.
+            usual_request = replace(request, kind=None) if is_stored_mail(db, store.files, head) else request
+            plan = plan_audience_change(db, store.files, head, text, usual_request, people, folder)
             return replace(plan, preconditions=tuple(preconditions_of(db, plan)))
 
         plan = await store.read(read_plan)
@@ -259,7 +264,8 @@ class AudienceChanger:
                     await self._items.contents.download(version, _FETCH_SECONDS)
             for annex in plan.annexes.to_copy:
                 await self._require_content(annex)
-        return plan, parsed
+        plan = await asyncio.to_thread(convert_mails, store, self._publisher, plan, request)
+        return plan, parsed if plan.item.page is None else plan.item.page.parsed
 
     async def _publish_plan(self, plan: AudienceChangePlan, parsed: ParsedContent) -> Published:
         record, notes = await self._apply(plan)
@@ -303,6 +309,9 @@ class AudienceChanger:
 
         def sign_copy(replaced: ReplacedItem) -> Record:
             draft = self._draft_copy(plan, replaced, new_ids).with_origin(ContentOrigin.PLANNED)
+            if replaced.page is not None:
+                # The publisher checks the page and each of its files.
+                draft = with_mail_files(draft, replaced.page).with_origin(ContentOrigin.TYPED)
             notes.extend(f"{draft.parsed.title!r}: {note}" for note in self._items.warn_of_location(draft))
             records.append(signed_draft := publisher.sign_file(draft))
             return signed_draft.record
@@ -327,6 +336,11 @@ class AudienceChanger:
 
         def in_transaction(db: sqlite3.Connection) -> None:
             withdrawals.save_postponed(db)
+            if plan.hands_over_file:
+                page = copies[plan.item.id]
+                put_sources(
+                    db, [Source(old.file, page.item_id, page.id) for old in sources_of(db, plan.item.id)]
+                )
             for old, copy in copies.items():
                 if on_replaced is not None:
                     on_replaced(db, old, copy.item_id)
@@ -342,6 +356,10 @@ class AudienceChanger:
         store = self._env.store
         people = self._publisher.people
         draft = draft_copy(store, replaced.version, plan.audience, people)
+        if replaced.page is not None:
+            draft = as_mail_page(draft, replaced.page, require_item_body(replaced.version))
+        elif replaced.stays_whole:
+            draft = replace(draft, parsed=replace(draft.parsed, stays_whole=True))
         if replaced is not plan.item:
             return replace(draft, is_attached=True).with_fields(handle=None)
         targets = {href: new_ids.get(Cid(target), target) for href, target in plan.targets.items()}
@@ -374,7 +392,10 @@ class AudienceChanger:
                 or not widens_audience(replaced.audience, plan.audience)
             ):
                 draft = draft.with_fields(derived_from=source, links=excerpt_source_ids(body))
-        return draft.with_fields(was=(), handle=None) if replaced.fate is OriginalFate.STAYS else draft
+        if replaced.fate is not OriginalFate.STAYS:
+            return draft
+        # A second move of a mail finds its page by `was`.
+        return draft.with_fields(was=draft.fields.was if plan.hands_over_file else (), handle=None)
 
     def _check_contents(self, plan: AudienceChangePlan, parsed: ParsedContent) -> None:
         """Check the item and attachments that get more readers, before the first is copied. Blocking."""
@@ -384,7 +405,7 @@ class AudienceChanger:
         for replaced in (plan.item, *plan.attachments):
             gains_readers = widens_audience(replaced.audience, plan.audience, self._publisher.people)
             has_guess = replaced is plan.item and bool(plan.guessed_lines)
-            if replaced.existing_copy or not (gains_readers or has_guess):
+            if replaced.existing_copy or replaced.page or not (gains_readers or has_guess):
                 continue
             findings = sharing.find_in_version(replaced.version)
             if replaced is plan.item:

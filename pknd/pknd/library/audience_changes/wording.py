@@ -62,7 +62,9 @@ def describe_item_change(
     title = _format_titles([item.version])
     is_copy = item.fate is OriginalFate.STAYS
     new_readers = _audience_with_members(people, plan.audience)
-    if is_copy:
+    if item.page is not None and is_copy:
+        yield f"{title} stays with {old_readers}, and a page that is made from it is for {new_readers}"
+    elif is_copy:
         reason = ", since others wrote on it" if has_other_authors(db, people, state_of(db, item.id)) else ""
         yield f"{title} stays with {old_readers}{reason}, and a separate copy is for {new_readers}"
     else:
@@ -109,7 +111,7 @@ def describe_item_change(
             yield f'the new readers see the name of its folder, "{plan.path}"'
         if tags := require_item_body(item.version).tags:
             yield f"the new readers see its tags: {', '.join(tags)}"
-    if (path := find_source_path(db, item.id)) is not None:
+    if (path := find_source_path(db, item.id)) is not None and not plan.hands_over_file:
         yield f"its file {format_path(path)} goes on updating {'the original' if is_copy else 'it'}"
         if not is_copy and not is_published_from_file(db, item.id, item.version.record.id):
             yield "with that file's next change the readers get all its text, also what edits have taken out"
@@ -441,6 +443,9 @@ def _describe_history_fate(
 def _describe_attachments(
     db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView
 ) -> Iterator[str]:
+    for replaced in (plan.item, *plan.attachments):
+        if replaced.page is not None:
+            yield f"{_format_titles([replaced.version])}: {'; '.join(replaced.page.parsed.warnings)}"
     if moved_files := [
         attachment.version
         for attachment in plan.attachments
@@ -448,7 +453,9 @@ def _describe_attachments(
     ]:
         yield f"attachments that go along: {_format_titles(moved_files)}"
     if copied_files := [
-        attachment.version for attachment in plan.attachments if attachment.fate is OriginalFate.STAYS
+        attachment.version
+        for attachment in plan.attachments
+        if attachment.fate is OriginalFate.STAYS and not attachment.page
     ]:
         yield (
             "attachments that are copied, since they are still needed where they are: "

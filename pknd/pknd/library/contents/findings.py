@@ -63,6 +63,12 @@ def findings_of_file(parsed: ParsedContent) -> tuple[Finding, ...]:
             kind is HiddenContent.UNREAD_PARTS and is_cut_short
         )
         findings.append(replace(UNCHECKED, words=kind, kind=kind) if is_unchecked else _from_hidden(kind))
+    if parsed.is_from_mail:
+        # The user has named only the mail, and may never have opened its files.
+        return tuple(
+            replace(finding, concern=Concern.HIDDEN) if finding.concern is Concern.OPAQUE else finding
+            for finding in findings
+        )
     return tuple(findings)
 
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 
-from pkn_protocol.file_formats import UNREAD_SUFFIXES, document_format, suffix_of
+from pkn_protocol.file_formats import MAIL_TYPES, UNREAD_SUFFIXES, document_format, suffix_of
 from pkn_protocol.records.model import Record
 from pkn_protocol.search.believed import document_of
 from pkn_system import system
@@ -48,6 +48,8 @@ def with_media_facts(parsed: ParsedContent, media_metadata: Facts | None) -> Par
     """Fill in the title, date and text of a media file or document from what its reader has found."""
     if media_metadata is None:
         return parsed
+    # Every mail has headers, so only the check before readers speaks of them.
+    is_quiet = parsed.media_type in MAIL_TYPES and not media_metadata.library_failure
     return replace(
         parsed,
         title=media_metadata.choose_title(parsed.title)
@@ -63,7 +65,7 @@ def with_media_facts(parsed: ParsedContent, media_metadata: Facts | None) -> Par
         credentials=distinct_credentials(
             [*parsed.credentials, *credentials_in_document(media_metadata.text, parsed.name or "")]
         ),
-        warnings=tuple(dict.fromkeys((*parsed.warnings, *media_metadata.warnings))),
+        warnings=tuple(dict.fromkeys((*parsed.warnings, *(() if is_quiet else media_metadata.warnings)))),
     )
 
 

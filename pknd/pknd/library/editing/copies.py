@@ -34,6 +34,8 @@ from pknd.library.references import find_previous_version
 from pknd.library.sources.files import digest_of_file
 from pknd.library.versions.item_text import merged_text
 from pknd.library.versions.successors import order_replaced_ids
+from pknd.social.trust.audiences import widens_audience
+from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
@@ -87,6 +89,8 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
         parsed = _load_binary_content(store, version, parsed)
     except (LookupError, OriginalChanged, BadManifest, BadChunk, OSError) as error:
         raise _missing_content_error(require_item_body(version)) from error
+    if not widens_audience(version.record.audience or PUBLIC, audience, people):
+        parsed = replace(parsed, stays_whole=True)
     return store.read_blocking(
         lambda db: UnsignedVersion(
             parsed,

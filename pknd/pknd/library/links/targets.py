@@ -36,7 +36,8 @@ _VAULT_MARKERS = (
 def hrefs_of(parsed: ParsedContent) -> tuple[str, ...]:
     """List the links in parsed content as written, except those to the web."""
     hrefs = parsed.links
-    if not hrefs and parsed.text and (parsed.name or "").lower().endswith(NOTE_SUFFIXES):
+    is_note = (parsed.name or "").lower().endswith(NOTE_SUFFIXES) and not parsed.is_from_mail
+    if not hrefs and parsed.text and is_note:
         hrefs = links_of(without_comments(parsed.text, parsed.syntax))
     return local_hrefs(hrefs)
 
@@ -53,7 +54,7 @@ def private_hrefs(parsed: ParsedContent, audience: str | None) -> tuple[str, ...
     `audience` is the audience of the item that was published from this text before, if there is one.
     """
     is_note = parsed.media_type == "text/markdown" or (parsed.name or "").lower().endswith(NOTE_SUFFIXES)
-    if (parsed.audience in (None, PUBLIC) and audience != PRIVATE) or not is_note:
+    if (parsed.audience in (None, PUBLIC) and audience != PRIVATE) or not is_note or parsed.is_from_mail:
         return parsed.hidden_links
     invisible_hrefs = set(local_hrefs(possible_links(parsed.text or ""))) - set(hrefs_of(parsed))
     return (*parsed.hidden_links, *sorted(invisible_hrefs))

@@ -10,6 +10,7 @@
 A record without content, such as a comment, skips the first step. `commit` takes it as an `UnsignedRecord`.
 
 Whatever other people get passes `SharingCheck`: a version in the first step, and a remark in the second.
+A mail gets readers only as a page (`mails.py`).
 """
 
 from __future__ import annotations
@@ -42,6 +43,7 @@ from pknd.library.publishing.gate import (
     check_writable,
     sign_draft,
 )
+from pknd.library.publishing.mails import refuse_mail_file
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import Precondition, retry_on_conflict
 from pknd.library.publishing.sharing_check import SharingCheck, has_own_words
@@ -133,10 +135,22 @@ class Publisher:
         drafts = [replace(draft, parsed=self.with_media_details(draft.parsed)) for draft in drafts]
         analyses = self._analyse(drafts)
         signed_drafts = [
-            self.sign_analysed(draft, analysis) for draft, analysis in zip(drafts, analyses, strict=True)
+            self._sign_with_files(draft, analysis) for draft, analysis in zip(drafts, analyses, strict=True)
         ]
         self.check_room(signed_drafts)
         return signed_drafts
+
+    def _sign_with_files(self, draft: UnsignedVersion, analysis: TextAnalysis) -> SignedDraft:
+        if not draft.files:
+            return self.sign_analysed(draft, analysis)
+        files = self.sign_all(
+            [
+                UnsignedVersion(file, draft.audience, origin=draft.origin, is_attached=True)
+                for file in draft.files.values()
+            ]
+        )
+        targets = {href: file.record.item_id for href, file in zip(draft.files, files, strict=True)}
+        return replace(self.sign_analysed(replace(draft, files={}, targets=targets), analysis), files=files)
 
     def sign_analysed(self, draft: UnsignedVersion, analysis: TextAnalysis) -> SignedDraft:
         """Turn a draft into a signed record. A non-public payload gets a key of its own. Blocking.
@@ -144,6 +158,7 @@ class Publisher:
         Raises CaptureError if the file cannot be read, and DomainError if the record would be invalid.
         """
         check_writable(self.people, draft.audience)
+        refuse_mail_file(self._env.store, draft)
         if self._would_reveal_hidden(draft):
             draft = replace(draft, uses_legacy_hiding=True)
             [analysis] = self._analyse([draft])
@@ -231,6 +246,8 @@ class Publisher:
         if is_reader_set(draft.audience) and not draft.is_attached:
             # Releases up to 0.10 put only a mention into the inbox. A missing name would announce a block.
             return replace(body, mentions=tuple(sorted(self.people.addressees(draft.audience))))
+        if content.is_from_mail:
+            return body  # Its subject may have a name with an `@`.
         body = with_mentions(body, content, draft.audience, self.people)
         item = draft.item
         if not body.mentions or not item:
@@ -267,6 +284,7 @@ class Publisher:
             await asyncio.to_thread(self.sharing.check_remark, draft)
         linked_ids = _linked_ids(versions) if self._deferred_files else ()
         versions += self._deferred_files_among(linked_ids)
+        versions += [file for version in versions for file in version.files]
 
         await write_large_blocks(self._env.store.files, versions)
         commit = Commit(self._env, self._people, versions, drafts, preconditions, in_transaction, on_refused)

@@ -67,6 +67,8 @@ class SharingCheck:
         subject = _TEXT
         if path is not None:
             subject = f'"{content.name}"' if draft.is_attached or is_uploaded(path) else format_path(path)
+        elif content.is_from_mail:
+            subject = f'{"the attachment" if draft.is_attached else "the mail"} "{content.title}"'
         findings = self.find_new_guesses(content, draft.item)
         if not current_consent().covers_all:
             findings += self._find_new_in_draft(draft, content)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import field, replace
 from pathlib import Path
 from typing import Concatenate, ParamSpec
 
@@ -73,6 +73,8 @@ class UnsignedVersion:
     """The freshly fetched text of a bookmark's web page."""
     targets: Targets | None = None
     """The targets of the text's links, if an import has already resolved them. They are added to `links`."""
+    files: Mapping[str, ParsedContent] = field(default_factory=dict)
+    """New attachments, by the links to them. They are signed and stored with this version."""
     link_base_path: Path | None = None
     """The file that relative links start from, if that is not the item's source file."""
     is_attached: bool = False
@@ -142,3 +144,4 @@ class SignedDraft:
     sketch: Sketch | None  # all stems of its text, for the index
     hidden: Sequence[Insertion] = ()  # the private comments that were cut from its text
     blocks_on_disk: Sequence[tuple[Cid, int]] = ()  # the blocks that `plan` lacks, with their sizes
+    files: Sequence[SignedDraft] = ()  # the attachments of `UnsignedVersion.files`

@@ -53,7 +53,7 @@ _MIN_DISTINCTIVE_BYTES = 64
 def snapshot_file(path: Path, parsed: ParsedContent, names: Iterable[str] = ()) -> SourceFile:
     """Record a file's path and hashes, to recognise it later. Raises OSError if the file is missing."""
     front_matter = digest_of_content("\n".join(parsed.front_matter.splitlines()).encode())
-    content = _content_digest(path, parsed)
+    content = _content_digest(path, parsed) if parsed.file_digests is None else parsed.file_digests[1]
     return SourceFile(path, digest_of_file(path, parsed), content, tuple(names), front_matter)
 
 
@@ -156,6 +156,8 @@ def is_content_stored(db: sqlite3.Connection, version: StoredRecord) -> bool:
 
 def digest_of_file(path: Path, parsed: ParsedContent) -> bytes:
     """Hash a file's metadata and content, to detect later changes."""
+    if parsed.file_digests is not None:
+        return parsed.file_digests[0]
     digest = blake2b(digest_size=_DIGEST_BYTES)
     if parsed.media_type in ONCE_PLAIN_TEXT:
         # Hash it as earlier releases did, so that a retracted mail does not count as a changed file.

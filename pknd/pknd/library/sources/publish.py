@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Callable
 from dataclasses import field, replace
 from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.items import MAX_COPIED_BYTES, PublishRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.mails import mail_type
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item, Record
@@ -19,12 +22,14 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.language import LANGUAGE_HINT, normalise_language_tag
 from pknd.formats.capture.fields.tags import clean_tags
-from pknd.formats.capture.files.reading import capture_file, format_path
+from pknd.formats.capture.files.reading import capture_file, capture_stored, format_path
+from pknd.formats.capture.files.unreadable import unreadable_error
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.titles import derive_title
 from pknd.formats.capture.notes.unsaved_fields import dropped_property_notices
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.secrets.addresses import IN_PRIVATE_NETWORK, private_url_reason
+from pknd.formats.media.pages.mails import UnreadableMail, convert_mail, is_mail_file
 from pknd.library.contents.hidden_comments import restore_hidden_comments
 from pknd.library.contents.saved_files import SavedFiles
 from pknd.library.links.targets import aliases_of
@@ -39,6 +44,7 @@ from pknd.library.publishing.bookmarks import (
 )
 from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.guessed_lines import read_as_prose, settle_guess, warn_of_narrowing
+from pknd.library.publishing.mails import is_stored_mail, with_mail_files
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.page_checks import reason_to_refuse_page
 from pknd.library.publishing.publisher import Publisher
@@ -72,7 +78,7 @@ from pknd.social.trust.audiences import (
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.sources.source_files import Source, SourceFile, audience_of_source, source_at
 from pknd.storage.store.sources.web_pages import saved_page
@@ -126,6 +132,9 @@ def capture_input(request: PublishRequest) -> PublishInput:
         return PublishInput(
             apply_request_fields(make_bookmark(request.url, request.text, request.title), request)
         )
+    if request.text is not None and is_piped_mail(request):
+        mail = capture_stored("", "", request.text.encode(errors="replace"))
+        return PublishInput(apply_request_fields(mail, request))
     if request.text is not None and len(parts) == 1:
         parsed = capture_markdown(request.text, fallback_title="")
         # Take the title from the text only after the front matter has been split off.
@@ -133,6 +142,12 @@ def capture_input(request: PublishRequest) -> PublishInput:
         parsed_with_title = replace(parsed, title=title, is_title_given=bool(parsed.stated_title))
         return PublishInput(apply_request_fields(parsed_with_title, request))
     raise DomainError(ErrorCode.BAD_REQUEST, "give either a path, a text or a url")
+
+
+def is_piped_mail(request: PublishRequest) -> bool:
+    """Tell whether the text of a request is a whole mail, as a mail program pipes it."""
+    is_text = request.path is None and request.url is None and request.kind is not Kind.QUESTION
+    return is_text and mail_type((request.text or "").encode(errors="replace")) is not None
 
 
 def _resolve_stated_audience(
@@ -184,17 +199,25 @@ def prepare_publication(
         web_page=web_page,
     )
     lang = publisher.default_lang
-    planned = store.read_blocking(
-        lambda db: plan_publication(
-            db,
-            store.files,
-            publish_input,
-            request,
-            people=publisher.people,
-            default_audience=default_audience,
-            default_lang=lang,
+
+    def plan(content: PublishInput) -> PlannedWrite | UnchangedItem:
+        return store.read_blocking(
+            lambda db: plan_publication(
+                db,
+                store.files,
+                content,
+                request,
+                people=publisher.people,
+                default_audience=default_audience,
+                default_lang=lang,
+            )
         )
-    )
+
+    planned = plan(publish_input)
+    if isinstance(planned, PlannedWrite) and is_attached:
+        planned = replace(planned, draft=replace(planned.draft, is_attached=True))
+    if isinstance(planned, PlannedWrite) and is_mail_file(publish_input.parsed):
+        planned = _plan_mail(store, publisher, publish_input, request, planned, plan)
     if isinstance(planned, UnchangedItem):
         return planned
     if (folder := checked_optional_folder(request.folder)) is not None:
@@ -203,8 +226,6 @@ def prepare_publication(
         planned = replace(
             planned, draft=replace(planned.draft, copied_from=(parse_item_id(request.copied_from),))
         )
-    if is_attached:
-        planned = replace(planned, draft=replace(planned.draft, is_attached=True))
     if request.onward or request.relays:
         if planned.draft.parsed.kind is not ItemKind.QUESTION:
             raise DomainError(
@@ -216,6 +237,42 @@ def prepare_publication(
     read_from = None if request.path is None else Path(request.path)
     [signed_draft] = publisher.sign_all([replace(planned.draft, read_from=read_from, origin=origin)])
     return planned, signed_draft
+
+
+def _plan_mail(
+    store: Store,
+    publisher: Publisher,
+    mail: PublishInput,
+    request: PublishRequest,
+    planned: PlannedWrite,
+    plan: Callable[[PublishInput], PlannedWrite | UnchangedItem],
+) -> PlannedWrite | UnchangedItem:
+    """Plan again with a mail's page if the mail gets readers. `planned` is the plan for its file."""
+    draft = planned.draft
+    as_file = replace(draft, parsed=replace(draft.parsed, kind=ItemKind.FILE, stays_whole=True))
+    if not store.read_blocking(lambda db: _needs_page(db, store.files, draft, request)):
+        return replace(planned, draft=as_file)
+    try:
+        page = convert_mail(publisher.media, mail.file_content or mail.parsed)
+    except UnreadableMail as error:
+        return PlannedWrite(as_file, (error.message, *planned.warnings))
+    except OSError as error:
+        raise unreadable_error(Path(request.path or ""), error) from error
+    file_content = None if mail.file is None else page.parsed
+    outcome = plan(PublishInput(apply_request_fields(page.parsed, request), mail.file, file_content))
+    if isinstance(outcome, UnchangedItem):
+        return outcome
+    return replace(outcome, draft=with_mail_files(outcome.draft, page))
+
+
+def _needs_page(
+    db: sqlite3.Connection, files: BlockFiles, draft: UnsignedVersion, request: PublishRequest
+) -> bool:
+    if request.kind is not None:
+        return request.kind is not Kind.FILE
+    if draft.item is None:
+        return draft.audience != PRIVATE
+    return not is_stored_mail(db, files, current_version(db, draft.item))
 
 
 def plan_publication(

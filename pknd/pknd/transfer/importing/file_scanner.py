@@ -14,6 +14,7 @@ from pathlib import Path
 from pkn_protocol.control.steps import Notice
 from pkn_protocol.control.work import FailedFile, FileNote
 from pkn_protocol.file_formats import document_format
+from pkn_protocol.records.ids import Cid
 from pknd.base.errors import DomainError
 from pknd.formats.capture.exports.archive_privacy import is_kept_private
 from pknd.formats.capture.files.folder import FoundFile
@@ -24,6 +25,7 @@ from pknd.formats.capture.notes.drawings import is_canvas, shown_files
 from pknd.formats.capture.notes.titles import is_generic_title
 from pknd.formats.capture.notes.unsaved_fields import dropped_property_notices
 from pknd.formats.capture.parsed_content import ParsedContent
+from pknd.formats.media.pages.mails import is_mail_file
 from pknd.library.contents.fingerprints import FingerprintIndex
 from pknd.library.contents.payloads import retains_location
 from pknd.library.contents.saved_files import SavedFiles
@@ -35,7 +37,7 @@ from pknd.library.links.targets import (
 from pknd.library.publishing.attachments import MARKUP_SUFFIXES
 from pknd.library.publishing.drafts import content_warnings
 from pknd.library.publishing.uploads import is_uploaded
-from pknd.library.sources.files import digest_of_file, snapshot_file
+from pknd.library.sources.files import digest_of_file, find_source, snapshot_file
 from pknd.library.sources.planning import AudienceRules
 from pknd.social.trust.audiences import choose_audience, clamp_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE
@@ -59,6 +61,7 @@ from pknd.transfer.importing.job import ImportJob
 from pknd.transfer.importing.kept_back.guessed_notes import GuessCheck, SettledGuess
 from pknd.transfer.importing.kept_back.merge_conflicts import find_merge_conflict
 from pknd.transfer.importing.limits import AtMost, Cause, Skip, keep_as_shared
+from pknd.transfer.importing.mails import SHARED_ALREADY, STAYS_FILE, MailCheck
 from pknd.transfer.importing.matching.bookmark_merges import UNMERGED_BOOKMARK, prepare_merge
 from pknd.transfer.importing.matching.source_matcher import SourceMatcher
 from pknd.transfer.importing.round_trip.own_exports import DELETED_REASON, ListedFile, ReadFile, SeparateCopy
@@ -90,6 +93,11 @@ class FileScanner:
         self._scan = scan
         self._guesses = GuessCheck(db, job, scan)
         self._saved_files = SavedFiles(db)
+        self._mails = MailCheck(job)
+        self._shared_mails: dict[Path, Cid] = {}
+        """The mails whose readers have the same file already, with its item."""
+        self._saved_mails: dict[Path, str | None] = {}
+        """For each converted mail, the widest audience if pkn itself has saved its file."""
         self._unconverted_notion_files = UnconvertedNotionFiles(db, scan.converted)
         self._retracted: FingerprintIndex[bool] | None = None
         if not request.again and was_any_retracted(db):
@@ -173,6 +181,10 @@ class FileScanner:
                 pending_paths += scan.sites.find_linked_extras(path, hrefs) if hrefs else ()
                 read = ReadFile(path, file, parsed, source_at(db, stable_path) if has_any_source else None)
                 exported = self._recognise_exported(db, files, read)
+                if is_mail_file(parsed) and not isinstance(exported, ListedFile):
+                    pending_paths += self._convert_mail(db, read)
+                    read = replace(read, parsed=scan.parse_file(path))
+                    hrefs = hrefs_of(read.parsed)
             except (DomainError, OSError) as error:
                 problem = unreadable_error(path, error) if isinstance(error, OSError) else error
                 scan.failed.append(describe_failure(path, problem))
@@ -189,6 +201,27 @@ class FileScanner:
             if hrefs and number in scan.files:
                 scan.written_links.visible[number] = hrefs
 
+    def _convert_mail(self, db: sqlite3.Connection, read: ReadFile) -> list[Path]:
+        """Convert a mail if it is to get readers. Return the paths of its attachments."""
+        scan = self._scan
+        if read.path in scan.team_files.reimported or scan.converted.conversions.has_tried(read.path):
+            return []
+        source = read.stored_source
+        if source is None and not is_uploaded(read.file.path):
+            source = self.matcher.find_renamed_source(db, read.file.path)
+            source = source or find_source(db, read.file, self.matcher.matched_paths)
+        rules = self._audience_rules_for(db, read.parsed, source, read.path)
+        audience, _ = rules.decide(None if source is None else audience_of_source(db, source))
+        if not self._mails.needs_page(db, read, source, audience):
+            return []
+        if source is None and (item := self._mails.find_shared_file(db, read.parsed, audience)):
+            self._shared_mails[read.path] = item
+            return []
+        self._saved_mails[read.path] = rules.saved_from
+        return scan.converted.conversions.convert_mail(
+            self._job.env, self._job.publisher.media, read.path, read.file
+        )
+
     def _add_file(
         self,
         db: sqlite3.Connection,
@@ -203,6 +236,8 @@ class FileScanner:
         source, export_match = self.matcher.match(db, files, read, has_any_source=has_any_source)
         if copy is not None and source is not None and source.item == copy.protected_item:
             source = None
+        if source is not None and is_mail_file(read.parsed):
+            source = self._mails.keep_as_shared(db, read, source)
         guess = self._settle_guess(db, read, source)
         parsed = guess.parsed
         read = replace(read, parsed=parsed)
@@ -265,6 +300,11 @@ class FileScanner:
         scan.put(scanned)
         limits = (limit, guess.wait, self._check_retracted(db, scanned, read))
         scan.add_limits((number, found) for found in limits if found)
+        if source is None and read.path in self._shared_mails:
+            scan.items[number] = self._shared_mails[read.path]
+            scan.add_limits([(number, SHARED_ALREADY)])
+        elif is_mail_file(parsed) and not parsed.stays_whole:
+            scan.add_limits([(number, STAYS_FILE)])
         if shown_hrefs := shown_files(read.path, parsed.text or "", is_drawing=parsed.is_drawing):
             scan.written_links.shown[number] = shown_hrefs
         if hidden_hrefs := private_hrefs(parsed, old_audience):
@@ -398,7 +438,7 @@ class FileScanner:
             keeps_existing=keeps_existing,
             saved_from=None
             if path in self._scan.team_files.by_path
-            else self._saved_files.audience_limit(db, parsed, source),
+            else self._saved_mails.get(path) or self._saved_files.audience_limit(db, parsed, source),
             may_widen=bool(self._scan.may_widen),
             people=self._scan.people,
         )

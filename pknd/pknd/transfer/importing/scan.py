@@ -249,7 +249,7 @@ class ImportScan:
         findings = tuple(distinct([*findings_of_file(parsed), *findings_of_fields(parsed)]))
         if not findings:
             return ()
-        if path in self.converted.conversions.attachment_paths:
+        if path in self.converted.conversions.attachment_paths and not parsed.is_from_mail:
             # The user is asked about the page that was made from it.
             return tuple(finding for finding in findings if finding.concern is Concern.CREDENTIAL)
         if is_exported or self.converted.is_converted_entry(path):
@@ -328,7 +328,7 @@ class ImportScan:
         if self.own_exports is not None:
             self.own_exports.manifests.check_finished(path)
         with self.parse_cache.in_use():
-            if path in self.team_files.by_path:
+            if path in self.team_files.by_path and not self.converted.conversions.has_tried(path):
                 parsed = self.team_files.capture(path)
             else:
                 parsed = self.sites.translate_page(path, self.converted.capture(path))

@@ -33,6 +33,7 @@ STEP_LINKS: Mapping[Step, StepLink] = {
     Step.SHARE_ITEM: StepLink("Share it", "/items/{item}/readers"),
     Step.SHARE_AS_PROSE: StepLink("Share with…", "/items/{item}/readers"),
     Step.MAKE_PRIVATE: StepLink("Make it private", "/items/{item}/readers"),
+    Step.MAKE_FOLDER_PRIVATE: StepLink("Make their folder private", "/folder/share?disk={folder}"),
     Step.SHOW_ITEM: StepLink("Open it", "/items/{item}"),
     Step.COMMENT: StepLink("Comment on it", "/items/{item}#answer"),
     Step.LIST_FOLDERS: StepLink("See your folders", "/folders"),

@@ -10,9 +10,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.steps import Notice, NoticeCode
+from pkn_protocol.file_formats import MAIL, suffix_of
+from pkn_protocol.mails import has_envelope
 from pknd.formats.capture.exports.formats import detect_export_format, detect_text_export
 from pknd.formats.capture.exports.keep import GOOGLE_KEEP_NOTE
 from pknd.formats.capture.exports.layouts import DetectedExport, zip_tree
+from pknd.formats.capture.exports.programs import MAIL_PROGRAM
 from pknd.formats.capture.exports.signs import SourceProgram, TruncatedZipPattern
 from pknd.formats.capture.exports.unpacked import read_head
 from pknd.formats.capture.exports.zips import (
@@ -28,6 +31,7 @@ from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.files.unreadable import check_downloaded
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
+from pknd.formats.hidden_content import HiddenContent
 
 _ARCHIVE_MAGIC = re.compile(
     rb"""PK(?:\x03\x04|\x07\x08) | 7z\xbc\xaf | Rar!\x1a | MSCF\0 | xar!\0 | !<arch>\n | StuffIt\ \( | MSWIM\0
@@ -39,8 +43,9 @@ _ARCHIVE_MAGIC = re.compile(
 _ARCHIVE_SUFFIXES = (".zip", ".tar", ".tgz", ".7z", ".rar", ".iso", ".dmg", ".lzma", ".br", ".cpio", ".arj")
 """Suffixes for recognising archives that are damaged or have no magic number."""
 _EXPORT_SUFFIXES = (".enex", ".jex", ".one", ".mbox", ".pst", ".ctb", ".ctd", ".jsonlz4")
+_MAILBOX_SUFFIXES = ("", ".mbox", ".mbx")
 _COMPRESSED_PICTURE_SUFFIXES = (".svgz", ".emz", ".wmz", ".dia", ".xopp", ".blend")
-_NON_EXPORT_START_PATTERN = re.compile(rb"(?:\xef\xbb\xbf)?\s*+(?!From )(?:[^<\[{\s][^,;\t\n]*+(?:\n|\Z)|\Z)")
+_NON_EXPORT_START_PATTERN = re.compile(rb"(?:\xef\xbb\xbf)?\s*+(?:[^<\[{\s][^,;\t\n]*+(?:\n|\Z)|\Z)")
 """Regex for a first line that no export begins with.
 
 Most notes match it, and so skip the format detection.
@@ -49,9 +54,15 @@ Most notes match it, and so skip the format detection.
 
 def make_private_if_archive(parsed: ParsedContent, path: Path) -> ParsedContent:
     """Make a file private if it is an archive or an export, with a warning that says why. Blocking."""
-    if parsed.audience is not None:
+    is_mailbox = HiddenContent.FURTHER_MAILS in parsed.hidden
+    if parsed.stays_private or (parsed.audience is not None and not is_mailbox):
         return parsed
     head = read_head(path) if parsed.data is None else parsed.data[:HEAD_BYTES]
+    # A mail program's own file may have only one mail so far.
+    if is_mailbox or (
+        parsed.media_type == MAIL and suffix_of(path.name) in _MAILBOX_SUFFIXES and has_envelope(head)
+    ):
+        return replace(mark_private(parsed, "a mailbox"), circle=None)
     if parsed.media_type == "text/markdown" and _NON_EXPORT_START_PATTERN.match(head):
         return parsed
     description = _describe_archive(path, head)
@@ -84,9 +95,7 @@ def mark_export_part_private(
     """
     if parsed.stays_private:
         return parsed
-    private_copy = mark_private(
-        parsed, f"a part of an export of {export.program.name}", _export_advice(export)
-    )
+    private_copy = mark_private(parsed, f"a part of {_describe_export(export)}", _export_advice(export))
     return replace(
         private_copy, circle=None, warnings=parsed.warnings if already_warned else private_copy.warnings
     )
@@ -105,12 +114,18 @@ def private_export_omission(export: DetectedExport) -> OmissionKind:
     The message goes into the import's report. It reads like "files of an export of Slack: kept private,
     because…".
     """
-    origin = f"of an export of {export.program.name}"
+    origin = f"of {_describe_export(export)}"
     outcome = f"kept private, because it may hold {export.program.private_content}"
     advice = _export_advice(export) or "pkn cannot read it"
+    if export.program is MAIL_PROGRAM:
+        advice = "publish a mail by itself to share it as a page"
     if any(map(is_visible, export.extra_names - export.members)):
         advice += "; move any files of your own out of its folder"
     return OmissionKind(f"file {origin}", f"files {origin}", outcome, advice)
+
+
+def _describe_export(export: DetectedExport) -> str:
+    return f"{'the store' if export.program is MAIL_PROGRAM else 'an export'} of {export.program.name}"
 
 
 def _export_advice(export: DetectedExport) -> str:

@@ -18,7 +18,7 @@ from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.exports.programs import signs_of
-from pknd.formats.capture.exports.signs import ExportLayout, SourceProgram
+from pknd.formats.capture.exports.signs import ExportLayout, Mark, SourceProgram
 from pknd.formats.capture.exports.unpacked import cloud_error, entries_by_name, read_head
 from pknd.formats.capture.exports.zips import GZIP_MAGIC, HEAD_BYTES, decode_head, is_visible, visible_files
 from pknd.formats.capture.files.clutter import name_behind_placeholder
@@ -100,6 +100,8 @@ class FileTree:
             if layout.page_pattern:
                 # Notion names a page's folder as the page, without the id.
                 paths += visible_names & {path.rpartition(" ")[0] for path in paths}
+            if layout.index_suffix:
+                paths += visible_names & {path.removesuffix(layout.index_suffix) for path in paths}
             members = frozenset(path.partition("/")[0] for path in paths)
             is_export_folder = not is_vault and self._is_export_folder(
                 folder, layout, members, visible_names - members
@@ -190,13 +192,15 @@ class FileTree:
             marker_paths += paths
         return marker_paths
 
-    def _may_contain(self, path: str, content: str, errors: list[OSError]) -> bool:
-        """Tell whether the start of a file matches the regex `content`.
+    def _may_contain(self, path: str, content: Mark, errors: list[OSError]) -> bool:
+        """Tell whether the start of a file has the mark `content`.
 
         An unreadable file counts as a match, and its read error is added to `errors`. But a file that is
         unreadable because it belongs to another user account does not match.
         """
         try:
+            if callable(content):
+                return bool(content(self.read_head(path)))
             return re.search(content, self._read_head_text(path), re.DOTALL | re.MULTILINE) is not None
         except OSError as error:
             if is_other_users_file(error):

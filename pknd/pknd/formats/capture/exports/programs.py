@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
+from pkn_protocol.mails import mail_type
 from pknd.formats.capture.exports.bookmark_tables import convert_csv_bookmarks, csv_header_regex
 from pknd.formats.capture.exports.confluence.dump_export import convert_confluence_csv, convert_confluence_xml
 from pknd.formats.capture.exports.confluence.html_export import convert_confluence_html
@@ -29,6 +30,7 @@ from pknd.formats.capture.exports.signs import (
     ArchivePattern,
     ExportFormat,
     ExportLayout,
+    Mark,
     SourceProgram,
     TextPattern,
     TruncatedZipPattern,
@@ -121,6 +123,10 @@ def _notion_layout(*paths: str) -> ExportLayout:
     )
 
 
+def _mail_store(*markers: tuple[str, Mark], members: str, index_suffix: str = "") -> ExportLayout:
+    return ExportLayout(markers, (members,), excluded_names=".*", index_suffix=index_suffix)
+
+
 NOTES_ARCHIVE = ExportFormat("Archive of notes", "notes", "note", convert_vault, is_zipped_folder=True)
 _OBSIDIAN_FORMAT = ExportFormat(
     "Obsidian vault", "obsidian", "note", partial(convert_vault, is_known_program=True), is_zipped_folder=True
@@ -163,6 +169,35 @@ _MATTERMOST_LINE_TYPES = r"version|team|channel|user|post|emoji|role|scheme|dire
 _ADDRESS_FIELD = "(?:url|href|link)"
 _PRIVACY_FIELD = "(?:(?:is_?)?(?:[Pp]rivate|[Pp]ublic|[Ss]hared))"
 _TELEGRAM_CHAT = r'"type"\s*:\s*"(?:personal_chat|saved_messages|private_(?:group|supergroup|channel))"'
+
+_MAILDIR_FILES = (
+    r"cur|new|tmp|maildir(?:folder|size)|subscriptions|(?:dovecot|courier).*"
+    r"|\.(?:uidvalidity|mbsync.*|notmuch)"
+)
+_MH_FILES = r"[,#]?\d+|\.(?:mh_sequences|xmhcache|(?:claws|sylpheed)_\w+)"
+
+MAIL_PROGRAM = SourceProgram(
+    "a mail program",
+    _mail_store(("cur", ""), ("new", ""), ("tmp", ""), members=_MAILDIR_FILES),
+    # Uploads and archives lack the empty folders.
+    _mail_store(("cur/.*", mail_type), members=_MAILDIR_FILES),
+    _mail_store((r"new/\d{9,}[._].*", mail_type), members=_MAILDIR_FILES),
+    _mail_store(("new/.*", mail_type), ("cur", ""), members=_MAILDIR_FILES),
+    _mail_store((r"\.mh_sequences", ""), members=_MH_FILES),
+    _mail_store((r"\d+", mail_type), members=_MH_FILES),
+    # Apple's Mail.
+    _mail_store((r".*\.(?:imap)?mbox/.*", ""), members=r".*\.(?:imap)?mbox|MailData"),
+    _mail_store((r"MailData/Envelope Index.*", ""), members=r"MailData|[0-9A-F-]{36}"),
+    _mail_store((r"Messages/\d+(?:\.partial)?\.emlx", ""), members=r"Messages|Attachments|Info\.plist"),
+    # Thunderbird.
+    _mail_store(
+        (r".*\.msf", r"\A(?:// <!-- <mdb:mork|\Z)"),
+        members=r".*\.(?:msf|sbd|mozmsgs)|(?:msgFilterRules|popstate)\.dat|(?:filter|junk)log\.html",
+        index_suffix=".msf",
+    ),
+    private_content="private mails",
+)
+"""The folders in which mail programs keep their mails."""
 
 _PROGRAMS = (
     SourceProgram(
@@ -440,7 +475,7 @@ _PROGRAMS = (
         TextPattern(_jira_xml := rf"\A{XML_PROLOG}<entity-engine-xml\b"),
         _layout_with_marker_file(r"entities\.xml", _jira_xml, r"activeobjects\.xml|data|logos"),
     ),
-    SourceProgram("a mailbox", TextPattern(r"From \S+ +\w{3} \w{3} [^\n]*\n[\w-]+: ")),
+    MAIL_PROGRAM,
     SourceProgram("Google Chat", TextPattern(_json_regex("messages", "creator", "created_date", "topic_id"))),
     SourceProgram(
         "Messenger",

@@ -12,6 +12,9 @@ from pathlib import Path
 from pkn_protocol.values import value_class
 from pknd.formats.capture.exports.conversion import ConversionOutput
 
+Mark = str | Callable[[bytes], object]
+"""A regex that is found in the start of a file, or a test of that start. An empty regex asks for nothing."""
+
 
 @value_class
 class ExportFormat:
@@ -77,13 +80,14 @@ class ExportLayout:
     notes folder, such as an Obsidian vault.
     """
 
-    markers: tuple[tuple[str, str], ...]  # Paths that all exist, each with a regex found in the file's start.
+    markers: tuple[tuple[str, Mark], ...]  # Paths that all exist, each with a mark in the file's start.
     members: tuple[str, ...] = ()  # Further paths. A folder belongs to the export if it has one.
     format: ExportFormat | None = None
     descriptor: str = ""  # The name of a member that lies only in an export's own folder.
     excluded_names: str = ""  # The names that it never takes.
     needs_majority: bool = False  # Most files that have a mark's path must have its content.
     page_pattern: str = ""  # The names of its pages, if these are ordinary notes that need no conversion.
+    index_suffix: str = ""  # A member with this suffix is the index of the file without it, a member too.
 
 
 class SourceProgram:

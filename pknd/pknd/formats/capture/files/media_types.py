@@ -10,6 +10,7 @@ import re
 from pathlib import PurePath
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, DOCUMENT_BY_TYPE, suffix_of, text_format
+from pkn_protocol.mails import mail_type
 
 # Enough for every signature, and for telling text from bytes.
 HEAD_BYTES = 64 * 1024
@@ -93,13 +94,15 @@ def text_media_type(name: str) -> str:
 
 
 def detect_document_type(head: bytes, name: str) -> str | None:
-    """Detect a document format such as PDF. The file's suffix and its first bytes must agree."""
+    """Detect a document format such as PDF. The file's suffix and its first bytes must agree.
+
+    A mail may have any name.
+    """
     document_format = DOCUMENT_BY_SUFFIX.get(suffix_of(name))
-    if document_format is None or not re.match(
-        document_format.begins, head.removeprefix(codecs.BOM_UTF8).lstrip()
-    ):
-        return None
-    return document_format.media_type
+    if (media_type := mail_type(head, name)) or document_format is None or not document_format.begins:
+        return media_type
+    has_signature = re.match(document_format.begins, head.removeprefix(codecs.BOM_UTF8).lstrip())
+    return document_format.media_type if has_signature else None
 
 
 def _detect_zip_type(head: bytes) -> str:

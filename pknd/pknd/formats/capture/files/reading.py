@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import IO
 from urllib.parse import unquote
 
-from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, NOTEBOOK, suffix_of, text_format
+from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, MAIL, NOTEBOOK, suffix_of, text_format
+from pkn_protocol.mails import has_envelope, has_several_mails, mail_type
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import TAG_BYTES, URL_BYTES
 from pkn_protocol.text.encodings import decode_non_utf8
@@ -67,7 +68,7 @@ _PRIVATE_FOLDERS = frozenset({"_drafts", "_private"})
 # Front matter that matters stands within the first bytes.
 _FRONT_MATTER_PROBE_BYTES = 8 * 1024
 # The reader of documents gives up on a larger file, which then counts as unread.
-_MAX_NOTEBOOK_BYTES = 64 * 1024 * 1024
+_MAX_DOCUMENT_BYTES = 64 * 1024 * 1024
 # pkn reads no words of these, although their media types are those of pictures.
 _UNREAD_PICTURE_TYPES = ("image/vnd.djvu", "image/vnd.adobe.photoshop", "image/x-xcf")
 _NOT_SEARCHED_WARNING = "not UTF-8, so its words are not searched; save it as UTF-8"
@@ -113,7 +114,9 @@ def _limit_by_place(parsed: ParsedContent, path: Path) -> ParsedContent:
 def capture_stored(name: str, media_type: str, data: bytes) -> ParsedContent:
     """Parse the content of a stored version, to see what it holds. A typed text has no `name`."""
     path = Path(Path(name).name)
-    if name and (content_type := detect_document_type(data[:HEAD_BYTES], name)) is not None:
+    if mail_type(data, name) == MAIL:
+        parsed = _capture_mails(path if name else Path("mail.eml"), io.BytesIO(data), len(data))
+    elif name and (content_type := detect_document_type(data[:HEAD_BYTES], name)) is not None:
         parsed = _capture_document(path, io.BytesIO(data), len(data), content_type)
     elif name and not is_text(data[:HEAD_BYTES], is_complete=len(data) <= HEAD_BYTES):
         return _capture_bytes(path, data)
@@ -167,8 +170,31 @@ def _capture_open_file(path: Path, file: IO[bytes], size: int) -> ParsedContent:
     is_complete = len(head) >= size
     if is_complete and (address := extract_shortcut_url(path.name, head)) is not None:
         return _capture_bookmark(path, address)
-    if (content_type := detect_document_type(head, path.name)) is not None:
+    content_type = detect_document_type(head, path.name)
+    if content_type == MAIL:
+        return _capture_mails(path, file, size)
+    if content_type is not None:
         return _capture_document(path, file, size, content_type)
+    return _capture_plain_file(path, file, head, size)
+
+
+def _capture_mails(path: Path, file: IO[bytes], size: int) -> ParsedContent:
+    """Capture a file that begins with a mail. A mailbox is a plain file, unless it is named as one mail."""
+    file.seek(0)
+    data = file.read(min(size, _MAX_DOCUMENT_BYTES))
+    if not has_several_mails(data) and not (size > len(data) and has_envelope(data)):
+        return _capture_document(path, file, size, MAIL)
+    if suffix_of(path.name) in DOCUMENT_BY_TYPE[MAIL].suffixes:
+        parsed = _capture_document(path, file, size, MAIL)
+    else:
+        file.seek(0)
+        parsed = replace(_capture_plain_file(path, file, file.read(HEAD_BYTES), size), stays_whole=True)
+    return replace(parsed, hidden=(*parsed.hidden, HiddenContent.FURTHER_MAILS))
+
+
+def _capture_plain_file(path: Path, file: IO[bytes], head: bytes, size: int) -> ParsedContent:
+    """Capture a text, or bytes that no reader of documents takes. `head` has been read from `file`."""
+    is_complete = len(head) >= size
     is_utf8 = is_text(head, is_complete=is_complete)
     if size <= REFERENCE_ABOVE_BYTES:
         data = head + (b"" if is_complete else file.read(REFERENCE_ABOVE_BYTES))
@@ -200,7 +226,7 @@ def _capture_document(path: Path, file: IO[bytes], size: int, content_type: str)
     document = ParsedContent(ItemKind.FILE, name, content_type, name=name)
     file.seek(0)
     if content_type == NOTEBOOK:
-        source = file.read(_MAX_NOTEBOOK_BYTES).decode("utf-8-sig", "replace")
+        source = file.read(_MAX_DOCUMENT_BYTES).decode("utf-8-sig", "replace")
         document = replace(with_notebook_fields(document, source), credentials=find_credentials(source))
         file.seek(0)
     if size > REFERENCE_ABOVE_BYTES:

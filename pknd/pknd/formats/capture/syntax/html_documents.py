@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import html
 import re
-from collections.abc import Callable
 from urllib.parse import unquote
 
 from pkn_protocol.patterns import lazy_pattern
@@ -42,7 +41,8 @@ _MARKDOWN_EXTENSION_SYNTAX = lazy_pattern(
 )
 """Pattern for characters that start hashtags, formulas, hidden comments, highlights, templates or anchors."""
 _STRANGERS_SYNTAX = lazy_pattern(
-    r"(?<![a-zA-Z0-9])(?:@|#(?!\s|\d+\b(?![-/_])))|[$^{]|%(?![\w .,;:)])|(?<=%)%|=(?==|\Z)|(?<!\\)~|(?<=pkn):"
+    r"(?<![a-zA-Z0-9])(?:@|#(?!\s|\d+\b(?![-/_])))|[$^{]"
+    r"|%(?![\w .,;:)])|(?<=%)%|=(?==|\Z)|(?<!\\)~|(?<=pkn):"
 )
 """The same for a sender who may want to trick pkn: with mentions, and marks that go on in the next element."""
 _PLAIN_TEXT = lazy_pattern(r" ?(?>[a-zA-Z0-9.,:;()?!/-]++ ?)*+")
@@ -68,8 +68,7 @@ def markdown_of_document(
     if root is None:
         return escape_document_text(visible_text(source))
     clear_hidden(root)
-    escape = _escape_inert_text if is_inert else escape_document_text
-    return join_blocks(_DocumentConverter(root, replace, escape).convert_blocks(root, 0))
+    return join_blocks(_DocumentConverter(root, replace, is_inert=is_inert).convert_blocks(root, 0))
 
 
 def escape_document_text(text: str | None) -> str:
@@ -97,9 +96,9 @@ def clear_hidden(root: Element) -> None:
 class _DocumentConverter(MarkdownConverter):
     """Converter of a whole HTML document to Markdown, which keeps its tables, anchors and callouts."""
 
-    def __init__(self, root: Element, replace: ReplaceHook, escape: Callable[[str | None], str]) -> None:
+    def __init__(self, root: Element, replace: ReplaceHook, *, is_inert: bool) -> None:
         super().__init__(replace, is_foreign=True)
-        self._escape = escape
+        self._escape = _escape_inert_text if is_inert else escape_document_text
         self._cell_depth = 0  # Markdown has no blocks within a cell.
         hrefs = (link.get("href") or "" for link in root.iter("a"))
         self._linked_ids = {unquote(href[1:]) for href in hrefs if href.startswith("#")}

@@ -11,7 +11,7 @@ from pkn_protocol.mails import has_several_mails
 from pknd.formats.capture.fields.dates import parse_date
 from pknd.formats.capture.syntax.html import body_with_rows
 from pknd.formats.capture.traces.changes import reader_of
-from pknd.formats.capture.traces.removal import may_reveal_location, strip_camera_metadata
+from pknd.formats.capture.traces.removal import has_camera_metadata, may_reveal_location
 from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.extraction import Extraction, read_whole_file
 from pknd.formats.media.mails.headers import field_text, file_name_of
@@ -54,7 +54,9 @@ def _add_part(part: Message, extraction: Extraction) -> None:
         extraction.read_document(document, io.BytesIO(content_of(part)))
     elif content_type.startswith(("text/", "multipart/")):
         text = text_of(part)
-        extraction.add_text(body_with_rows(text) if content_type == "text/html" else without_table_marks(text))
+        extraction.add_text(
+            body_with_rows(text) if content_type == "text/html" else without_table_marks(text)
+        )
     elif not content_type.startswith(("image/", "audio/", "video/")):
         extraction.hidden.add(HiddenContent.ATTACHED_FILES)
     elif _has_camera_data(content_of(part)):
@@ -62,4 +64,4 @@ def _add_part(part: Message, extraction: Extraction) -> None:
 
 
 def _has_camera_data(data: bytes) -> bool:
-    return strip_camera_metadata(data) != data or may_reveal_location(reader_of(data), len(data))
+    return has_camera_metadata(reader_of(data), len(data)) or may_reveal_location(reader_of(data), len(data))

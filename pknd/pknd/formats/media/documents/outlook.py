@@ -86,7 +86,9 @@ def _as_mime(message: _Object) -> bytes:
     for storage in message.storage.iter_recipient_storages():
         recipient = _Object(storage, RECIP_HDR_OFFSET, message.charset)
         # A recipient of an unknown type may be a blind one.
-        name = _FIELD_BY_RECIPIENT_TYPE.get(recipient.properties.int_prop_value(ids.PID_RECIPIENT_TYPE) or 0, "Bcc")
+        name = _FIELD_BY_RECIPIENT_TYPE.get(
+            recipient.properties.int_prop_value(ids.PID_RECIPIENT_TYPE) or 0, "Bcc"
+        )
         address = recipient.text(ids.PID_SMTP_ADDRESS, ids.PID_EMAIL_ADDRESS)
         people.setdefault(name, []).append(_person(recipient.text(ids.PID_DISPLAY_NAME), address))
     fields += [f"{name}: {', '.join(entries)}" for name, entries in people.items()]

@@ -20,7 +20,7 @@ from pknd.formats.capture.syntax.html_markdown import (
 _MAX_QUOTE_DEPTH = 12
 _MAX_CODE_LINE_CHARS = 160
 _QUOTE_MARK = re.compile(r" ?> ?")
-_ALIGNED_LINE = re.compile(r"(?: {2}|\t)\s*+\S|.*?\S(?: {4}|\t)\s*+\S")
+_COLUMN_GAP = re.compile(r"\S(?: {3}|\t)\s*+\S")
 _PARAGRAPH = re.compile(r"^```.*+\n((?s:.*?))\n```[ \t]*$|(?:^(?!```).*?\S.*+\n?)++|^```.*+", re.MULTILINE)
 _DOCUMENT_TAGS = re.compile(r"</(?:html|body)\s*>", re.IGNORECASE)
 _STRUCK_STYLE = re.compile(r"text-decoration[\w-]{0,20}+\s?:[^;]{0,200}line-through", re.IGNORECASE)
@@ -79,8 +79,9 @@ def add_html(parent: Element, source: str) -> None:
 
 def _add_paragraph(parent: Element, lines: list[str]) -> None:
     # An indented first line alone is how some people begin a paragraph.
-    is_aligned = any(map(_ALIGNED_LINE.match, lines[1:] or lines))
-    if is_aligned and max(map(len, lines)) <= _MAX_CODE_LINE_CHARS:
+    is_indented = any(line.startswith(("  ", "\t")) for line in lines[1:] or lines)
+    has_columns = sum(_COLUMN_GAP.search(line) is not None for line in lines) > 1
+    if (is_indented or has_columns) and max(map(len, lines)) <= _MAX_CODE_LINE_CHARS:
         add_element(parent, "pre", "\n".join(lines))
         return
     paragraph = add_element(parent, "p", lines[0])
@@ -140,7 +141,9 @@ def _keep_striking(root: Element) -> None:
     pending = [(root, False)]
     while pending:
         element, is_struck = pending.pop()
-        is_struck = is_struck or element.tag in _STRUCK_TAGS or bool(_STRUCK_STYLE.search(element.get("style", "")))
+        is_struck = (
+            is_struck or element.tag in _STRUCK_TAGS or bool(_STRUCK_STYLE.search(element.get("style", "")))
+        )
         children = list(element)
         pending += [(child, is_struck) for child in children if isinstance(child.tag, str)]
         if not is_struck:

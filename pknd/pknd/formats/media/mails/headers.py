@@ -18,7 +18,9 @@ _ANGLE_ADDRESS = re.compile(r"<([^<>]*+)>(?=[^<>\"]*+$)")
 _COMMENT = re.compile(r"\(([^()]*+)\)")
 _GROUP_NAME = re.compile(r'^[^"<>@:(]*+:(?=.*@)')
 # The marks of direction could make a name read like another one.
-_INVISIBLE_CHARS = re.compile("[\0-\x08\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]")
+_INVISIBLE_CHARS = re.compile(
+    "[\0-\x08\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]"
+)
 _MONTHS = (
     *("January", "February", "March", "April", "May", "June"),
     *("July", "August", "September", "October", "November", "December"),
@@ -34,7 +36,7 @@ class Person(NamedTuple):
     @property
     def name_alone(self) -> str:
         """The name, or the beginning of the address if the mail gives no name."""
-        return (self.name or self.address).partition("@")[0].strip(" '")
+        return (self.name or self.address).partition("@")[0].strip(" ':")
 
     def __str__(self) -> str:
         if self.name and self.address and self.name != self.address:
@@ -67,7 +69,9 @@ def file_name_of(part: Message) -> str:
     """Return the name of an attachment without any folder, or ""."""
     value = part.get_param("filename", header="content-disposition") or part.get_param("name") or ""
     if isinstance(value, tuple):
-        data = b"".join(char.encode("latin-1" if char < "\u0100" else "utf-8", "surrogateescape") for char in value[2])
+        data = b"".join(
+            char.encode("latin-1" if char < "\u0100" else "utf-8", "surrogateescape") for char in value[2]
+        )
         value = decode_html(data, value[0] or None)
     return re.split(r"[/\\]", decode_field(value, _charset_of(part)))[-1]
 

@@ -15,7 +15,7 @@ from urllib.parse import unquote
 
 from lxml import etree
 
-from pkn_protocol.file_formats import MAIL, FileFormat
+from pkn_protocol.file_formats import MAIL, FileFormat, suffix_of
 from pkn_protocol.media_types import suffix_for
 from pknd.base.worker import MAX_REPLY_BYTES
 from pknd.formats.capture.fields.dates import parse_date
@@ -36,7 +36,9 @@ from pknd.formats.missing_text import ExtractionProblem
 _MAX_FILES_BYTES = MAX_REPLY_BYTES - MAX_TEXT_CHARS
 _MAX_PIXEL_SIDE = 3
 """A picture of this width or height shows nothing: it tracks the reader, or keeps a distance."""
-_STYLED_SIDE = re.compile(r"(?<![\w-])(?:width|height)\s?:\s*+(\d{1,5})(?![\d.]*(?:%|r?em|in|cm))", re.IGNORECASE)
+_STYLED_SIDE = re.compile(
+    r"(?<![\w-])(?:width|height)\s?:\s*+(\d{1,5})(?![\d.]*(?:%|r?em|in|cm))", re.IGNORECASE
+)
 _DATA_URL = re.compile(r"data:(image/[\w+]+);base64,", re.IGNORECASE)
 _SOURCE_TYPES = (
     *("text/rfc822-headers", "message/global-headers", "message/delivery-status", "message/external-body"),
@@ -167,7 +169,9 @@ class _Layout:
         if content_type in (MAIL, "message/global", "message/news") and not name.lower().endswith(".eml"):
             name = f"{name or 'mail'}.eml"
         stem = "picture" if content_type.startswith("image/") else "attachment"
-        return self._add_file(name or f"{stem}{suffix_for(content_type)}", content_of(part))
+        if not name or (stem == "picture" and not suffix_of(name)):
+            name = f"{name or stem}{suffix_for(content_type)}"
+        return self._add_file(name, content_of(part))
 
     def _add_file(self, name: str, data: bytes) -> str:
         """Keep a file once, and return its address. Return "" if it is empty, or beyond the limits."""
@@ -188,7 +192,10 @@ def _content_id(part: Message) -> str:
 
 def _sides_of(picture: Element) -> list[int]:
     stated = (re.fullmatch(r"\s*(\d{1,5})(?:px)?\s*", picture.get(side, "")) for side in ("width", "height"))
-    return [*(int(side[1]) for side in stated if side), *map(int, _STYLED_SIDE.findall(picture.get("style", "")))]
+    return [
+        *(int(side[1]) for side in stated if side),
+        *map(int, _STYLED_SIDE.findall(picture.get("style", ""))),
+    ]
 
 
 def _is_pixel(picture: Element) -> bool:

@@ -54,7 +54,7 @@ def visible_parts(part: Message) -> Iterator[Message]:
     content_type = part.get_content_type()
     if content_type == "multipart/encrypted":
         raise UnreadableDocument(ExtractionProblem.ENCRYPTED)
-    if content_type in _SMIME_TYPES and not is_other_signed_file(part):
+    if content_type in _SMIME_TYPES and not _is_signed_attachment(part):
         yield from visible_parts(parse_mail(_signed_content(content_of(part))))
     elif content_type.startswith("multipart/") and (children := _children_of(part)):
         if content_type == "multipart/alternative":
@@ -66,7 +66,7 @@ def visible_parts(part: Message) -> Iterator[Message]:
         yield part
 
 
-def is_other_signed_file(part: Message) -> bool:
+def _is_signed_attachment(part: Message) -> bool:
     """Tell whether a part is a signed file that was attached, and not the mail's own signed content."""
     return "From" not in part and file_name_of(part).lower() not in ("", "smime.p7m")
 

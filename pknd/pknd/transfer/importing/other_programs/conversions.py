@@ -41,11 +41,13 @@ from pknd.formats.media.pages.converter import (
     stays_source,
 )
 from pknd.formats.media.pages.dokuwiki import AccessControlList, find_data_folder, is_internal_file
+from pknd.formats.media.pages.mails import UnreadableMail, capture_attachment, convert_mail
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.pandoc import NoPandoc
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.converted_files import is_converted
 from pknd.storage.environment import Environment
+from pknd.storage.store.sources.source_files import SourceFile
 
 _ATTACHMENTS_ROOT = EXPORTS_ROOT / "converted"
 _WIKI_INTERNALS_OMISSION = OmissionKind(
@@ -93,6 +95,8 @@ class PageConversions:
     _documents: set[Path] = field(default_factory=set)
     _warnings: dict[Path, str] = field(default_factory=dict)
     _restricted: set[Path] = field(default_factory=set)
+    _mail_files: set[Path] = field(default_factory=set)
+    _unreadable_mails: set[Path] = field(default_factory=set)
     _temp_folder: Path | None = None
 
     @contextmanager
@@ -162,8 +166,7 @@ class PageConversions:
         converter = PageConverter(media)
         jobs = await env.store.read(select_files)
         if jobs:
-            name = f"import-{env.random_bytes(8).hex()}"
-            self._temp_folder = await asyncio.to_thread(env.store.files.make_temporary_folder, name)
+            await asyncio.to_thread(self._make_temp_folder, env)
         for done_count, (path, syntax, was_page) in enumerate(jobs, 1):
             step = partial(self._convert_file, converter, path, syntax, omissions, was_page=was_page)
             # The thread writes into the folder until it ends.
@@ -171,6 +174,29 @@ class PageConversions:
                 await wait_for_thread(future := asyncio.ensure_future(asyncio.to_thread(step)))
             future.result()
             yield Progress(done_count, len(jobs), format_path(path))
+
+    def convert_mail(self, env: Environment, media: MediaReader, path: Path, file: SourceFile) -> list[Path]:
+        """Convert a mail, which is known as `file`. Return the paths of its new attachments. Blocking."""
+        try:
+            page = convert_mail(media, capture_file(path))
+        except UnreadableMail as error:
+            self._unreadable_mails.add(path)
+            self._warnings[path] = error.message
+            return []
+        # Raw or converted, it is the same file: it does not come back after a retraction, and can move.
+        self._pages[path] = replace(page.parsed, file_digests=(file.digest, file.content))
+        self._documents.add(path)
+        new_paths = [
+            path.with_name(name) for name in page.files if path.with_name(name) not in self._attachments
+        ]
+        self._mail_files.update(new_paths)
+        self._make_temp_folder(env)
+        self._add_attachments(path, ConvertedPage(page.parsed, page.files))
+        return new_paths
+
+    def _make_temp_folder(self, env: Environment) -> None:
+        if self._temp_folder is None:
+            self._temp_folder = env.store.files.make_temporary_folder(f"import-{env.random_bytes(8).hex()}")
 
     def _convert_file(
         self, converter: PageConverter, path: Path, syntax: str, omissions: Omissions, *, was_page: bool
@@ -230,6 +256,10 @@ class PageConversions:
         """Return the path of a file's bytes. Attached pictures and originals are stored under other paths."""
         return self._attachments[path][1] if path in self._attachments else path
 
+    def has_tried(self, path: Path) -> bool:
+        """Tell whether a file has become a page, or is a mail that cannot become one."""
+        return path in self._pages or path in self._unreadable_mails
+
     def is_page(self, path: Path) -> bool:
         return path in self._pages
 
@@ -247,10 +277,14 @@ class PageConversions:
         """Parse a file, or return the page that it was converted to. Blocking."""
         if isinstance(parsed := self._pages.get(path), Exception):
             raise parsed
-        if path in self._attachments:
+        if path in self._mail_files:
+            parsed = capture_attachment(path.name, self.path_on_disk(path).read_bytes())
+        elif path in self._attachments:
             parsed = capture_file(self.path_on_disk(path))
             parsed = replace(parsed, title=self.item_name(path), is_copied=parsed.path is not None)
         parsed = parsed or capture_file(path)
+        if path in self._unreadable_mails:
+            parsed = replace(parsed, stays_whole=True)
         if path in self._warnings:
             parsed = replace(parsed, warnings=(*parsed.warnings, self._warnings[path]))
         if path in self._restricted:

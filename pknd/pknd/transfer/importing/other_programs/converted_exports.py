@@ -39,6 +39,7 @@ from pknd.formats.capture.exports.archive_privacy import (
 from pknd.formats.capture.exports.conversion import ConversionOutput
 from pknd.formats.capture.exports.layouts import DetectedExport, ExportFolders
 from pknd.formats.capture.exports.notion_folders import NOTION_FILE_NAME, NotionFolders
+from pknd.formats.capture.exports.programs import MAIL_PROGRAM
 from pknd.formats.capture.exports.signs import ExportFormat
 from pknd.formats.capture.fields.audience import determine_audience
 from pknd.formats.capture.files.reading import format_path
@@ -157,6 +158,8 @@ class ConvertedExports:
         A file in `own_folder` does not count merely for lying beside an export.
         """
         for export in self._private_files_by_export:
+            if export.program is MAIL_PROGRAM:
+                continue  # Its first mail tells a store, and one alert names what earlier releases shared.
             folder = Path(export.folder)
             names = export.members if folder == own_folder else export.members | export.extra_names
             yield from (folder / name for name in sorted(names))

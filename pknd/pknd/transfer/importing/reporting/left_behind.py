@@ -19,6 +19,7 @@ from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import format_path
 from pknd.library.editing.copies import draft_moved_notice, require_item_body
 from pknd.library.publishing.attachments import is_note_name
+from pknd.library.publishing.mails import is_stored_mail
 from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
@@ -30,6 +31,7 @@ from pknd.library.versions.item_text import load_versions
 from pknd.social.trust.audiences import audience_label, loses_readers, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.items.audience_changes import has_head
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record
@@ -44,7 +46,7 @@ LEFT_OUT_AUDIENCE = "nobody"
 
 
 def find_replaced_versions(
-    db: sqlite3.Connection, plans: Mapping[int, FilePlan], people: PeopleView
+    db: sqlite3.Connection, files: BlockFiles, plans: Mapping[int, FilePlan], people: PeopleView
 ) -> dict[int, StoredRecord]:
     """Find the old items that can be closed with a redirect. Return their current versions by file number.
 
@@ -60,6 +62,8 @@ def find_replaced_versions(
             continue
         state = state_of(db, plan.source.item)
         file_version = get_record(db, plan.source.record)
+        if is_stored_mail(db, files, file_version):
+            continue  # The new readers get only a page, so the original stays.
         # Only the owner's notice ends an item.
         heads = load_versions(db, state.heads) if is_own(state, people.me) else []
         if file_version is not None and [require_item_body(head).payload for head in heads] == [

@@ -190,7 +190,7 @@ class _Planner:
             doubted,
             continued,
             unconfirmed,
-            find_replaced_versions(db, to_write, job.people),
+            find_replaced_versions(db, job.env.store.files, to_write, job.people),
             withheld,
             # Nobody reads the summary of a followed folder's own import.
             [] if scan.keeps_audience else list(named_items.values()),
