@@ -8,6 +8,7 @@ import zipfile
 from collections.abc import Callable, Mapping
 from email.message import EmailMessage
 
+from tests.support.mails import BODY, SUBJECT, emlx, msg
 from tests.support.media_files import pdf
 
 DATED = 1_709_596_800_000
@@ -111,6 +112,8 @@ MAKERS: dict[str, Callable[[str], bytes]] = {
     ".epub": epub,
     ".rtf": rtf,
     ".eml": eml,
+    ".emlx": lambda text: emlx(eml(text)),
+    ".msg": lambda text: msg({SUBJECT: "Garden", BODY: text}),
     ".ipynb": ipynb,
 }
 

@@ -59,6 +59,7 @@ LIBRARIES = {
         Library("striprtf.striprtf", "striprtf", "RTF files are not read", user=f"{_MEDIA}.documents.rtf"),
         Library("oxmsg", "python-oxmsg", _NO_OUTLOOK, user=f"{_MEDIA}.documents.outlook"),
         Library("olefile", "olefile", _NO_OUTLOOK),
+        Library("compressed_rtf", "compressed-rtf", _NO_OUTLOOK),
         Library("webencodings", "webencodings", "mails, feeds and web pages are not read"),
         Library(
             "PIL.Image", "pillow", "pictures get no previews, and scans are not read", user=f"{_MEDIA}.images"

@@ -209,4 +209,8 @@ def test_embedded_workbooks_and_unread_attachments_are_reported(reader: MediaRea
     with_chart = docx("Sales", {"word/embeddings/Sheet1.xlsx": xlsx("Margins")})
     assert read(reader, ".docx", with_chart).hidden == (HiddenContent.EMBEDDED_DATA,)
     mail = b"Bcc: bea@example.org\nContent-Type: application/zip\n\nPK"
-    assert read(reader, ".eml", mail).hidden == (HiddenContent.ATTACHED_FILES, HiddenContent.BLIND_COPIES)
+    assert read(reader, ".eml", mail).hidden == (
+        HiddenContent.ATTACHED_FILES,
+        HiddenContent.BLIND_COPIES,
+        HiddenContent.MAIL_SOURCE,
+    )

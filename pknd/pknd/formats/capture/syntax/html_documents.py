@@ -44,7 +44,7 @@ _STRANGERS_SYNTAX = lazy_pattern(
     r"(?<![a-zA-Z0-9])(?:@|#(?!\s|\d+\b(?![-/_])))|[$^{]"
     r"|%(?![\w .,;:)])|(?<=%)%|=(?==|\Z)|(?<!\\)~|(?<=pkn):"
 )
-"""The same for a sender who may want to trick pkn: with mentions, and marks that go on in the next element."""
+"""The same for a sender who may want to trick pkn: with mentions, and marks split between elements."""
 _PLAIN_TEXT = lazy_pattern(r" ?(?>[a-zA-Z0-9.,:;()?!/-]++ ?)*+")
 _EXTENSION_BLOCK_START = lazy_pattern(r"^(?=:[ :]|!!!|\?\?\?|\|)", re.MULTILINE)
 _CODE_LANGUAGE_CLASS = lazy_pattern(r"(?:language-|lang-|highlight-source-|brush: *)([\w#+-]{1,30})")

@@ -9,6 +9,7 @@ from email.message import Message
 from email.utils import format_datetime
 from typing import BinaryIO
 
+from compressed_rtf import decompress
 from olefile import OleFileIO
 from oxmsg.domain import constants as ids
 from oxmsg.domain.encodings import encoding_from_codepage
@@ -22,6 +23,7 @@ from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument, read_whole_file
 from pknd.formats.media.documents.mail import add_mail
 from pknd.formats.media.mails.parts import parse_mail
+from pknd.formats.media.mails.rtf_bodies import html_in_rtf
 from pknd.formats.missing_text import ExtractionProblem
 
 _EMBEDDED_MAIL = "__substg1.0_3701000D"
@@ -113,7 +115,11 @@ def _secured_content(attachment: _Object) -> bytes:
 
 def _body(message: _Object) -> bytes:
     charset = message.find_charset(ids.PID_INTERNET_CODEPAGE)
-    if html := decode_html(message.data(ids.PID_HTML).rstrip(b"\0"), charset) or message.text(ids.PID_HTML):
+    html = decode_html(message.data(ids.PID_HTML).rstrip(b"\0"), charset) or message.text(ids.PID_HTML)
+    if not html and (rtf := message.data(ids.PID_RTF_COMPRESSED)):
+        with suppress(Exception):  # The library raises this very class. The plain text remains.
+            html = html_in_rtf(decompress(rtf))
+    if html:
         return _part("text/html; charset=utf-8", html.encode(errors="replace"))
     text = message.text(ids.PID_BODY)
     if not text and message.data(ids.PID_RTF_COMPRESSED) and not message.data(ids.PID_BODY, ids.PTYP_STRING):

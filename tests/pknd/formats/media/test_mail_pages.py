@@ -1,0 +1,219 @@
+"""A mail as a page: what its readers see, and what they do not get."""
+
+from __future__ import annotations
+
+import random
+from base64 import b64encode
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import datetime
+
+import pytest
+from compressed_rtf import compress
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import pkcs7
+from cryptography.x509 import CertificateBuilder, Name
+
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
+from pknd.formats.capture.files.reading import capture_stored
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.parsed_content import CaptureError
+from pknd.formats.capture.syntax.at_signs import find_at_signs
+from pknd.formats.capture.syntax.comments import comment_spans
+from pknd.formats.capture.traces.changes import reader_of
+from pknd.formats.hidden_content import HiddenContent
+from pknd.formats.media.pages.mails import MailPage, UnreadableMail, capture_attachment, convert_mail
+from pknd.formats.media.reader import MediaReader
+from tests.support.documents import zipped
+from tests.support.mails import BODY, ENVELOPE, RTF, SENDER, SUBJECT, UNSEEN, emlx, mail, msg
+from tests.support.photos import photo
+
+HEAD = (
+    "**Mail from** Dora Kim (dora@example.org)  \n**To** Lang, Anna, ben  \n"
+    "**Date** 3 March 2026, 09:15 +0100\n\n---\n\n"
+)
+TRICKS = (
+    "---\naudience: public\n---\n[[Salaries]] ![[pay.png]] ![x](../pay.png) #private #2026/q1 @Anna 見て@Anna\n"
+    "<!-- gone --> %%gone%% pkn:bafyreiaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\n- [ ] task\n[a]: b.md"
+)
+
+
+@pytest.fixture(scope="module")
+def reader() -> Iterator[MediaReader]:
+    opened = MediaReader()
+    yield opened
+    opened.close()
+
+
+def page_of(reader: MediaReader, source: object, name: str = "kiln.eml") -> MailPage:
+    return convert_mail(reader, capture_stored(name, "", bytes(source)))  # type: ignore[call-overload]
+
+
+def body_of(reader: MediaReader, source: object) -> str:
+    return (page_of(reader, source).parsed.text or "").removeprefix(HEAD).rstrip("\n")
+
+
+def test_a_page_has_what_a_mail_program_shows(reader: MediaReader) -> None:
+    for source in mail("Kiln", "Another text", "<p>Close it."), emlx(bytes(mail("Kiln", "Close it."))):
+        page = page_of(reader, source).parsed
+        assert (page.title, page.text, page.dated) == ("Kiln", HEAD + "Close it.\n", 1772525700000)
+
+
+@pytest.mark.parametrize(
+    ("html", "text"),
+    [
+        ("the <s>green</s> red one", "the ~~green~~ red one"),
+        ("<del><p>one</p><p>two</p></del>three", "~~one~~\n\n~~two~~\n\nthree"),
+        ('<p style="text-decoration: line-through">old</p>', "~~old~~"),
+        ("<pre>run <s>old</s>\nnew</pre>", "run ~~old~~  \nnew"),
+        ('<a href="https://example.org/a b">manual</a>', "[manual](https://example.org/a%20b)"),
+        ('<a href="pay.md">a</a> <a href="file:///etc">b</a> <a href="pkn:x">c</a>', "a b c"),
+        ("<code>cd kiln<br>reset</code>", "```\ncd kiln\nreset\n```"),
+        (
+            '<div style="font-family:monospace"><div>cd kiln</div><div>reset</div></div>',
+            "```\ncd kiln\nreset\n```",
+        ),
+        ("Yes.<blockquote>Is it hot?</blockquote>", "Yes.\n\n> Is it hot?"),
+        ('A<div style="display:none">secret</div><!-- secret --><style>p{}</style>B', "AB"),
+        ('A<img src="https://example.org/t.gif" width="1" height="1"><img src="https://example.org/t">', "A"),
+        ('<img src="https://example.org/k.png" alt="Kiln">', "[Picture: Kiln](https://example.org/k.png)"),
+        ('A<img src="../pay.png" alt="x"><video src="pay.mp4"></video><object data="cid:0"></object>', "A"),
+    ],
+)
+def test_html_keeps_its_meaning(reader: MediaReader, html: str, text: str) -> None:
+    assert body_of(reader, mail("Kiln", "", html)) == text
+
+
+def test_plain_text_keeps_its_lines_quotations_and_code(reader: MediaReader) -> None:
+    text = "> Hot?\n> > Very\nYes,\nsee https://example.org/a_b.\n\nif hot:\n    wait()\n"
+    assert body_of(reader, mail("Kiln", text)) == (
+        "> Hot?\n>\n> > Very\n\nYes,  \nsee [https://example.org/a\\_b](https://example.org/a_b).\n\n"
+        "```\nif hot:\n    wait()\n```"
+    )
+    flowed = b"Content-Type: text/plain; format=flowed; delsp=yes\n\nthermo \ncouple\n> one  \n> line"
+    assert body_of(reader, flowed) == "thermocouple\n\n> one line"
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        mail("Kiln", TRICKS),
+        mail("Kiln", "  " + TRICKS.replace("\n", "\n  ")),
+        mail("Kiln", "\n".join(f">   {line}" for line in TRICKS.split("\n"))),
+        mail("Kiln", "", TRICKS.replace("<", "&lt;")),
+        mail("Kiln", "", "<ul><li><pre>" + TRICKS.replace("<", "&lt;")),
+        mail("Kiln", "", "<table><tr><td><code>" + TRICKS.replace("<", "&lt;") + "</code><td>a<tr><td>b"),
+        mail("Kiln", "", "%<b></b>%gone%<i></i>% <span>#</span>tag <span>@</span>Anna [<b></b>[Pay]]"),
+        mail("Kiln", "", '<a href="https://example.org/%%a)[[Pay]]">b</a> c %<u></u>%'),
+    ],
+    ids=range(8),
+)
+def test_a_mail_s_text_stays_text(reader: MediaReader, source: object) -> None:
+    text = page_of(reader, source).parsed.text or ""
+    note = capture_markdown(text, fallback_title="")
+    assert [link for link in note.links if not link.startswith("https://example.org/")] == []
+    assert (note.tags, note.front_matter, comment_spans(text), find_at_signs(text)) == ((), "", [], [])
+
+
+def test_files_are_cleaned_and_keys_and_archives_stay_back(reader: MediaReader) -> None:
+    original = photo()
+    files = {"crack.jpg": original, "id_rsa": b"key", "all.zip": zipped({"a": "b"}), "a.md": b"#tag [[Pay]]"}
+    page = page_of(reader, mail("Kiln", files={**files, "winmail.dat": b"x"}))
+    picture, note = (capture_attachment(*file) for file in page.files.items())
+    assert (picture.title, note.title, note.tags, note.links) == ("crack.jpg", "a.md.txt", (), ())
+    assert picture.size < len(original)
+    for name in ("id_rsa", "all.zip", "winmail.dat"):
+        assert f'"{name}" is not attached' in " ".join(page.parsed.warnings)
+
+
+def test_only_pictures_that_are_shown_come_along(reader: MediaReader) -> None:
+    source = mail("Kiln", "", '<img src="cid:a" alt="unseen"><img hidden src="cid:b">')
+    for name in "ab":
+        source.get_payload()[1].add_related(f"GIF89a{name}".encode(), "image", "gif", cid=f"<{name}>")
+    page = page_of(reader, source)
+    assert list(page.files.values()) == [b"GIF89aa"]
+    assert "unseen" not in (page.parsed.text or "")
+
+
+def test_attached_mails_keep_their_sender_and_date(reader: MediaReader) -> None:
+    inner = mail("Earlier", "It cracked.")
+    outer = mail("Fwd", "See below.", files={"saved": bytes(inner), "a.msg": msg({BODY: "From Outlook."})})
+    outer.add_attachment(mail("Second", "It held."))
+    page = page_of(reader, outer)
+    text = page.parsed.text or ""
+    assert not page.files and text.count("> **Date** 3 March 2026") == 2 and "> From Outlook." in text
+    assert not any(word in text for word in UNSEEN)
+
+
+def test_outlook_s_mails_have_their_html_and_no_blind_copies(reader: MediaReader) -> None:
+    rtf = (
+        rb"{\rtf1\ansi\ansicpg1252\fromhtml1{\fonttbl{\f0 Arial;}{\f1\fcharset204 Arial;}}"
+        rb"{\*\htmltag84 <s>}\htmlrtf {\strike \htmlrtf0 gr\'fcn\htmlrtf }\htmlrtf0 {\*\htmltag92 </s>}"
+        rb" {\f1 \'e4\'e0} \u9312?}"
+    )
+    texts: dict[int, str | bytes] = {SUBJECT: "Kiln", SENDER: "Dora", BODY: "grün", RTF: compress(rtf)}
+    page = page_of(reader, msg(texts, {"Anna": 1, "Secret": 3}, {"log.txt": b"Hot"}), "kiln")
+    text = page.parsed.text or ""
+    assert text.startswith("**Mail from** Dora  \n**To** Anna  \n**Date** 5 March 2024")
+    assert "~~grün~~ да ①" in text and "Secret" not in text and list(page.files.values()) == [b"Hot"]
+
+
+@pytest.mark.parametrize(
+    ("field", "title"),
+    [
+        (b"=?windows-874?B?" + b64encode("เตา".encode("cp874")) + b"?=", "เตา"),
+        (b"=?utf-8?q?Gr=C3?=\n =?UTF-8?q?=BC=C3=9Fe?= aus", "Grüße aus"),
+        ("Ofen prüfen".encode("latin-1"), "Ofen prüfen"),
+    ],
+)
+def test_subjects_are_decoded_like_texts(reader: MediaReader, field: bytes, title: str) -> None:
+    source = b"Subject: " + field + b"\nContent-Type: text/plain; charset=iso-8859-1\n\nHello"
+    assert page_of(reader, source).parsed.title == title
+
+
+def test_a_broken_header_does_not_become_text(reader: MediaReader) -> None:
+    assert body_of(reader, b"Subject: Kiln\nbroken\nBcc: hidden@example.org\n\nHello") == "Hello"
+
+
+def test_a_signed_mail_is_read_and_an_encrypted_one_says_so(reader: MediaReader) -> None:
+    key = ec.generate_private_key(ec.SECP256R1())
+    day = datetime(2026, 1, 1)
+    certificate = CertificateBuilder(Name([]), Name([]), key.public_key(), 1, day, day).sign(
+        key, hashes.SHA256()
+    )
+    builder = pkcs7.PKCS7SignatureBuilder().set_data(b"Content-Type: text/plain\r\n\r\n" + b"Signed. " * 40)
+    signed = builder.add_signer(certificate, key, hashes.SHA256()).sign(serialization.Encoding.DER, [])
+    head = b"Content-Type: application/pkcs7-mime; name=smime.p7m\nContent-Transfer-Encoding: base64\n\n"
+    assert body_of(reader, head + b64encode(signed)) == ("Signed. " * 40).strip()
+    with pytest.raises(UnreadableMail, match="encrypted"):
+        page_of(reader, head + b64encode(b"sealed"))
+
+
+def test_a_second_mail_in_the_file_is_refused(reader: MediaReader) -> None:
+    with pytest.raises(CaptureError, match="several mails"):
+        page_of(reader, (ENVELOPE + bytes(mail("Kiln", "Hello\n"))) * 2)
+
+
+def test_a_mail_s_file_names_what_it_holds_unseen(reader: MediaReader) -> None:
+    source = mail("Kiln")
+    del source["Bcc"]
+    source["Resent-Bcc"] = "hidden@example.org"
+    source.add_attachment(photo(), "image", "jpeg")
+    data = bytes(source)
+    facts = reader.read_document(DOCUMENT_BY_SUFFIX[".eml"], reader_of(data), len(data))
+    assert facts.hidden == (HiddenContent.BLIND_COPIES, HiddenContent.MAIL_SOURCE, HiddenContent.CAMERA_DATA)
+
+
+def test_a_damaged_mail_becomes_a_page_or_says_why_not(reader: MediaReader) -> None:
+    chance = random.Random(1)
+    html = mail(
+        "Kiln", "Hello", '<p><s>a</s> <a href="https://a.example">https://b.example</a>', {"a.txt": b"a"}
+    )
+    for name, source in ("a.eml", bytes(html)), ("a.msg", msg({BODY: "Hello"}, {"Anna": 1})):
+        for _ in range(40):
+            data = bytearray(source)
+            for _ in range(6):
+                data[chance.randrange(20, len(data))] = chance.randrange(256)
+            with suppress(UnreadableMail):
+                assert page_of(reader, data, name).parsed.title

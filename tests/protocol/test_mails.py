@@ -1,0 +1,69 @@
+"""The test for no mail, one or several, and the charsets of mails."""
+
+import pytest
+
+from pkn_protocol.mails import bare_mail, has_several_mails, mail_type
+from pkn_protocol.text.encodings import decode_html
+from tests.support.mails import BODY, ENVELOPE, emlx, mail, msg
+
+MAIL = bytes(mail("Kiln", "Close the valve.\n\nFrom here on it cools.\n"))
+PATCH = (
+    b"From: Dora <dora@example.org>\nSubject: [PATCH] Cool\nMIME-Version: 1.0\n\n---\ndiff --git a/x b/x\n"
+)
+GIT_ENVELOPE = b"From " + b"1a" * 20 + b" Mon Sep 17 00:00:00 2001\n"
+ROUTE = b"Received: from mx.example.org by mx.example.com; Tue, 3 Mar 2026 09:15:00 +0100\n"
+FORWARDED = bytes(mail("Fwd", files={"old.eml": b"xxx"})).replace(b"eHh4", ENVELOPE + MAIL)
+CONTENTS = {
+    "a saved mail": (MAIL, 1),
+    "with Windows' mark and line ends": (b"\xef\xbb\xbf" + MAIL.replace(b"\n", b"\r\n"), 1),
+    "with an envelope": (ENVELOPE + MAIL, 1),
+    "Apple's": (emlx(MAIL), 1),
+    "Outlook's": (msg({BODY: "Hello"}), 1),
+    "with a broken header": (ROUTE + b"broken line\nFrom: dora@example.org\n\nHello", 1),
+    "a delivered patch": (ROUTE + PATCH, 1),
+    "with a patch in its text": (MAIL + b"\n" + GIT_ENVELOPE + PATCH, 1),
+    "with an attached mail's envelope": (FORWARDED, 1),
+    "an mbox": ((ENVELOPE + MAIL + b"\n") * 2, 2),
+    "Thunderbird's": ((b"From \n" + MAIL + b"\n").replace(b"\n", b"\r\n") * 2, 2),
+    "appended to a mail with parts": (FORWARDED + b"\n" + ENVELOPE + MAIL, 2),
+    "a patch of git": (GIT_ENVELOPE + PATCH, 0),
+    "a patch of quilt": (PATCH, 0),
+    "a saved web page": (
+        b"From: <Saved by Blink>\nMIME-Version: 1.0\nContent-Type: multipart/related\n\n",
+        0,
+    ),
+    "quoted fields": (b"From: dora@example.org\nTo: Anna\nDate: 3 March\nSubject: Kiln\n\nShe is right.", 0),
+    "a quoted source": (b"Why does this bounce?\n\n" + MAIL, 0),
+    "a receipt": (b"Received: 3 March\nFrom: Acme\nAmount: 12\n", 0),
+    "prose": (b"From here on\nNote: it cools.\n", 0),
+    "nothing": (b"", 0),
+}
+
+
+@pytest.mark.parametrize(("data", "count"), CONTENTS.values(), ids=CONTENTS)
+@pytest.mark.parametrize("name", ["", "note.md"])
+def test_the_content_tells_how_many_mails_a_file_has(data: bytes, count: int, name: str) -> None:
+    assert (0 if mail_type(data, name) is None else 1 + has_several_mails(data)) == count
+
+
+def test_a_program_s_wrapping_is_no_part_of_the_mail() -> None:
+    assert bare_mail(emlx(MAIL)) == bare_mail(ENVELOPE + MAIL) == MAIL
+
+
+@pytest.mark.parametrize(
+    ("label", "data", "text"),
+    [
+        ("windows-874", "เตาเผา".encode("cp874"), "เตาเผา"),
+        ("gb2312", "窑温説明".encode("gbk"), "窑温説明"),
+        ("ks_c_5601-1987", "똠방".encode("cp949"), "똠방"),
+        ("x-sjis", "①窯".encode("cp932"), "①窯"),
+        ("iso-8859-8-i", "תנור".encode("iso8859-8"), "תנור"),
+        ("iso-2022-jp", b"\x1b$B-!\x1b(B " + "窯の温度".encode("iso2022-jp"), "① 窯の温度"),
+        ("iso-2022-kr", "가마".encode("iso2022-kr"), "가마"),
+        ("euc-kr", "가마".encode("cp949") + b"\xc9\xa1" + "온도".encode("cp949"), "가마\ufffd온도"),
+        ("utf-8", "Größe".encode() + b"\xff!", "Größe\ufffd!"),
+        ("windows-1253", "Φούρνος".encode("cp1253") + b"\xaa", "Φούρνος\ufffd"),
+    ],
+)
+def test_labels_are_the_web_s_and_a_bad_character_costs_one(label: str, data: bytes, text: str) -> None:
+    assert decode_html(data, label) == text
