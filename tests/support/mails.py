@@ -41,7 +41,7 @@ def msg(
     recipients: dict[str, int] | None = None,
     files: dict[str, bytes] | None = None,
 ) -> bytes:
-    """Write a mail of Outlook, sent on 5 March 2024. `recipients` has the type of each: 1 for To, 3 for Bcc."""
+    """Write a mail of Outlook, sent on 5 March 2024. A recipient's type is 1 for To, and 3 for Bcc."""
     sent = struct.pack("<HHIQ", 0x40, 0x39, 0, (1709596800 + 11644473600) * 10**7)
     root = _outlook_object(texts, bytes(32) + sent)
     for number, (name, kind) in enumerate((recipients or {}).items()):

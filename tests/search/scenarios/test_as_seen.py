@@ -168,7 +168,7 @@ def test_a_shown_table_has_plain_spaces_and_its_row_at_the_passages_position(tmp
     anna = InsideNode("Anna", tmp_path)
     (tmp_path / "fees.eml").write_bytes(eml("<table><tr><th>Boat<th>Day<tr><td>Old<br>yawl<td>9"))
     with running(anna):
-        anna.pkn("publish", str(tmp_path / "fees.eml"))
+        anna.pkn("publish", str(tmp_path / "fees.eml"), "--to", "private")
         [hit] = anna.query('"old yawl"')
         text = anna.pkn("show", hit["item"])["document_text"]
         assert text[hit["span"]["start"] : hit["span"]["end"]].strip(" ") == "Old yawl\t9"

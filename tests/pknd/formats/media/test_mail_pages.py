@@ -34,8 +34,10 @@ HEAD = (
     "**Date** 3 March 2026, 09:15 +0100\n\n---\n\n"
 )
 TRICKS = (
-    "---\naudience: public\n---\n[[Salaries]] ![[pay.png]] ![x](../pay.png) #private #2026/q1 @Anna 見て@Anna\n"
-    "<!-- gone --> %%gone%% pkn:bafyreiaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\n- [ ] task\n[a]: b.md"
+    "---\naudience: public\n---\n[[Salaries]] ![[pay.png]] ![x](../pay.png)"
+    " #private #2026/q1 @Anna 見て@Anna\n"
+    "<!-- gone --> %%gone%% pkn:bafyreiaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\n"
+    "- [ ] task\n[a]: b.md"
 )
 
 
@@ -113,11 +115,12 @@ def test_a_mail_s_text_stays_text(reader: MediaReader, source: object) -> None:
     text = page_of(reader, source).parsed.text or ""
     note = capture_markdown(text, fallback_title="")
     assert [link for link in note.links if not link.startswith("https://example.org/")] == []
-    assert (note.tags, note.front_matter, comment_spans(text), find_at_signs(text)) == ((), "", [], [])
+    assert (note.tags, note.front_matter) == ((), "")
+    assert not comment_spans(text, "text/markdown") and not find_at_signs(text)
 
 
 def test_files_are_cleaned_and_keys_and_archives_stay_back(reader: MediaReader) -> None:
-    original = photo()
+    original = photo("JPEG")
     files = {"crack.jpg": original, "id_rsa": b"key", "all.zip": zipped({"a": "b"}), "a.md": b"#tag [[Pay]]"}
     page = page_of(reader, mail("Kiln", files={**files, "winmail.dat": b"x"}))
     picture, note = (capture_attachment(*file) for file in page.files.items())
@@ -129,8 +132,9 @@ def test_files_are_cleaned_and_keys_and_archives_stay_back(reader: MediaReader) 
 
 def test_only_pictures_that_are_shown_come_along(reader: MediaReader) -> None:
     source = mail("Kiln", "", '<img src="cid:a" alt="unseen"><img hidden src="cid:b">')
+    *_, html = source.walk()
     for name in "ab":
-        source.get_payload()[1].add_related(f"GIF89a{name}".encode(), "image", "gif", cid=f"<{name}>")
+        html.add_related(f"GIF89a{name}".encode(), "image", "gif", cid=f"<{name}>")
     page = page_of(reader, source)
     assert list(page.files.values()) == [b"GIF89aa"]
     assert "unseen" not in (page.parsed.text or "")
@@ -199,7 +203,7 @@ def test_a_mail_s_file_names_what_it_holds_unseen(reader: MediaReader) -> None:
     source = mail("Kiln")
     del source["Bcc"]
     source["Resent-Bcc"] = "hidden@example.org"
-    source.add_attachment(photo(), "image", "jpeg")
+    source.add_attachment(photo("JPEG"), "image", "jpeg")
     data = bytes(source)
     facts = reader.read_document(DOCUMENT_BY_SUFFIX[".eml"], reader_of(data), len(data))
     assert facts.hidden == (HiddenContent.BLIND_COPIES, HiddenContent.MAIL_SOURCE, HiddenContent.CAMERA_DATA)

@@ -95,6 +95,10 @@ def mark_export_part_private(
     """
     if parsed.stays_private:
         return parsed
+    if export.program is MAIL_PROGRAM:
+        # The import's report has a line on the store, which says all that there is to say.
+        reason = Notice("it belongs to a mail program's store", code=NoticeCode.UNREAD_ARCHIVE)
+        return replace(parsed, audience=PRIVATE, audience_reason=reason, circle=None)
     private_copy = mark_private(parsed, f"a part of {_describe_export(export)}", _export_advice(export))
     return replace(
         private_copy, circle=None, warnings=parsed.warnings if already_warned else private_copy.warnings
@@ -125,7 +129,9 @@ def private_export_omission(export: DetectedExport) -> OmissionKind:
 
 
 def _describe_export(export: DetectedExport) -> str:
-    return f"{'the store' if export.program is MAIL_PROGRAM else 'an export'} of {export.program.name}"
+    if export.program is MAIL_PROGRAM:
+        return "a mail program's store"
+    return f"an export of {export.program.name}"
 
 
 def _export_advice(export: DetectedExport) -> str:

@@ -80,7 +80,9 @@ def _as_mime(message: _Object) -> bytes:
             _PID_SENT_REPRESENTING_SMTP_ADDRESS, ids.PID_SENDER_SMTP_ADDRESS, ids.PID_SENDER_EMAIL_ADDRESS
         ),
     )
-    fields = [f"Subject: {_encoded(message.text(ids.PID_SUBJECT))}", f"From: {sender}"]
+    fields = [f"Subject: {_encoded(message.text(ids.PID_SUBJECT))}"]
+    if sender:
+        fields.append(f"From: {sender}")
     date = message.properties.date_prop_value(ids.PID_CLIENT_SUBMIT_TIME)
     if date := date or message.properties.date_prop_value(ids.PID_MESSAGE_DELIVERY_TIME):
         fields.append(f"Date: {format_datetime(date)}")
@@ -148,7 +150,9 @@ def _part(content_type: str, data: bytes, fields: str = "") -> bytes:
 
 def _person(name: str, address: str) -> str:
     # Exchange names its own people by paths such as "/O=FIRM/CN=…".
-    return f"{_encoded(name)} <{''.join(address.split()) if '@' in address else ''}>"
+    if "@" not in address:
+        return _encoded(name)
+    return f"{_encoded(name)} <{''.join(address.split())}>"
 
 
 def _encoded(text: str) -> str:
