@@ -158,11 +158,20 @@ def requests_of(page: Page) -> list[str]:
     return sent
 
 
-class Visit:
-    """One person's page. Whatever the browser complains about fails the test."""
+_DROP_LIVE_REGION = """
+    addEventListener("DOMContentLoaded", () => document.querySelector("#announcer")?.remove())"""
 
-    def __init__(self, chromium: Browser, node: AnyNode, **options: object) -> None:
+
+class Visit:
+    """One person's page. Whatever the browser complains about fails the test.
+
+    The live region repeats visible words for some seconds, so only a person who `listens` has it.
+    """
+
+    def __init__(self, chromium: Browser, node: AnyNode, *, listens: bool = False, **options: object) -> None:
         self.context = chromium.new_context(**options)  # type: ignore[arg-type]
+        if not listens:
+            self.context.add_init_script(_DROP_LIVE_REGION)
         self.page: Page = self.context.new_page()
         self.complaints: list[str] = []
         self.page.on("pageerror", lambda error: self.complaints.append(str(error)))

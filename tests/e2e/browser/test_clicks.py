@@ -69,13 +69,13 @@ def test_a_click_keeps_the_document_and_the_habits(chromium: Browser, anna: Insi
         settle()
         expect(page).to_have_title("Wing – pkn")
         expect(row).to_have_attribute("aria-current", "page")
-        assert row.evaluate(TOP) == place and page.evaluate("() => places.parentElement.scrollTop") > 0
+        assert row.evaluate(TOP) == place and page.evaluate("() => sidebar.scrollTop") > 0
         assert [one for one in requests if not one.endswith("/pulse")] == [page.url]
         page.keyboard.press("Tab")
         expect(page.get_by_role("link", name="Skip to the text")).to_be_focused()
 
         page.emulate_media(media="print")
-        assert re.fullmatch(r"Wing\s+Step 0.*End of 39\.\s*", page.inner_text("body"), re.DOTALL)
+        assert re.fullmatch(r"Wing\s+By.*Version 1.*End of 39\.\s*", page.inner_text("body"), re.DOTALL)
         page.emulate_media(media="screen")
 
         open_page(page, "Wing")

@@ -85,4 +85,6 @@ def test_a_page_is_read_and_printed(
             page.get_by_role("button", name="Print").click()
             expect(page).to_have_title("printed")
             page.emulate_media(media="print")
-            assert page.inner_text("body").split() == ["Laminating", *page.inner_text(".prose").split()]
+            byline, text = page.inner_text(".byline").split(), page.inner_text(".prose").split()
+            assert "Version" in byline
+            assert page.inner_text("body").split() == ["Laminating", *byline, *text]

@@ -95,7 +95,7 @@ def test_errands_by_keyboard_and_ear_at_a_high_zoom(chromium, tmp_path):
     with running(anna), running(bruno):
         item = team_page("# Tunnel\n\n## Limits\n\nBook it early.\n\n- [ ] Sweep", anna, bruno)
         window = {"viewport": {"width": 320, "height": 256}, "forced_colors": "active"}
-        with closing(Visit(chromium, anna, **window)) as visit:
+        with closing(Visit(chromium, anna, listens=True, **window)) as visit:
             page = visit.page
             home = page.url
 
@@ -147,7 +147,7 @@ def test_errands_by_keyboard_and_ear_at_a_high_zoom(chromium, tmp_path):
             expect(page.locator(".saved")).to_have_text("Draft")
             expect(page.locator("#announcer")).to_be_empty()
             press(page, "button", "Done")
-            page.wait_for_url(lambda url: "/edit" not in url)
+            hear(page, "Your text is saved.")
 
             go(page, f"{home}circle/people?name=aero")
             press(page, "button", "Invite")

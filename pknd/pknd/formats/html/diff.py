@@ -12,6 +12,7 @@ from markupsafe import Markup
 
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.html.conflict_frames import FRAME_START, SIDE_START
+from pknd.formats.html.directions import direct_blocks
 
 _MAX_COMPARED_PAIRS = 6_000_000
 """Limit on the pairs of words or blocks that one diff compares.
@@ -44,6 +45,7 @@ _BLOCK_ELEMENTS = frozenset(
     | {"table", "caption", "colgroup", "col", "thead", "tbody", "tfoot", "tr", "th", "td", "figure"}
     | {"figcaption", "div", "section", "details", "summary", "article", "aside", "header", "footer", "nav"}
 )
+_ISOLATED_END_TAGS = frozenset({"</a>", "</code>", "</kbd>", "</samp>"})
 _ADDED_TEXT_TAG = "ins"
 _REMOVED_TEXT_TAG = "del"
 
@@ -87,7 +89,8 @@ def diff_html(before: Markup, after: Markup) -> Markup | None:
             folded = "".join(run[first:last])
             run[first:last] = [f'<details class="same"><summary>Unchanged text</summary>{folded}</details>']
         parts += run
-    return Markup("".join(parts))  # noqa: S704 - whole elements of clean texts
+    # A removed block may now stand in a list or table that has turned round.
+    return Markup(direct_blocks("".join(parts)))  # noqa: S704 - whole elements of clean texts
 
 
 def mark_wording_differences(sanitized: Markup) -> Markup:
@@ -179,18 +182,31 @@ def _split_words(nodes: Sequence[_Node], enclosing_tags: tuple[tuple[str, str], 
             yield from (_Word(word, enclosing_tags) for word in _WORD.findall(node.html))
 
 
-def _render_words(words: Sequence[_Word], mark: str = "", depth: int = 0) -> str:
+def _render_words(words: Sequence[_Word], depth: int = 0) -> str:
     parts = []
     for tags, run in groupby(words, lambda word: word.enclosing_tags[depth : depth + 1]):
         group = list(run)
-        inner = _render_words(group, "", depth + 1) if tags else "".join(word.html for word in group)
+        inner = _render_words(group, depth + 1) if tags else "".join(word.html for word in group)
         parts.append(f"{tags[0][0]}{inner}{tags[0][1]}" if tags else inner)
-    return _wrap_in_mark("".join(parts), mark)
+    return "".join(parts)
+
+
+def _mark_word(word: _Word, mark: str) -> _Word:
+    """Enclose a word in "ins" or "del".
+
+    The mark goes inside code and links. A sentence from the right would show their pieces in reverse order.
+    """
+    html = word.html
+    tags = list(word.enclosing_tags)
+    if mark == _REMOVED_TEXT_TAG:
+        html = _without_ids(html)
+        tags = [(_without_ids(start), end) for start, end in tags]
+    depth = max((index for index, (_, end) in enumerate(tags, 1) if end in _ISOLATED_END_TAGS), default=0)
+    tags.insert(depth, (f"<{mark}>", f"</{mark}>"))
+    return _Word(html, tuple(tags))
 
 
 def _wrap_in_mark(html: str, mark: str) -> str:
-    if not (mark and html):
-        return html
     return f"<{mark}>{_without_ids(html) if mark == _REMOVED_TEXT_TAG else html}</{mark}>"
 
 
@@ -301,7 +317,7 @@ class _Comparison:
             return f"{_force_details_tag_open(new)}{inner}{new.end_tag}"
         before = list(_split_words(old.children))
         after = list(_split_words(new.children))
-        parts = []
+        words = list[_Word]()
         removed = list[_Word]()
         added = list[_Word]()
         runs = list(self._match_runs(before, after))
@@ -309,19 +325,14 @@ class _Comparison:
             # A space between two changes is easier to read as a part of them.
             is_gap = 0 < number < len(runs) - 1 and all(word.html.isspace() for word in after[new_range])
             if is_same and not is_gap:
-                parts += [
-                    _render_words(removed, _REMOVED_TEXT_TAG),
-                    _render_words(added, _ADDED_TEXT_TAG),
-                    _render_words(after[new_range]),
-                ]
+                words += [*removed, *added, *after[new_range]]
                 removed = []
                 added = []
             else:
-                removed += before[old_range] if self._shows_removals else []
-                added += after[new_range]
-        return "".join(
-            [*parts, _render_words(removed, _REMOVED_TEXT_TAG), _render_words(added, _ADDED_TEXT_TAG)]
-        )
+                if self._shows_removals:
+                    removed += [_mark_word(word, _REMOVED_TEXT_TAG) for word in before[old_range]]
+                added += [_mark_word(word, _ADDED_TEXT_TAG) for word in after[new_range]]
+        return _render_words([*words, *removed, *added])
 
     def _match_runs(
         self, old: Sequence[object], new: Sequence[object]

@@ -212,7 +212,8 @@ def test_differences_are_marked_within_the_structure() -> None:
         '<li data-change="del"><del>gone</del></li></ul>'
     )
     assert marked('<p>See <a href="/a">it</a> &amp; go</p>', '<p>See <a href="/b">it</a> &lt; go</p>') == (
-        '<p>See <del><a href="/a">it</a> &amp;</del><ins><a href="/b">it</a> &lt;</ins> go</p>'
+        '<p>See <a href="/a"><del>it</del></a><del> &amp;</del>'
+        '<a href="/b"><ins>it</ins></a><ins> &lt;</ins> go</p>'
     )
     # A text's own marks are no changes, and what is gone has no anchor.
     assert marked('<h2 id="x">Old</h2><p><ins>a</ins></p>', "<p><ins>a</ins></p>") == (

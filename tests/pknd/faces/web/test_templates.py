@@ -27,6 +27,7 @@ from pknd.library.reading.collections import Branch, FolderListing, TeamTree
 from pknd.library.reading.folders import TrashedFolder, TrashPlan
 from pknd.library.reading.recent_changes import Change
 from pknd.storage.backup.envelope import Header
+from pknd.storage.backup.trial import TrialReport
 from pknd.storage.config.settings import SETTINGS
 from pknd.storage.store.private_drafts import DraftFile
 from pknd.storage.store.records.folders.trees import Folder, FolderEntry, ListsInUse
@@ -41,7 +42,7 @@ BUILTIN_MEMBERS = {*dir(str), *dir(dict), *dir(list), *dir(LoopContext)}
 SHOWN_CLASSES = (
     *(Branch, Change, Folder, FolderEntry, FolderListing, ListsInUse, TeamTree, TrashPlan, TrashedFolder),
     *(ConflictBlock, DraftFile, Header, Heading, Headline, InvitationMessage, Notifications),
-    ReaderWords,
+    *(ReaderWords, TrialReport),
     *(Advice, FilterType, ShownLine, TypedQuery),
 )
 """The classes that templates get from outside their own folder and the control API."""

@@ -74,6 +74,20 @@ def test_a_list_that_turns_round_shows_only_its_new_item_as_changed():
     assert directions(difference, "ul li") == "rtl ltr ltr rtl"
 
 
+def test_a_removed_item_keeps_its_direction_in_a_list_that_has_turned_round():
+    difference = diff_html(rendered("- לחם טרי מהמאפייה\n- Tea"), rendered("- Tea"))
+    assert directions(difference, "li") == "rtl ltr"
+
+
+def test_a_change_within_code_or_a_link_leaves_it_in_one_piece():
+    text = "הריצו את הפקודה `./go --days {0} /out/` לפי [the {0} rules](https://example.org)"
+    root = html.fromstring(diff_html(rendered(text.format(25)), rendered(text.format(30))))
+    assert [element.text_content() for element in root.iter("code", "a")] == [
+        "./go --days 2530 /out/",
+        "the 2530 rules",
+    ]
+
+
 @pytest.mark.parametrize(
     ("view", "expected"),
     [

@@ -1,4 +1,5 @@
 // Done and Discard. The script sends the form, so the text stays in the editor if pkn does not answer.
+import { announceAfterLoad } from "../workplace/focus.js";
 import { hasStopped, pulse } from "../workplace/pulse.js";
 import { part, showState } from "./tools.js";
 import { post } from "./unsent.js";
@@ -23,8 +24,8 @@ export function ending(form, autosave, together, threads) {
   let isBusy = false;
   let waiting = ""; // the words of a Done that waits for pkn
 
-  /** @param {string} address @param {Iterable<(string | File)[]>} fields */
-  async function send(address, fields) {
+  /** @param {string} address @param {Iterable<(string | File)[]>} fields @param {string} outcome */
+  async function send(address, fields, outcome) {
     isBusy = true;
     alert.textContent = "";
     showState("Sending…");
@@ -37,6 +38,7 @@ export function ending(form, autosave, together, threads) {
       return { message: error instanceof TypeError ? UNSURE : REFUSED };
     });
     autosave.attachments.visual?.flush();
+    if (reply.address) announceAfterLoad(outcome);
     // Words that were typed while pkn hung stay in the browser, and become the next draft.
     if (reply.address && !form.inert && words !== autosave.words()) return location.assign(reply.address);
     if (reply.address) return autosave.leave(reply.address);
@@ -68,7 +70,7 @@ export function ending(form, autosave, together, threads) {
   form.addEventListener("submit", (event) => {
     if (event.defaultPrevented || event.submitter?.getAttribute("name")) return;
     event.preventDefault();
-    send(form.action, new FormData(form));
+    send(form.action, new FormData(form), "Your text is saved.");
   });
   pulse.addEventListener("stopped", () => {
     form.inert = false;
@@ -91,6 +93,7 @@ export function ending(form, autosave, together, threads) {
     if (isBusy || pulse.isStopped || (question && !confirm(question))) return;
     if (threads?.mayEnd() === false) return;
     const isUndone = await together()?.discard();
-    send("/drafts/discard", [...autosave.values(), ...(isUndone ? [["undone", ""]] : [])]);
+    const fields = [...autosave.values(), ...(isUndone ? [["undone", ""]] : [])];
+    send("/drafts/discard", fields, "The draft is discarded.");
   });
 }

@@ -47,6 +47,9 @@ export function focusOn(/** @type {Element | null | undefined} */ element, preve
     element.tabIndex = -1;
     element.addEventListener("blur", () => element.removeAttribute("tabindex"), { once: true });
   }
+  // The user has not chosen this place, so live.js goes on updating the part around it.
+  element.toggleAttribute("data-refocused", true);
+  element.addEventListener("blur", () => element.removeAttribute("data-refocused"), { once: true });
   element.focus({ preventScroll });
 }
 
@@ -56,6 +59,11 @@ export function keepingFocus(/** @type {Element} */ part, /** @type {() => void}
   const path = focused && part.contains(focused) ? pathTo(focused) : null;
   change();
   if (path && !focused?.isConnected) focusOn(follow(path));
+}
+
+/** Have the next document say what an act did, once the daemon has confirmed it. */
+export function announceAfterLoad(/** @type {string} */ outcome) {
+  store("sent", { isConfirmed: true, outcome, time: Date.now() });
 }
 
 addEventListener("submit", ({ target, submitter, defaultPrevented }) => {
@@ -75,7 +83,9 @@ function resume() {
   );
   const isSameView = isOutcome && sent.address === location.pathname;
   const notice = notices.find((one) => one.matches("[role=alert], [data-warned], .first"));
-  const words = notice?.textContent ?? (isSameView ? sent.outcome : notices[0]?.textContent);
+  // An act leads back to its view or to one above it. Any other view may be a question about the act.
+  const hasActed = isOutcome && (sent.isConfirmed || sent.address.startsWith(location.pathname));
+  const words = notice?.textContent ?? (hasActed ? sent.outcome : notices[0]?.textContent);
   setTimeout(announce, SETTLED_MS, words);
   if (!isSameView || document.activeElement !== document.body) return;
   const target = notice ?? document.getElementById(location.hash.slice(1));

@@ -3,7 +3,8 @@
 import { onView } from "./view.js";
 
 const BUSY_MS = 1000;
-const scroller = document.querySelector("#places")?.parentElement;
+const trees = document.querySelector("#places")?.parentElement;
+const sidebar = document.querySelector("#sidebar");
 
 export const isMoving = () => document.documentElement.hasAttribute("data-moving");
 
@@ -31,16 +32,16 @@ export async function unfold(folder, open) {
     list.innerHTML = await answer.text();
 }
 
-scroller?.addEventListener("click", ({ target }) => {
+trees?.addEventListener("click", ({ target }) => {
   const folder = target instanceof Element ? target.closest("summary")?.parentElement : null;
   if (folder instanceof HTMLDetailsElement) unfold(folder, !folder.open);
 });
 
-scroller?.addEventListener("keydown", (event) => {
+trees?.addEventListener("keydown", (event) => {
   const row = event.target;
   if (event.ctrlKey || event.metaKey || event.altKey || event.shiftKey) return;
   if (!(row instanceof HTMLAnchorElement && row.matches(".entry"))) return;
-  const rows = [...scroller.querySelectorAll("a")].filter(
+  const rows = [...trees.querySelectorAll("a")].filter(
     (one) => one.matches(".entry") && one.checkVisibility(),
   );
   const at = rows.indexOf(row);
@@ -57,9 +58,14 @@ scroller?.addEventListener("keydown", (event) => {
   event.preventDefault();
 });
 
+/** In a low window, the whole sidebar scrolls. */
+const findScroller = () => (trees && getComputedStyle(trees).overflowY === "visible" ? sidebar : trees);
+
 /** Scroll as in the view before, and then no farther than the current page needs. */
 function showPlace() {
-  if (!scroller) return;
+  const scroller = findScroller();
+  // An open menu has the focus on its first control, which must stay in sight.
+  if (!scroller || scroller.matches(":popover-open")) return;
   scroller.scrollTop = Number(sessionStorage.getItem("sidebar"));
   const row = scroller.querySelector("#places [aria-current]");
   if (!row) return;
@@ -73,10 +79,12 @@ function showPlace() {
 }
 showPlace();
 document.addEventListener("pkn:view", () => requestAnimationFrame(showPlace));
-document.querySelector("#sidebar")?.addEventListener("toggle", showPlace);
-scroller?.addEventListener("scroll", () => sessionStorage.setItem("sidebar", String(scroller.scrollTop)), {
-  passive: true,
-});
+sidebar?.addEventListener("toggle", showPlace);
+sidebar?.addEventListener(
+  "scroll",
+  () => sessionStorage.setItem("sidebar", String(findScroller()?.scrollTop)),
+  { capture: true, passive: true },
+);
 
 function loadOpenFolders() {
   for (const list of document.querySelectorAll("details[open] > [data-rows]:has(> [data-unloaded])")) {
