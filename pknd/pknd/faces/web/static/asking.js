@@ -26,7 +26,7 @@
     waiting = setTimeout(look, PAUSE_MS);
   });
   hints.addEventListener("click", ({ target }) => {
-    const name = target.dataset.mention;
+    const name = target.closest("[data-mention]")?.dataset.mention;
     if (!name) return;
     const end = text.value.length;
     if (!text.value.includes(name)) text.setRangeText(`${/\S$/.test(text.value) ? " " : ""}${name} `, end, end, "end");

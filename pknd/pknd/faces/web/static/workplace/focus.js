@@ -68,7 +68,7 @@ export function announceAfterLoad(/** @type {string} */ outcome) {
 
 addEventListener("submit", ({ target, submitter, defaultPrevented }) => {
   if (defaultPrevented || !(target instanceof HTMLFormElement) || target.matches("[data-editor]")) return;
-  if (target.getAttribute("method") !== "post") return;
+  if (target.getAttribute("method") !== "post" || target.matches("[data-download]")) return;
   const control = submitter ?? document.activeElement ?? target;
   const outcome = control.closest("[data-done]")?.getAttribute("data-done") ?? "Done.";
   store("sent", { address: location.pathname, path: pathTo(control), outcome, scrollY, time: Date.now() });
