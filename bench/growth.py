@@ -1,6 +1,6 @@
 """Costs of a home with many own notes for trusted people, beside one with a tenth of them.
 
-Then the same for small events, in a home with many notes of friends.
+Then the same for small events, in a home with many notes of friends, and for everyday screens.
 
 Times are CPU times of the daemon, which other work on the machine changes far less than wall times.
 """
@@ -13,7 +13,7 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 import pkn_client
-from bench import events
+from bench import events, screens
 from bench.daemons import ask, client_of, cpu_seconds, import_folder, resident_mib, wait_until_idle
 from bench.documents import notes, questions, write_folder
 from bench.report import Figure
@@ -40,6 +40,8 @@ def run() -> Iterator[Figure]:
         for size, folder in folders.items():
             events.prepare(folder, size)
         yield from events.compare(folders)
+    with TemporaryDirectory(prefix="pkn-bench-") as temporary:
+        yield from screens.measure(Path(temporary))
 
 
 def _measure(folder: Path, size: int) -> dict[tuple[str, str], float]:

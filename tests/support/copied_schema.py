@@ -1,4 +1,4 @@
-"""A forked daemon copies the schema of a new home, since migrating takes half of its start.
+"""A forked daemon of an earlier release copies the schema of a new home, since migrating takes long.
 
 A release's interpreter runs this file too.
 """
@@ -15,7 +15,8 @@ from pknd.storage.store.engine import database
 
 def install(folder: Path) -> None:
     migrate = getattr(database, "migrate", None)
-    if migrate is None:  # The first releases have few migrations.
+    # The first releases have few migrations, and the later ones make the schema in one step.
+    if migrate is None or hasattr(database, "create_schema"):
         return
     template = folder / f"schema-{os.urandom(8).hex()}.db"
     database.open_database(template).close()

@@ -16,6 +16,7 @@ import click
 from pkn_cli.catalogue import ALIASES, COMMANDS, HABITUAL_NAMES
 from pkn_cli.root import full_help, pkn
 from pknd.main import EXIT_HOME_IN_USE, EXIT_WRONG_WORDS, argument_parser
+from pknd.storage.store.engine.migration import SCHEMA_FILE
 
 FOLDER = Path(__file__).resolve().parents[2] / "docs"
 PAGE = FOLDER / "commands.md"
@@ -67,7 +68,7 @@ def main() -> int:
         (FOLDER / "pkn.1", manual()),
         (FOLDER / "reference" / "alerts.md", alerts()),
         (FOLDER / "openapi.json", openapi()),
-        (FOLDER / "spec" / "schema.sql", schema()),
+        (SCHEMA_FILE, schema()),
     ):
         if path.exists() and path.read_text("utf-8") == written:
             continue

@@ -139,8 +139,8 @@ from pknd.storage.store.records.lookup import (
     get_record,
     item_counts_by_author,
     list_items,
-    tag_counts,
 )
+from pknd.storage.store.records.tags import tag_counts
 from pknd.storage.store.sources.source_files import move_source, put_sources
 from pknd.storage.store.sources.standalone import mark_standalone
 

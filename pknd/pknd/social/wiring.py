@@ -29,7 +29,9 @@ async def open_social(storage: StorageWing) -> SocialWing:
     """
     env = storage.env
     await _write_founding_records(storage)
-    await env.store.write(lambda db: OWNER.put(db, env.keys.author))
+    # Naming the owner makes the store count all her items again.
+    if await env.store.read(OWNER.get) != env.keys.author:
+        await env.store.write(lambda db: OWNER.put(db, env.keys.author))
     await env.store.write(lambda db: DEVICE.put(db, env.keys.device))
     await env.store.write(lambda db: resume_removals(db, env.keys.device))
     social = SocialWing(storage)

@@ -6,7 +6,7 @@ import pytest
 
 from pkn_protocol.records.ids import did_key
 from pknd.storage.store.records.sync.only_here import ComparedSerials, count_items_only_here
-from tests.support.helpers import awake, key_of, marks, parcels_at, second_computer
+from tests.support.helpers import awake, marks, parcels_at, second_computer
 from tests.support.inside_node import Background, settle
 from tests.support.named_readers import reads
 from tests.support.people import Person
@@ -101,7 +101,7 @@ def test_a_helper_that_is_no_longer_trusted_keeps_nothing(friends):
         settle()
         assert parcels_at(server) == 1
         only_here = anna.inside.env.store.read_blocking(
-            lambda db: count_items_only_here(db, key_of(anna), ComparedSerials(0, 0), after=0)
+            lambda db: count_items_only_here(db, ComparedSerials(0, 0), after=0)
         )
         assert only_here == 1, "a parcel is no copy of the note"
         anna.pkn("untrust", "Server")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from functools import partial
 from itertools import combinations
 from typing import Any
 
@@ -15,6 +16,7 @@ from tests.life.whole.life import Life
 from tests.life.whole.view import View, audience_of
 from tests.life.whole.world import members_by_group
 from tests.support.inside_node import settle
+from tests.support.recount import wrong_totals
 
 Doubt = tuple[str, object]
 """A finding with its details, which more time may still cure."""
@@ -79,6 +81,10 @@ class Meeting:
         self._disks = {computer: markers_on_disk(computer.home) for computer in self._views}
         for leak in self._leaks():
             life.story.report(*leak)
+        for computer in self._views:
+            recount = partial(wrong_totals, now=computer.inside.now())
+            for name, answers in computer.inside.env.store.read_blocking(recount).items():
+                life.story.report(f"total: {computer.name} has a wrong count of {name}", answers)
 
     def doubts(self) -> Iterator[Doubt]:
         yield from self._losses()

@@ -221,7 +221,8 @@ def test_a_volume_that_is_full_at_the_end_leaves_the_home_as_it_was(
 def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
     made = {
         "own_setting",  # the other devices give it again
-        "author_total",
+        *("author_total", "item_total", "folder_total", "tag_total", "undelivered_total"),
+        *("sole_copy", "sole_copy_total", "public_document_total"),
         "undelivered",
         "own_deletion",
         *("sync_mark", "last_deleted_record"),  # they count rowids, so the next meetings make new marks

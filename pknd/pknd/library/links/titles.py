@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import cache
 from itertools import takewhile
 from typing import NamedTuple
@@ -31,6 +31,7 @@ from pknd.storage.store.records.items.item_names import (
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
 from pknd.storage.store.records.visibility import by_known_sql, no_feed_entry_sql, visible_sql
+from pknd.storage.store.rows import select_in
 
 _MAX_LOOKUPS_PER_TEXT = 2000
 """Maximum number of title lookups for one text. The text may come from a stranger, so the work is limited."""
@@ -135,6 +136,7 @@ class TitleResolver:
         self._folder_parts = folder_key(origin.folder).split("/")
         self._match_cache: dict[tuple[str, str], list[NameMatch]] = {}
         self._lookup_count = 0
+        self._is_name_in_use: dict[str, bool] = {}
 
     def find(self, href: str) -> NameMatch | None:
         """Find the item that a link's title or path leads to, if any."""
@@ -142,7 +144,21 @@ class TitleResolver:
             return None
         spellings = [_without_label(href), name] if href.startswith("[[") else [name, name_in_link(href)]
         spellings += [f"{name.rstrip('/')}/{index}" for index in FOLDER_NOTE_NAMES]
-        return next(filter(None, map(self.find_by_key, dict.fromkeys(map(name_key, spellings)))), None)
+        first_key, *other_keys = dict.fromkeys(map(name_key, spellings))
+        if match := self.find_by_key(first_key):
+            return match
+        self._check_names(other_keys)
+        return next(filter(None, map(self.find_by_key, other_keys)), None)
+
+    def _check_names(self, keys: Iterable[str]) -> None:
+        """Learn by one statement which names in these keys any item has. A dead link has about twenty."""
+        if self._lookup_count >= _MAX_LOOKUPS_PER_TEXT:
+            return
+        names = {name for key in keys for name in _path_suffixes(key) if name not in self._is_name_in_use}
+        hashes = {name: hash_former_name(name) for name in names}
+        statement = "SELECT DISTINCT name FROM item_name WHERE name IN"
+        used = {name for (name,) in select_in(self._db, statement, [*hashes, *hashes.values()])}
+        self._is_name_in_use |= {name: name in used or hashes[name] in used for name in names}
 
     def find_by_key(self, key: str) -> NameMatch | None:
         """Find the best match for a normalized title or partial path, such as `budget` or `work/budget`."""
@@ -153,6 +169,7 @@ class TitleResolver:
         matches = (
             match
             for name in _path_suffixes(key)
+            if self._is_name_in_use.get(name, True)
             for match in self._cached_matches(name, key.removesuffix(name))
         )
         return min(

@@ -9,6 +9,7 @@ from __future__ import annotations
 import posixpath
 import sqlite3
 from collections.abc import Collection, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from pkn_protocol.amounts import pages_and_files
@@ -28,7 +29,7 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folders.trees import exclude_circles_clause
-from pknd.storage.store.records.items.places import IS_BLANK_FRONT, IS_IMPORTED, is_blank_front_page
+from pknd.storage.store.records.items.places import IS_IMPORTED, is_blank_front_page
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import (
     ITEM_KIND_LIST,
@@ -47,8 +48,11 @@ RESTORED = "restored"
 IMPORTED = "imported"
 _MAX_RECORDS_PER_ITEM = 20
 """Maximum number of an item's latest records that are read to find its editors."""
-_TIME_INDEX_ITEM_THRESHOLD = 200
-"""Largest number of items for which sorting the items is faster than scanning all records by time."""
+_BATCH_EDGE = (
+    "(SELECT {function}({column}) FROM item_state INDEXED BY {index} WHERE circle IS nullif(total.circle, '')"
+    " AND batch = total.batch AND attached = 0 AND {in_collection})"
+)
+"""SQL for the least or greatest value of a column among the items of the batch `total`."""
 _NOT_BLOCKED = "author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 
 
@@ -111,33 +115,26 @@ def list_recent_changes(
         excluded_circles = view.circles if collection == view.me else ()
         in_collection = f"owner = ? AND folder NOT NULL{exclude_circles_clause(excluded_circles)}"
         values = [collection, *excluded_circles]
+        index = "state_changed_by_owner" if since is None else "state_owner"
     else:
-        in_collection = f"circle IN ({', '.join('?' * len(collection))})"
+        in_collection = f"circle NOT NULL AND circle IN ({', '.join('?' * len(collection))})"
         values = [*collection]
+        index = "state_changed_in_circle" if since is None else "state_received"
     # No author's key is empty, so without `since` the user's own changes count too.
     newly_received_values = [-1, b""] if since is None else [since, view.me]
     is_visible, visible_values = filter_clauses(ItemFilter(now=now))
     # An edit stays news, even if its folder has been in the trash since.
     is_single_item = f"live AND NOT attached AND {'batch IS NULL' if since is None else f'NOT {IS_IMPORTED}'}"
-    # A team's latest texts are near the end of the index by time, so that way is shorter than all its items.
-    has_many_query = (
-        f"SELECT 1 FROM item_state WHERE {in_collection} AND {is_single_item} LIMIT 1 "
-        f"OFFSET {_TIME_INDEX_ITEM_THRESHOLD}"
-    )
-    uses_time_index = (
-        since is None and not isinstance(collection, bytes) and db.execute(has_many_query, values).fetchone()
-    )
-    time_indexed_from_clause = "record INDEXED BY record_listed CROSS JOIN item_state"
-    from_clause = time_indexed_from_clause if uses_time_index else "item_state CROSS JOIN record"
     columns = "record.item, time, record.rowid AS row"
     is_news = f"received > ? AND author <> ? AND {_NOT_BLOCKED}"
     max_time = now + REFUSED_AHEAD_MS
     texts_query = " UNION ALL ".join(
-        f"SELECT *, 1 AS pages, NULL AS first, NULL AS last FROM (SELECT {columns} FROM {tables}"
-        f" ON record.rowid = item_state.record WHERE {is_single_item} AND {in_collection} AND received > ?"
+        f"SELECT *, 1 AS pages, NULL AS first, NULL AS last FROM (SELECT {columns} FROM item_state"
+        f" INDEXED BY {index} CROSS JOIN record ON record.rowid = item_state.record"
+        f" WHERE {is_single_item} AND {in_collection} AND head_received > ?"
         f" AND (author <> ? OR state NOT NULL) AND {is_visible} AND {time_range}"
-        " ORDER BY time DESC, row DESC LIMIT ?)"
-        for tables, time_range in ((from_clause, "+time <= ?"), (time_indexed_from_clause, "time > ?"))
+        " ORDER BY head_time DESC, item_state.record DESC LIMIT ?)"
+        for time_range in ("head_time <= ?", "head_time > ?")
     )
     texts_values = (*values, *newly_received_values, *visible_values, max_time, skip + limit + 1)
     rows = db.execute(
@@ -145,9 +142,7 @@ def list_recent_changes(
         f" UNION ALL SELECT {columns}, 1, NULL, NULL FROM record CROSS JOIN item_state USING (item)"
         f" WHERE kind = '{PLACE}' AND understood AND NOT attached AND batch IS NULL"
         f" AND {in_collection} AND {is_news}"
-        f" UNION ALL SELECT {columns}, pages, first, last FROM (SELECT max(batch_record) AS latest,"
-        " count(*) AS pages, min(folder) AS first, max(folder) AS last FROM item_state"
-        f" WHERE batch NOT NULL AND NOT attached AND {in_collection} GROUP BY circle, batch)"
+        f" UNION ALL SELECT {columns}, pages, first, last FROM ({_batches_query(in_collection)})"
         f" CROSS JOIN record ON record.rowid = latest WHERE {is_news} AND (kind = '{PLACE}' OR {is_visible}))"
         " GROUP BY item, pages ORDER BY max(iif(time > ?, 0, time)) DESC, max(time) DESC, max(row) DESC"
         " LIMIT ? OFFSET ?",
@@ -156,7 +151,7 @@ def list_recent_changes(
             *texts_values,
             *values,
             *newly_received_values,
-            *values,
+            *values * 4,
             *newly_received_values,
             *visible_values,
             max_time,
@@ -174,6 +169,19 @@ def list_recent_changes(
     return Changes(sorted_changes, len(rows) > limit)
 
 
+def _batches_query(in_collection: str) -> str:
+    """Return the query for the batches in a collection. It has the condition `in_collection` four times."""
+    edge = partial(_BATCH_EDGE.format, in_collection=in_collection)
+    return (
+        f"SELECT {edge(function='max', column='batch_record', index='state_batch')} AS latest, pages,"
+        f" {edge(function='min', column='folder', index='state_batch_folder')} AS first,"
+        f" {edge(function='max', column='folder', index='state_batch_folder')} AS last"
+        " FROM (SELECT circle, batch, sum(items) AS pages"
+        " FROM (SELECT *, nullif(has_folder, 0) AS folder FROM item_total) AS item_state"
+        f" WHERE batch <> x'' AND NOT attached AND {in_collection} GROUP BY circle, batch) AS total"
+    )
+
+
 def _describe_batch(
     db: sqlite3.Connection, view: PeopleView, row: int, count: int, folder: str
 ) -> Change | None:
@@ -187,11 +195,9 @@ def _describe_batch(
     state = state_of(db, stored.record.item_id)
     action = IMPORTED if record.is_item else TRASHED if state.is_trashed else RESTORED
     blank_front_page_count, file_count, listed_file_count = db.execute(
-        f"SELECT count(*) FILTER (WHERE {IS_BLANK_FRONT}), sum(kind = 'file'),"
-        " sum(kind = 'file' AND NOT attached)"
-        " FROM item_state CROSS JOIN record ON record.rowid = item_state.record"
-        " WHERE circle IS ? AND batch = (SELECT batch FROM item_state WHERE item = ?)",
-        (state.circle, state.item),
+        "SELECT sum(items * is_blank), sum(items * is_file), sum(items * (is_file AND NOT attached))"
+        " FROM item_total WHERE circle = ? AND batch = (SELECT batch FROM item_state WHERE item = ?)",
+        (state.circle or "", state.item),
     ).fetchone()
     return Change(
         cid_text(state.item),

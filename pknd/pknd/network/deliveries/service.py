@@ -46,6 +46,7 @@ from pknd.storage.store.records.sync.deliveries import (
     comment_stages,
     count_undelivered,
     delivery_stages,
+    has_undelivered,
     linked_files,
     pending_stage,
 )
@@ -73,7 +74,6 @@ _MAILBOX_WAIT_SECONDS = 3.0
 _HELPER_WAIT_SECONDS = 3.0
 _SHUTDOWN_WAIT_SECONDS = 2.0
 """Time that `pkn down` gives connected readers to fetch the last texts."""
-_DELIVERY_TOPICS = (Topic.UNDELIVERED, Topic.RECEIPTS, Topic.STATES)
 
 
 class PageStages(NamedTuple):
@@ -166,19 +166,11 @@ class Deliveries:
         self._people = people
         self._network = network
         self._receipts = receipts
-        self._undelivered_counts: list[UndeliveredCounts] = []
-        self._team_delivery_stage: DeliveryStage | None = None
-        # A stamp is the store's count of changes at the time when a cached value was read.
-        self._counts_cache_version = -1
-        self._team_stage_cache_version = -1
 
     async def undelivered(self) -> tuple[Undelivered, ...]:
-        """Count the undelivered records by audience and stage. They are counted again only after a change."""
-        stamp = self._store.changes.count(*_DELIVERY_TOPICS)
-        if stamp != self._counts_cache_version and not self._store.is_damaged:
-            self._undelivered_counts = await self._store.read(count_undelivered)
-            self._counts_cache_version = stamp
-        tallies = [row for row in self._undelivered_counts if self._has_readers(row.audience)]
+        """Count the undelivered records by audience and stage."""
+        counts = [] if self._store.is_damaged else await self._store.read(count_undelivered)
+        tallies = [row for row in counts if self._has_readers(row.audience)]
         obstacles = await self._read_obstacles() if tallies else _Obstacles()
         groups = (self._describe_tally(tally, obstacles) for tally in tallies)
         return tuple(group for group in groups if _count_records(group))
@@ -236,16 +228,13 @@ class Deliveries:
             return None
         if self._mailboxes.list_problems():
             return FAILING
-        stamp = self._store.changes.count(*_DELIVERY_TOPICS, Topic.PEOPLE)
-        if stamp != self._team_stage_cache_version:
-            view = self._people.view
-            # An answer in a team may bring a note for one colleague.
-            colleagues = {person for people in view.colleagues.values() for person in people} - view.blocked
-            audiences = [*view.circles, *map(circle_of_one, colleagues)]
-            self._team_delivery_stage = await self._store.read(lambda db: pending_stage(db, audiences))
-            self._team_stage_cache_version = stamp
-        if self._team_delivery_stage is not None:
-            return STAGE_NAMES.get(self._team_delivery_stage)
+        view = self._people.view
+        # An answer in a team may bring a note for one colleague.
+        colleagues = {person for people in view.colleagues.values() for person in people} - view.blocked
+        audiences = [*view.circles, *map(circle_of_one, colleagues)]
+        stage = await self._store.read(lambda db: pending_stage(db, audiences))
+        if stage is not None:
+            return STAGE_NAMES.get(stage)
         if await self._may_depend_on_former_member():
             return None
         return SAFE
@@ -296,10 +285,6 @@ class Deliveries:
         own_comments = {
             comment.edited or comment.time: comment.id for comment in item.comments if comment.own
         }
-        if not self._undelivered_counts and self._counts_cache_version == self._store.changes.count(
-            *_DELIVERY_TOPICS
-        ):
-            return _FULLY_DELIVERED_STAGES
         may_have_own_records = own_comments or item.trust is Trust.SELF or item.versions > 1
         if not may_have_own_records:
             return _FULLY_DELIVERED_STAGES
@@ -308,6 +293,8 @@ class Deliveries:
     def _read_page_stages(
         self, db: sqlite3.Connection, item: ItemDetail, own_comments: Mapping[int, str]
     ) -> PageStages:
+        if not has_undelivered(db):
+            return _FULLY_DELIVERED_STAGES
         heads = [parse_cid(head) for head in item.heads or (item.id,)]
         file_ids = linked_files(db, heads[0])
         text_stage = self._lowest_stage(db, heads)

@@ -142,7 +142,6 @@ class NightlyBackups:
         value = {"folder": folder, "made": now, "place": report["place"], "mount": report["mount"]}
         await self._env.store.write(lambda db: NIGHTLY_BACKUP.put(db, value))
         self._failure = None
-        self._env.store.changes.notify(Topic.BACKUPS)
         log.event("backup.made", file=report["file"], bytes=report["bytes"])
 
     async def _supervise(self, folder: str, changed: Wakeup) -> dict[str, Any] | None:
@@ -177,7 +176,6 @@ class NightlyBackups:
 
     def _note_failure(self, folder: str, error: DomainError) -> None:
         self._failure = (folder, error)
-        self._env.store.changes.notify(Topic.BACKUPS)
         log.event("backup.failed", LogLevel.WARNING, folder=folder, error=error.line())
 
     async def _report_damage_to_store(self) -> None:

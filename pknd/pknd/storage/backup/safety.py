@@ -30,7 +30,6 @@ from pknd.storage.environment import Environment
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import has_backup_passphrase
 from pknd.storage.keys.words import locked_backup_alerts, words_state
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.requested import count_left_out
 from pknd.storage.store.pause import RECOVERY, RESTORE
 from pknd.storage.store.records.sync.only_here import (
@@ -45,10 +44,6 @@ from pknd.storage.store.social.people import devices_of
 PUT_OFF_DAYS = 14
 _RECENT_BACKUP_MS = 7 * DAY_MS
 """Age up to which a backup made by hand stands in for nightly ones."""
-_MAX_CACHE_SECONDS = 30.0
-"""Longest use of a computed state, since backups by hand and comparisons with peers announce no change."""
-_ITEM_TOPICS = (Topic.OWN_ITEMS, Topic.REMOVALS, Topic.RECEIPTS)
-_STATE_TOPICS = (Topic.DRAFTS, Topic.OWN_STATE, Topic.SETTINGS, Topic.BACKUPS)
 
 
 class SafetyReport:
@@ -58,8 +53,6 @@ class SafetyReport:
         self._env = env
         self._home = Home(env.home)
         self.nightly = nightly
-        self._item_count: tuple[object, int] = (None, 0)
-        self._cached: tuple[int, int, float, Safety] | None = None
 
     async def start(self) -> None:
         """Take over what earlier releases and a recovery have left in the home's files."""
@@ -84,33 +77,13 @@ class SafetyReport:
             await store.write(settle)
 
     async def state(self) -> Safety:
-        stamp = self._env.store.changes.count(*_STATE_TOPICS)
-        item_stamp = self._env.store.changes.count(*_ITEM_TOPICS)
-        safety = await self._env.store.read(lambda db: self._derive(db, item_stamp))
-        self._cached = (stamp, item_stamp, self._env.monotonic(), safety)
-        return safety
-
-    async def recent_state(self) -> Safety:
-        """Return the state without a read if nothing is known to have changed. Every web view calls this."""
-        if self._cached is not None:
-            stamp, item_stamp, time, safety = self._cached
-            changes = self._env.store.changes
-            is_fresh = self._env.monotonic() - time < _MAX_CACHE_SECONDS
-            # Counting reads all the user's items. So a state that warns already may lag behind a save.
-            has_warning = safety.is_at_risk or safety.only_here.total > 0
-            is_count_usable = has_warning or item_stamp == changes.count(*_ITEM_TOPICS)
-            if is_fresh and is_count_usable and stamp == changes.count(*_STATE_TOPICS):
-                return safety
-        return await self.state()
+        return await self._env.store.read(self._derive)
 
     def do_backups_need_attention(self, safety: Safety) -> bool:
         """Tell whether nightly backups fail, wait for a review, or have long not passed their check."""
         nightly = self.nightly
         is_old = safety.backup is not None and self._env.now() - safety.backup.time > MAX_AGE_MS
         return nightly.folder is not None and (nightly.error is not None or nightly.awaits_review or is_old)
-
-    def forget_recent_state(self) -> None:
-        self._cached = None
 
     async def check_words(self, request: CheckWordsRequest) -> Safety:
         """Test the user's paper. No key is stored or removed. Raises DomainError for wrong words."""
@@ -169,11 +142,11 @@ class SafetyReport:
             alerts.append(AlertKind.BACKUP_OLD.note(text))
         return alerts
 
-    def _derive(self, db: sqlite3.Connection, item_stamp: int) -> Safety:
+    def _derive(self, db: sqlite3.Connection) -> Safety:
         home = self._home
         last_backup = read_last_backup(home.folder)
         only_here = OnlyHere(
-            self._count_items(db, last_backup, item_stamp),
+            self._count_items(db, last_backup),
             count_drafts(db, after=last_backup.reach.draft_time),
             sum(
                 path.stat().st_mtime * 1000 > last_backup.reach.time for path in list_last_copies(home.folder)
@@ -191,7 +164,7 @@ class SafetyReport:
         is_old = self._env.now() - backup_time > _RECENT_BACKUP_MS
         return bool(only_here.total) and is_old and self.nightly.folder is None
 
-    def _count_items(self, db: sqlite3.Connection, last_backup: LastBackup, item_stamp: int) -> int:
+    def _count_items(self, db: sqlite3.Connection, last_backup: LastBackup) -> int:
         me = self._env.keys.author
         rollback = self._env.store.pause.rollback
         # A repair or a recovery may give the records new rowids.
@@ -199,13 +172,7 @@ class SafetyReport:
             rollback is not None and rollback.cause != RESTORE and rollback.time > last_backup.reach.time
         )
         saved_serial = 0 if is_renumbered else last_backup.reach.serial
-        serials = read_compared_serials(db, me)
-        key = (item_stamp, saved_serial, serials)
-        cached_key, item_count = self._item_count
-        if key != cached_key:
-            item_count = count_items_only_here(db, me, serials, after=saved_serial)
-            self._item_count = (key, item_count)
-        return item_count
+        return count_items_only_here(db, read_compared_serials(db, me), after=saved_serial)
 
 
 def _check_folder(folder: Path) -> list[Alert]:

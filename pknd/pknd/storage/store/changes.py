@@ -102,8 +102,6 @@ class Topic(IntEnum):
     """The volume may have room again for contents that did not fit."""
     SYNC = auto()
     """Synchronisation with peers has made progress, and may now be complete."""
-    BACKUPS = auto()
-    """The daemon has made a backup, or has failed to."""
 
 
 _RECORD_TAKES_EFFECT_TRIGGERS = ("INSERT ON record", "UPDATE OF understood ON record")

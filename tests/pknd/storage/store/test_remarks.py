@@ -19,7 +19,8 @@ from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.versions import set_near_authors
-from pknd.storage.store.records.lookup import ItemFilter, get_record, list_items, tag_counts
+from pknd.storage.store.records.lookup import ItemFilter, get_record, list_items
+from pknd.storage.store.records.tags import tag_counts
 from pknd.storage.store.social.people import set_opinion
 from tests.support.empty_store import new_database
 from tests.support.homes import undo_migration

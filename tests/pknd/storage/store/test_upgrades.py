@@ -16,7 +16,8 @@ from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.engine.salvage import salvage
 from pknd.storage.store.records.items.versions import mark_stale, refresh_stale_items
 from tests.support.empty_store import new_database
-from tests.support.homes import kill_in_migration, unpack
+from tests.support.homes import HOMES, kill_in_migration, unpack
+from tests.support.recount import wrong_totals
 
 DERIVED = (
     *("record", "replaced", "link", "tag", "handle", "moved", "item_name", "named_id", "item_state"),
@@ -42,7 +43,7 @@ def rows_of(db: sqlite3.Connection, table: str) -> Counter[tuple[object, ...]]:
     columns = [
         f"(SELECT id FROM record WHERE rowid = it.{name})" if name in ("record", "inner", "doc") else name
         for (name,) in db.execute("SELECT name FROM pragma_table_info(?)", (table,))
-        if name not in ("rowid", "received")
+        if name not in ("rowid", "received", "head_received")
     ]
     return Counter(db.execute(f"SELECT {', '.join(columns)} FROM {table} AS it"))
 
@@ -68,6 +69,17 @@ def test_an_upgraded_home_equals_a_fresh_one_with_its_records(tmp_path: Path, sc
             for table in DERIVED:
                 assert rows_of(upgraded, table) == rows_of(fresh, table), table
             assert not upgraded.execute("PRAGMA foreign_key_check").fetchall()
+            assert wrong_totals(fresh, now) == {}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("archive", sorted(file.name for file in HOMES.glob("schema-*.tar.gz")))
+def test_an_upgraded_home_has_right_totals(tmp_path: Path, archive: str) -> None:
+    unpack(archive.removesuffix(".tar.gz"), tmp_path)
+    for path in tmp_path.rglob("pkn.db"):
+        with closing(open_database(path)) as db:
+            [now] = db.execute("SELECT max(received) FROM record").fetchone()
+            assert wrong_totals(db, now) == {}
 
 
 @pytest.mark.slow
@@ -83,6 +95,7 @@ def test_kills_in_both_parts_of_an_upgrade_change_nothing(tmp_path: Path, schema
         assert schema_of(killed) == schema_of(calm)
         for table in (*DERIVED, "version", "unread_document", "news", "read_mark", "live_entry", "block"):
             assert rows_of(killed, table) == rows_of(calm, table), table
+        assert wrong_totals(killed, killed.execute("SELECT max(received) FROM record").fetchone()[0]) == {}
     assert not (home / UPGRADE_FILE).exists()
 
 

@@ -259,7 +259,7 @@ async def _render_sidebar(
     try:
         if any(face.social.people.view.colleagues.values()):
             delivery_stage = await face.network.deliveries.stage_in_teams()
-        safety = await face.services.safety.recent_state()
+        safety = await face.services.safety.state()
         lists_in_use = await face.library.collections.used_lists()
         favourites = await face.library.shelf.favourites()
         levels |= await _load_folder_listings(

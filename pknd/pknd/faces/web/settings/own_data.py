@@ -59,7 +59,6 @@ async def _download_backup(request: web.Request) -> web.StreamResponse:
         await asyncio.to_thread(
             system.rename, folder / LAST_BACKUP_FILE_NAME, face.home / LAST_BACKUP_FILE_NAME
         )
-        face.services.safety.forget_recent_state()
         return response
 
 

@@ -18,7 +18,7 @@ from pknd.base import (
 from pknd.storage.store.engine.backups import make_backup
 from pknd.storage.store.engine.corruption import check_integrity
 from pknd.storage.store.engine.functions import add_functions
-from pknd.storage.store.engine.migration import MIGRATIONS, count_applied_migrations, migrate
+from pknd.storage.store.engine.migration import MIGRATIONS, count_applied_migrations, create_schema, migrate
 from pknd.storage.store.engine.readers import BUSY_TIMEOUT_MS
 from pknd.storage.store.engine.replacement import finish_replacing
 from pknd.storage.store.engine.wal import find_log_damage
@@ -224,6 +224,8 @@ def _configure_and_migrate(connection: sqlite3.Connection, path: Path, now: int)
     connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
     if 0 < applied_migration_count < SCHEMA_VERSION:
         _report_upgrade(path, "changing the tables")
+    if not connection.execute("SELECT 1 FROM sqlite_master LIMIT 1").fetchall():
+        create_schema(connection)
     migrate(connection, MIGRATIONS)
     if connection.execute("SELECT 1 FROM recomputation").fetchall():
         # Programs that only check a database do not need the code of records and search.

@@ -6,12 +6,13 @@ The effect of a released migration is never changed.
 
 from __future__ import annotations
 
-import contextlib
 import sqlite3
 from collections.abc import Sequence
 from pathlib import Path
 
 MIGRATIONS = sorted((Path(__file__).parents[1] / "migrations").glob("[0-9]*.sql"))
+SCHEMA_FILE = Path(__file__).parents[1] / "schema.sql"
+"""The result of all migrations, which `make docs` writes."""
 _CREATE_RECOMPUTATION_SQL = """CREATE TABLE IF NOT EXISTS recomputation (
     name TEXT PRIMARY KEY, done INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID"""
@@ -21,6 +22,14 @@ def count_applied_migrations(connection: sqlite3.Connection) -> int:
     if not connection.execute("SELECT 1 FROM sqlite_master WHERE name = '_sqlite_migrations'").fetchall():
         return 0
     return int(connection.execute("SELECT count(*) FROM _sqlite_migrations").fetchone()[0])
+
+
+def create_schema(connection: sqlite3.Connection) -> None:
+    """Give an empty database its schema in one transaction.
+
+    The migrations would take twenty times as long, since each ALTER TABLE parses the whole schema again.
+    """
+    connection.executescript(f"BEGIN; {SCHEMA_FILE.read_text('utf-8')} COMMIT;")
 
 
 def migrate(connection: sqlite3.Connection, files: Sequence[Path] = MIGRATIONS) -> None:
@@ -36,9 +45,4 @@ def migrate(connection: sqlite3.Connection, files: Sequence[Path] = MIGRATIONS) 
     steps = Migrations("pkn")
     for file in files:
         steps(name=file.stem)(lambda db, file=file: db.executescript(file.read_text("utf-8")))
-    database = Database(connection, execute_plugins=False)
-    # A new database takes all steps with one sync, and has nothing to recompute.
-    with contextlib.nullcontext() if applied_migration_count else database.atomic():
-        steps.apply(database)
-        if not applied_migration_count:
-            connection.execute("DELETE FROM recomputation")
+    steps.apply(Database(connection, execute_plugins=False))

@@ -479,11 +479,12 @@ def _move_to_history(db: sqlite3.Connection, condition: str, values: Sequence[ob
         (now, *values, *more_values),
     )
     db.execute(f"DELETE FROM news WHERE seq IN (SELECT seq {from_where})", values)  # noqa: S608
-    db.executemany(
-        f"DELETE FROM seen_news WHERE seq IN (SELECT seq FROM seen_news WHERE ({_IS_PERSONAL}) = ?"  # noqa: S608
-        " ORDER BY seen DESC, seq DESC LIMIT -1 OFFSET ?)",
-        [(True, MAX_SEEN_NEWS), (False, MAX_SEEN_NEWS)],
-    )
+    if db.execute("SELECT count(*) FROM seen_news").fetchone()[0] > MAX_SEEN_NEWS:
+        db.executemany(
+            f"DELETE FROM seen_news WHERE seq IN (SELECT seq FROM seen_news WHERE ({_IS_PERSONAL}) = ?"  # noqa: S608
+            " ORDER BY seen DESC, seq DESC LIMIT -1 OFFSET ?)",
+            [(True, MAX_SEEN_NEWS), (False, MAX_SEEN_NEWS)],
+        )
     _drop_orphaned_matches(db)
 
 

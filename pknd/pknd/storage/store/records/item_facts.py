@@ -33,6 +33,15 @@ _TAG_MATCHES = "(tag.tag = ? OR (tag.tag >= ? || '/' AND tag.tag < ? || '0'))"
 _TAGGED_ITEMS = f"SELECT said.item FROM {TAGGINGS} AND {_TAG_MATCHES}"  # noqa: S608
 
 
+def tagged_rows_clause(tag: str) -> Clause:
+    """Return a query for all rows of `record` that may have a tag, and its parameters."""
+    query = (
+        f"SELECT record FROM tag WHERE {_TAG_MATCHES}"  # noqa: S608
+        f" UNION ALL SELECT rowid FROM record WHERE head AND item IN ({_TAGGED_ITEMS})"
+    )
+    return query, [tag.casefold()] * query.count("?")
+
+
 def own_date_sql(alias: str = "record") -> str:
     """Return SQL for the date that a record states for its item, or else the record's time."""
     return f"coalesce({alias}.dated, {alias}.time)"

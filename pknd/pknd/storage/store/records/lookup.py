@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import ClassVar, NamedTuple, TypeAlias
 
 from pkn_protocol.caches import word_cache
@@ -16,13 +17,13 @@ from pkn_protocol.records.model import ITEM_KINDS, STANDING_KINDS, Item, Record
 from pkn_protocol.search.filter_types import Condition
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.item_facts import (
-    TAGGINGS,
     Clause,
     Facts,
     condition_clause,
     filter_clause,
     received_facts,
     stored_facts,
+    tagged_rows_clause,
 )
 from pknd.storage.store.records.items.audience_changes import earlier_items, redirect_notice_of
 from pknd.storage.store.records.items.links import LINKS_TO_ITEM
@@ -33,7 +34,6 @@ from pknd.storage.store.records.visibility import (
     listed_clauses,
     no_attachment_sql,
     no_feed_entry_sql,
-    no_feed_twin_sql,
     no_hidden_lead_sql,
     not_carried_copy_sql,
     not_in_transit_sql,
@@ -52,6 +52,8 @@ CLOCK_CORRECTION_MS = REFUSED_AHEAD_MS // 2
 The corrected record is then refused. The margin is wide, since ordinary clock skew must not get any record
 refused.
 """
+_MAX_SORTED_ITEMS = 200
+"""Up to so many items with a tag or kind, sorting them is quicker than going back through all items."""
 ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
 
 
@@ -343,7 +345,7 @@ def _chosen_clauses(item_filter: ItemFilter, alias: str, facts: Facts) -> Iterat
         yield f"{alias}.scope <> x''", []
     elif item_filter.audience is not None:
         sections = item_filter.sections
-        yield f"{alias}.audience IN (?{', ?' * len(sections)})", [item_filter.audience, *sections]
+        yield f"+{alias}.audience IN (?{', ?' * len(sections)})", [item_filter.audience, *sections]
     if item_filter.folder is not None:
         yield f"instr({facts['folder']}, ?) = 1", [item_filter.folder + "/"]
     for tag in item_filter.tags:
@@ -362,21 +364,61 @@ def list_items(
     Items dated more than a day ahead come last. They can only have been stored while this machine's clock was
     wrong.
     """
-    (clause, values), latest_allowed_time = filter_clauses(item_filter), item_filter.now + REFUSED_AHEAD_MS
+    source = _choose_source(db, item_filter)
+    clause, values = filter_clauses(replace(item_filter, owner=None))
+    latest_allowed_time = item_filter.now + REFUSED_AHEAD_MS
 
-    def read(time_clause: str, count: int, cursor: tuple[int, int] | None) -> list[StoredRecord]:
-        cursor_clause = "" if cursor is None else " AND (record.time, record.rowid) < (?, ?)"
+    def read(comparison: str, count: int, cursor: tuple[int, int] | None) -> list[StoredRecord]:
+        time, row = source.order
+        cursor_clause = "" if cursor is None else f" AND ({time}, {row}) < (?, ?)"
         rows = db.execute(
-            f"SELECT {COLUMNS} FROM record WHERE {clause} AND {time_clause}{cursor_clause}"  # noqa: S608
-            " ORDER BY record.time DESC, record.rowid DESC LIMIT ?",
-            (*values, latest_allowed_time, *(cursor or ()), count),
+            f"SELECT {COLUMNS} FROM {source.tables} AND {clause}"  # noqa: S608
+            f" AND {comparison.format(time)}{cursor_clause} ORDER BY {time} DESC, {row} DESC LIMIT ?",
+            (*source.values, *values, latest_allowed_time, *(cursor or ()), count),
         )
         return [stored_from_row(row) for row in rows]
 
     if before is not None and before[0] > latest_allowed_time:
-        return read("record.time > ?", limit, before)
-    items = read("+record.time <= ?", limit, before)
-    return items + read("record.time > ?", limit - len(items), None)
+        return read("{} > ?", limit, before)
+    items = read("+{} <= ?", limit, before)
+    return items + read("{} > ?", limit - len(items), None)
+
+
+class _ListSource(NamedTuple):
+    """The rows through which a list goes: tables with a first condition, and the columns of their order."""
+
+    tables: str
+    values: Sequence[object] = ()
+    order: tuple[str, str] = ("record.time", "record.rowid")
+
+
+def _choose_source(db: sqlite3.Connection, item_filter: ItemFilter) -> _ListSource:
+    """Choose an index in which the newest items of a list lie together, however many others there are."""
+    if item_filter.owner is not None:
+        return _ListSource(
+            "item_state AS own_state INDEXED BY state_newest CROSS JOIN record"
+            " WHERE own_state.owner = ? AND (live OR attached) AND record.rowid = own_state.record",
+            [item_filter.owner],
+            ("head_time", "own_state.record"),
+        )
+    narrowing_queries = [tagged_rows_clause(tag) for tag in item_filter.tags]
+    if item_filter.kind is not None:
+        narrowing_queries.append(("SELECT rowid FROM record WHERE kind = ?", [item_filter.kind]))
+    for rows, values in narrowing_queries:
+        if not db.execute(f"{rows} LIMIT 1 OFFSET {_MAX_SORTED_ITEMS}", values).fetchone():
+            return _ListSource(f"record NOT INDEXED WHERE record.rowid IN ({rows})", values)
+    if item_filter.audience not in (None, "sealed"):
+        audiences = [item_filter.audience, *item_filter.sections]
+        # SQLite leaves an author's part of the index as soon as its rows are too old for the list.
+        by_author = "1" if item_filter.author else "record.author IN (SELECT author FROM author_total)"
+        return _ListSource(
+            f"record INDEXED BY record_audience WHERE {by_author}"
+            f" AND ifnull(record.audience, 'public') IN ({', '.join('?' * len(audiences))})",
+            audiences,
+        )
+    if item_filter.kind is not None and item_filter.author is None:
+        return _ListSource("record INDEXED BY record_listed WHERE 1")
+    return _ListSource("record WHERE 1")
 
 
 def time_of(db: sqlite3.Connection, cid: Cid) -> int | None:
@@ -487,39 +529,3 @@ def item_counts_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
             " AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
         )
     )
-
-
-def tag_counts(db: sqlite3.Connection, author: AuthorId | None, *, limit: int) -> list[tuple[str, int]]:
-    """Count the visible items that have each tag. With `author`, count only that author's items.
-
-    The categories of feeds are left out, unlike the tags that the user has given to a feed or an entry.
-
-    A tag counts if it was given by the item's author, the user, a trusted person or a member of the item's
-    circle.
-
-    Tags that only strangers use come last.
-    """
-    condition = "" if author is None else " AND record.author = :author"
-    is_shown_sql = (
-        f"record.head AND record.shown AND {no_hidden_lead_sql()} AND {not_carried_copy_sql()}"
-        f" AND {no_feed_twin_sql()}{condition}"
-    )
-    feed_tags = {tag.casefold() for (tag,) in db.execute("SELECT value FROM feed, json_each(tags)")}
-    is_counted_sql = (
-        f"{is_shown_sql} AND (record.kind <> 'bookmark' OR {no_feed_entry_sql()}"  # noqa: S608
-        " OR tag.tag IN (SELECT value FROM json_each(:feed_tags)))"
-    )
-    return [
-        (tag, count)
-        for tag, count in db.execute(
-            "SELECT tag, count(*) AS n FROM ("  # noqa: S608
-            f"SELECT tag.tag, {by_known_sql()} AS known FROM tag JOIN record ON record.rowid = tag.record"
-            f" WHERE {is_counted_sql}"
-            f" UNION ALL SELECT tag, 1 FROM (SELECT DISTINCT tag.tag, said.item FROM {TAGGINGS}) AS other"
-            f" WHERE EXISTS (SELECT 1 FROM record WHERE record.item = other.item AND {is_shown_sql})"
-            " AND NOT EXISTS (SELECT 1 FROM record JOIN tag ON tag.record = record.rowid"
-            f" WHERE record.item = other.item AND {is_counted_sql} AND tag.tag = other.tag)"
-            ") GROUP BY tag ORDER BY max(known) DESC, n DESC, tag LIMIT :limit",
-            {"author": author, "limit": limit, "feed_tags": json.dumps(list(feed_tags))},
-        )
-    ]

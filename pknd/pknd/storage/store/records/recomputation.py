@@ -193,9 +193,9 @@ def _index_item_fields(db: sqlite3.Connection, batch: Sequence[StoredRecord]) ->
 def _put_first_states(db: sqlite3.Connection, batch: Sequence[StoredRecord]) -> None:
     db.executemany("DELETE FROM item_state WHERE record = ?", [(version.rowid,) for version in batch])
     items = [
-        (version.rowid, version.record, body)
+        (version.rowid, version.record, version.received)
         for version in batch
-        if isinstance(body := version.record.body, Item)
+        if isinstance(version.record.body, Item)
     ]
     put_new_items(db, items)
 

@@ -192,6 +192,23 @@ def listed_clauses(alias: str, now: int, *, leads: bool) -> tuple[list[str], lis
     return clauses, [now, now + MAX_AHEAD_MS]
 
 
+MAYBE_UNLISTED = (
+    "SELECT record.rowid AS row FROM author_total CROSS JOIN record INDEXED BY record_expires USING (author)"
+    " WHERE expires <= ?"
+    " UNION SELECT rowid FROM record INDEXED BY record_listed WHERE head AND shown AND time > ?"
+    " UNION SELECT rowid FROM record INDEXED BY record_kind WHERE kind = 'question' AND speaker NOT NULL"
+    " UNION SELECT record FROM item_state WHERE item IN (SELECT item FROM supplied"
+    "  UNION ALL SELECT twin FROM feed_twin UNION ALL SELECT target FROM record INDEXED BY record_derived"
+    "  CROSS JOIN link ON link.record = record.rowid WHERE (is_enclosure OR is_derived) AND is_enclosure)"
+    " UNION SELECT rowid FROM record INDEXED BY record_derived"
+    "  WHERE (is_enclosure OR is_derived) AND is_enclosure"
+)
+"""Query for the few rows that a list may leave out whoever wrote them. It takes the present time twice.
+
+Running totals count all rows, so their readers judge these one by one. A new rule of lists needs a line here.
+"""
+
+
 def _may_be_future_dated_sql(alias: str) -> str:
     """Select the current versions that are shown even if they are dated in the future.
 

@@ -145,7 +145,7 @@ def _add_new_items(db: sqlite3.Connection, heads: Sequence[NewRow]) -> None:
     """Write the state and the search index of items that have only one version."""
     if not heads:
         return
-    put_new_items(db, [(row.rowid, row.record, body_of(row.record)) for row in heads])
+    put_new_items(db, [(row.rowid, row.record, row.received) for row in heads])
     documents = [NewDocument(row.rowid, row.record, row.scope == PUBLIC_SCOPE, row.text) for row in heads]
     add_documents(db, documents)
 

@@ -32,11 +32,12 @@ from pknd.storage.store.records.items.places import (
     position_of,
 )
 from pknd.storage.store.records.lookup import ItemFilter, filter_clauses
-from pknd.storage.store.records.visibility import visible_sql
+from pknd.storage.store.records.visibility import MAYBE_UNLISTED, not_blocked_sql, visible_sql
 from pknd.storage.store.settings import OWNER
 
 AFTER_FRONT_PAGES = f"{RANKED_PREFIX}{FRONT_PAGE_RANK}!"
 """A `position` that sorts after all possible front pages."""
+_IN_RANGE = "folder >= ? AND folder < ?"
 _QUESTION_SQL = "kind = 'question'"
 _KEPT_NOTE_SQL = "kind = 'note' AND is_derived AND speaker NOT NULL"
 """In a team, only a note that was kept from an answer names another person as its writer."""
@@ -143,7 +144,10 @@ class TreeReader:
         self._scope_clause = "".join(
             f" AND item_state.{column} = ?" for column in scope
         ) + exclude_circles_clause(excluded_circles)
+        self._now = item_filter.now
+        self._has_totals = item_filter == ItemFilter(now=item_filter.now, audience=circle)
         clause, values = filter_clauses(item_filter)
+        self._filter = (clause, values)
         self._parameters = (*values, *self._scope_values)
         # The filter is one term. Each further term lowers SQLite's estimate of rows, until it sorts a folder.
         self._join_clause = (
@@ -151,6 +155,16 @@ class TreeReader:
             f" WHERE live AND NOT attached AND ({clause}) IS TRUE{self._scope_clause}"
         )
         self._from_clause = f"item_state {self._join_clause}"
+        if owner is not None and excluded_circles and not self._has_items_in_circles():
+            # This index skips the owner's pages in teams.
+            self._from_clause = f"item_state INDEXED BY state_outside {self._join_clause} AND circle IS NULL"
+
+    def _has_items_in_circles(self) -> bool:
+        query = (
+            "SELECT 1 FROM (SELECT owner, circle FROM item_total WHERE circle > '' AND live) AS item_state"
+            f" WHERE 1{self._scope_clause} LIMIT 1"
+        )
+        return self._db.execute(query, self._scope_values).fetchone() is not None
 
     def children(self, folder: str, *, limit: int = -1, skip: int = 0) -> list[Child]:
         """List a folder's own items and subfolders in their order."""
@@ -236,12 +250,34 @@ class TreeReader:
     def item_counts(self, folder: str) -> dict[str, int]:
         """Map a folder, and each folder below it, to the number of items directly in it."""
         key = folder_key(folder)
-        rows = self._db.execute(
-            f"SELECT folder, count(*) FROM {self._from_clause} AND folder >= ? AND folder < ? "
-            "GROUP BY folder",
-            (*self._parameters, key, _key_range_end(key)),
+        keys = (key, _key_range_end(key))
+        counts = self._read_totals(keys) if self._has_totals else None
+        if counts is None:
+            query = f"SELECT folder, count(*) FROM {self._from_clause} AND {_IN_RANGE} GROUP BY folder"
+            counts = dict(self._db.execute(query, (*self._parameters, *keys)))
+        return {path_of_folder_key(subfolder): count for subfolder, count in counts.items() if count}
+
+    def _read_totals(self, keys: tuple[str, str]) -> dict[str, int] | None:
+        """Count a range of folders by the running totals. Return None if an author's items may be hidden."""
+        totals = self._db.execute(
+            f"SELECT folder, sum(items),"
+            f" min({not_blocked_sql('item_state')} AND (circle > '' OR author NOT IN lead))"
+            f" FROM folder_total AS item_state WHERE {_IN_RANGE}{self._scope_clause} GROUP BY folder",
+            (*keys, *self._scope_values),
+        ).fetchall()
+        if not all(are_authors_shown for _, _, are_authors_shown in totals):
+            return None
+        counts = {folder: count for folder, count, _ in totals}
+        clause, values = self._filter
+        unlisted = self._db.execute(
+            f"SELECT folder FROM ({MAYBE_UNLISTED}) AS found CROSS JOIN item_state ON record = found.row"
+            " CROSS JOIN record ON record.rowid = found.row"
+            f" WHERE live AND NOT attached AND ({clause}) IS NOT TRUE AND {_IN_RANGE}{self._scope_clause}",
+            (self._now, self._now, *values, *keys, *self._scope_values),
         )
-        return {path_of_folder_key(subfolder_key): count for subfolder_key, count in rows}
+        for (folder,) in unlisted:
+            counts[folder] -= 1
+        return counts
 
     def _read_entries(self, folder: str, operator: str, limit: int) -> list[FolderEntry]:
         """Read one of the two parts of a folder's items.

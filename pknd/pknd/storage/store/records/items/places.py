@@ -34,24 +34,18 @@ FRONT_PAGE_NAMES = ("readme", "index", "_index", "home")
 BLANK_FRONT_NAME = "README.md"
 """File name of the empty page that keeps a new folder in existence.
 
-Every release of pkn treats a file of this name as the folder's front page.
-"""
-IS_BLANK_FRONT = (
-    f"name IS '{BLANK_FRONT_NAME}' AND folder <> '{TOP}'"  # noqa: S608
-    " AND EXISTS (SELECT 1 FROM payload WHERE payload.record = item_state.record AND size <= 1)"
-)
-"""SQL condition on `item_state` for the empty page that keeps a new folder in existence.
-
-Users do not see it as a page.
+Every release of pkn treats a file of this name as the folder's front page. Users do not see it as a page,
+and the column `is_blank` marks it.
 """
 _MAX_SORT_KEY_CHARS = 48
 _DIGITS_PATTERN = re.compile(r"[0-9]+")
 _SORT_IGNORED_CHARS_PATTERN = re.compile("[\x00-\x1f\u0300-\u036f]")
 _INSERT_ITEM_STATE_SQL = (
     "INSERT INTO item_state (record, item, owner, circle, live, folder, position, title, name, filed,"
-    " picture, attached, trashed, ended, batch, batch_record, state)"
+    " picture, attached, trashed, ended, head_author, head_time, head_received, head_is_file, is_blank,"
+    " batch, batch_record, state)"
 )
-_COLUMN_COUNT = 17
+_COLUMN_COUNT = 22
 _IMPORT_ACTION = b"i"
 _TRASH_ACTION = b"t"
 _RESTORE_ACTION = b"r"
@@ -131,19 +125,24 @@ def position_of(rank: str | None, name: str) -> str:
     return (UNRANKED_PREFIX if rank is None else f"{RANKED_PREFIX}{rank} ") + name_sort_key(name)
 
 
-def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Item]]) -> None:
-    """Store the states of items that have only a first version, given as (rowid, record, body)."""
+def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, int]]) -> None:
+    """Store the states of items that have only a first version, given as (rowid, record, time received)."""
     rows = [
         (
-            *_state_columns(rowid, initial_state(record, with_names=False), item),
+            *_state_columns(rowid, initial_state(record, with_names=False), record, received),
             *_bulk_action_columns(_IMPORT_ACTION, rowid, record),
             None,
         )
-        for rowid, record, item in items
+        for rowid, record, received in items
     ]
     insert_rows(db, _INSERT_ITEM_STATE_SQL, _COLUMN_COUNT, rows)
-    put_folder_words(db, ((rowid, item.path, item) for rowid, _, item in items))
-    _attach_pictures(db, [cid for _, record, item in items for cid in _candidate_picture_ids(record, item)])
+    bodies = [(rowid, record, _item_of(record)) for rowid, record, _ in items]
+    put_folder_words(db, ((rowid, item.path, item) for rowid, _, item in bodies))
+    _attach_pictures(db, [cid for _, record, item in bodies for cid in _candidate_picture_ids(record, item)])
+
+
+def _item_of(record: Record) -> Item:
+    return record.body if isinstance(record.body, Item) else Item("")
 
 
 def put_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | None) -> None:
@@ -153,13 +152,13 @@ def put_state(db: sqlite3.Connection, state: ItemState, lead: StoredRecord | Non
     """
     db.execute("DELETE FROM item_state WHERE item = ?", (state.item,))
     if lead is not None:
-        item = lead.record.body if isinstance(lead.record.body, Item) else Item("")
+        item = _item_of(lead.record)
         batch = _find_last_bulk_action(db, state, lead)
         insert_rows(
             db,
             _INSERT_ITEM_STATE_SQL,
             _COLUMN_COUNT,
-            [(*_state_columns(lead.rowid, state, item), *batch, encode_state(state))],
+            [(*_state_columns(lead.rowid, state, lead.record, lead.received), *batch, encode_state(state))],
         )
         put_folder_words(db, [(lead.rowid, state.path, item)])
         _attach_pictures(db, _candidate_picture_ids(lead.record, item))
@@ -228,7 +227,7 @@ def count_notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
     """
     return dict(
         db.execute(
-            "SELECT owner, count(*) FROM item_state WHERE live AND NOT attached GROUP BY owner"
+            "SELECT owner, sum(items) FROM item_total WHERE live AND NOT attached GROUP BY owner"
             " HAVING owner NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
         )
     )
@@ -239,27 +238,22 @@ def count_in_circle(db: sqlite3.Connection, circle: str) -> tuple[int, int, int]
 
     The count of files includes attachments, which are not entries of the tree.
     """
-    # Two indexes answer, so no row of an ordinary page is read.
-    entries, blank_pages = db.execute(
-        f"SELECT count(*), count(*) FILTER (WHERE position < ? AND {IS_BLANK_FRONT})"  # noqa: S608
-        " FROM item_state WHERE circle = ? AND live AND NOT attached",
-        (RANKED_PREFIX, circle),
-    ).fetchone()
-    files, listed_files = db.execute(
-        "SELECT count(*), count(*) FILTER (WHERE NOT attached) FROM record INDEXED BY record_kind"
-        " CROSS JOIN item_state ON record = record.rowid WHERE kind = 'file' AND circle = ? AND live",
+    entries, pages, files = db.execute(
+        "SELECT total(items * NOT attached), total(items * NOT (attached OR is_blank OR is_file)),"
+        " total(items * is_file) FROM item_total WHERE circle = ? AND live",
         (circle,),
     ).fetchone()
-    return entries, entries - blank_pages - listed_files, files
+    return int(entries), int(pages), int(files)
 
 
 def is_blank_front_page(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether an item is the empty page that keeps a new folder in existence."""
-    query = f"SELECT 1 FROM item_state WHERE item = ? AND {IS_BLANK_FRONT}"  # noqa: S608
+    query = "SELECT 1 FROM item_state WHERE item = ? AND is_blank"
     return db.execute(query, (item,)).fetchone() is not None
 
 
-def _state_columns(rowid: int, state: ItemState, item: Item) -> tuple[object, ...]:
+def _state_columns(rowid: int, state: ItemState, lead: Record, received: int) -> tuple[object, ...]:
+    item = _item_of(lead)
     title = state.text_merge.title
     path = state.path
     base_name = (item.name.rsplit(".", 1)[0] if item.name else title).casefold()
@@ -272,13 +266,15 @@ def _state_columns(rowid: int, state: ItemState, item: Item) -> tuple[object, ..
     )
     is_outside_tree = state.kind in ("bookmark", "question") or _is_feed_entry_download(state, item)
     has_folder = bool(state.heads) and (path is not None or not is_outside_tree)
+    folder = folder_key(path or TOP) if has_folder else None
+    is_empty = item.payload is not None and item.payload.size <= 1
     return (
         rowid,
         state.item,
         state.creator,
         state.circle,
         bool(state.heads) and not state.is_trashed,
-        folder_key(path or TOP) if has_folder else None,
+        folder,
         front_page_sort_prefix + position_of(state.position.rank, title),
         title,
         item.name,
@@ -288,6 +284,11 @@ def _state_columns(rowid: int, state: ItemState, item: Item) -> tuple[object, ..
         state.is_attached and not _has_media_type(item, "text/html"),
         state.trash.time if state.is_trashed and not state.ended else None,
         state.ended,
+        lead.author,
+        lead.time,
+        received,
+        lead.kind == "file",
+        item.name == BLANK_FRONT_NAME and folder not in (None, TOP) and is_empty,
     )
 
 

@@ -3,7 +3,7 @@
 See SPEC, Keeping, Receipts. A receipt is the evidence that another person has a record.
 
 A row of table `undelivered` is written together with its record, and is deleted when the first receipt
-arrives. So the table is mostly empty.
+arrives. So the table is empty unless readers are away. Triggers sum it up in `undelivered_total`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,6 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ITEM_KINDS, Record
 from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.referrals import status_of
-from pknd.storage.store.records.items.places import IS_BLANK_FRONT
 from pknd.storage.store.settings import DEVICE, OWNER
 
 _MAX_PAYLOAD_IN_PACK_BYTES = 1024 * 1024
@@ -197,28 +196,26 @@ def undelivered_ids(db: sqlite3.Connection, circle: str) -> set[Cid]:
     return {delivery.sealed_id for delivery in pending_deliveries(db, [circle])}
 
 
+def has_undelivered(db: sqlite3.Connection) -> bool:
+    return db.execute("SELECT 1 FROM undelivered_total WHERE stage LIMIT 1").fetchone() is not None
+
+
 def pending_audiences(db: sqlite3.Connection) -> list[str]:
-    rows = db.execute(f"SELECT DISTINCT audience FROM {_UNDELIVERED}")  # noqa: S608
-    return [audience or PUBLIC_AUDIENCE for (audience,) in rows]
+    return [audience for (audience,) in db.execute("SELECT DISTINCT audience FROM undelivered_total")]
 
 
 def count_undelivered(db: sqlite3.Connection) -> list[UndeliveredCounts]:
-    is_text = f"kind NOT IN {('file', *_NON_VERSION_RECORD_KINDS)}"
-    is_blank = (
-        f"EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND {IS_BLANK_FRONT})"  # noqa: S608
-    )
     # An empty folder is no page, but it must not pass for delivered when it waits alone.
     rows = db.execute(
-        f"SELECT audience, stage, max(sum({is_text} AND NOT {is_blank}), min({is_text})),"  # noqa: S608
-        " sum(kind = 'file'), sum(kind = 'comment'),"
-        " count(DISTINCT coalesce(item, id)) FILTER (WHERE kind IN ('retraction', 'drop')),"
-        " count(DISTINCT time) FILTER (WHERE kind = 'departure')"
-        f" FROM {_UNDELIVERED} WHERE stage AND {_IS_CURRENT} GROUP BY 1, 2"
+        "SELECT audience, stage, max(sum(records * (kind = 'text')) - ifnull(blanks, 0), min(kind = 'text')),"
+        " sum(records * (kind = 'file')), sum(records * (kind = 'comment')),"
+        " sum(kind = 'deletion'), sum(kind = 'departure') FROM undelivered_total LEFT JOIN ("
+        "  SELECT audience, stage, count(*) AS blanks FROM item_state INDEXED BY state_blank"
+        "  CROSS JOIN undelivered USING (record) CROSS JOIN record ON record.rowid = item_state.record"
+        "  WHERE is_blank AND head AND NOT head_is_file GROUP BY 1, 2"
+        " ) USING (audience, stage) WHERE stage GROUP BY 1, 2"
     )
-    return [
-        UndeliveredCounts(audience or PUBLIC_AUDIENCE, *stage_and_counts)
-        for audience, *stage_and_counts in rows
-    ]
+    return [UndeliveredCounts(*row) for row in rows]
 
 
 def pending_stage(db: sqlite3.Connection, audiences: Collection[str]) -> DeliveryStage | None:
@@ -228,8 +225,8 @@ def pending_stage(db: sqlite3.Connection, audiences: Collection[str]) -> Deliver
     only if all the records are in the mailbox.
     """
     query = (
-        f"SELECT stage FROM {_UNDELIVERED} WHERE stage = ? AND {_IS_CURRENT}"  # noqa: S608
-        f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC LIMIT 1"
+        "SELECT 1 FROM undelivered_total"  # noqa: S608
+        f" WHERE stage = ? AND audience IN ({','.join('?' * len(audiences))}) LIMIT 1"
     )
     stages = (
         DeliveryStage.LOCAL,

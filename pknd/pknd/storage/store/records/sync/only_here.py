@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
+import math
 import sqlite3
+from itertools import accumulate
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId
 from pknd.storage.store.records.admission.removed_devices import removed_devices
-from pknd.storage.store.records.sync.deliveries import DeliveryStage
 from pknd.storage.store.records.sync.marks import met_devices
 
-# A comparison proves only that a peer has a record. Contents up to these sizes follow it at once.
-_MAX_OWN_FOLLOWING_BYTES = 1024 * 1024
-_MAX_PUBLIC_FOLLOWING_BYTES = 64 * 1024
+_SPAN = 256
+"""Number of serials that one row of `sole_copy_total` sums up."""
 _PUBLIC_SCOPE = b""
 
 
@@ -37,38 +37,26 @@ def read_compared_serials(db: sqlite3.Connection, me: AuthorId) -> ComparedSeria
     return ComparedSerials(own_serial, public_serial)
 
 
-def count_items_only_here(
-    db: sqlite3.Connection, me: AuthorId, serials: ComparedSerials, *, after: int
-) -> int:
+def count_items_only_here(db: sqlite3.Connection, serials: ComparedSerials, *, after: int) -> int:
     """Count the user's items above the rowid `after`, except those that another computer has.
 
     Entries of feeds do not count, since they can be fetched again. A parcel at a helper is no copy,
     since a new computer could not open it.
+
+    Triggers list the items without a receipt in `sole_copy`. An item's `reach` says which comparisons bring
+    its content along: none, those with the user's computers, or those with any peer.
     """
-    # After a backup, the few later rows are found sooner than all of the user's.
-    author = "+author" if after else "author"
-    row = db.execute(
-        "SELECT count(DISTINCT item) FROM record LEFT JOIN payload ON payload.record = record.rowid"  # noqa: S608
-        " LEFT JOIN undelivered ON undelivered.record = record.rowid"
-        f" WHERE {author} = :me AND record.rowid > :after AND head AND shown AND NOT has_feed"
-        " AND expires IS NULL AND complete IS NOT 0"
-        " AND CASE WHEN audience <> 'private' THEN stage = :local OR (stage = :helper"
-        "  AND NOT (record.rowid <= :own AND coalesce(size, 0) <= :own_bytes) AND NOT EXISTS (SELECT 1"
-        "  FROM record AS sealed CROSS JOIN left_record ON left_record.record = sealed.rowid"
-        "  WHERE sealed.inner = record.rowid AND reader IS NULL))"
-        " ELSE NOT (record.rowid <= :own AND coalesce(size, 0) <= :own_bytes) AND NOT"
-        " (audience IS NULL AND record.rowid <= :public AND coalesce(size, 0) <= :public_bytes) END",
-        {
-            "me": me,
-            "after": after,
-            "local": DeliveryStage.LOCAL,
-            "helper": DeliveryStage.HELPER,
-            "own_bytes": _MAX_OWN_FOLLOWING_BYTES,
-            "public_bytes": _MAX_PUBLIC_FOLLOWING_BYTES,
-            **serials._asdict(),
-        },
-    ).fetchone()
-    return int(row[0])
+    saved_serials = accumulate((after, serials.own, serials.public), max)
+    return sum(_count_sole_copies(db, reach, serial) for reach, serial in enumerate(saved_serials))
+
+
+def _count_sole_copies(db: sqlite3.Connection, reach: int, after: int) -> int:
+    first_whole_span = math.ceil(after / _SPAN)
+    query = (
+        "SELECT total(items) + (SELECT count(*) FROM sole_copy WHERE serial > ?2 AND serial <= ?3 * ?4"
+        " AND reach = ?1) FROM sole_copy_total WHERE reach = ?1 AND span >= ?3"
+    )
+    return int(db.execute(query, (reach, after, first_whole_span, _SPAN)).fetchone()[0])
 
 
 def count_drafts(db: sqlite3.Connection, *, after: int) -> int:
