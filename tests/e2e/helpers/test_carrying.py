@@ -11,6 +11,7 @@ from tests.support.helpers import awake, befriend_apart, id_of, join_helper, mar
 from tests.support.inside_node import InsideNode, settle
 from tests.support.named_readers import TO_BOTH, reads, save_picture, whole_files
 from tests.support.page import read_view
+from tests.support.steps import counted_work
 
 pytestmark = pytest.mark.slow
 
@@ -161,3 +162,28 @@ def test_a_note_whose_key_is_with_nobody_counts_as_undelivered(friends, tmp_path
             ben.connect(anna)
             settle()
             assert reads(ben, "medlar") and marks(anna) == []
+
+
+def test_a_new_parcel_does_not_read_what_the_reader_has_confirmed(friends, tmp_path):
+    _, anna, ben = friends
+
+    def steps_after(count):
+        folder = tmp_path / f"notes-{count}"
+        folder.mkdir()
+        for number in range(count):
+            (folder / f"{number}.md").write_text(f"# Letter {number} of {count}\n")
+        with awake(anna):
+            anna.pkn("import", str(folder), "--to", "Ben", "--yes")
+        with awake(ben):
+            pass
+        with awake(anna):
+            assert marks(anna) == []
+            with counted_work() as work:
+                anna.publish(f"# Tea\n\nBring {count} medlars.", "--to", "Ben")
+                settle()
+        return work["steps"]
+
+    few, many = steps_after(2), steps_after(150)
+    assert many < few + 2000
+    with awake(ben):
+        assert reads(ben, "150 medlars")

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import sqlite3
-from collections.abc import Collection, Iterator, Mapping
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
 from pkn_protocol.mailbox.parts import MAX_PAYLOAD_BYTES
@@ -14,14 +17,14 @@ from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES
 from pkn_protocol.records.reader_sets import is_reader_set
-from pkn_protocol.sync.marks import Mark, OwnRecord
+from pkn_protocol.sync.marks import OwnRecord
 from pknd.social.trust.own_circles import TRUSTED, grantable_epochs
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.admission.removed_devices import removed_devices
 from pknd.storage.store.records.sync.deliveries import DELETION_KINDS
 from pknd.storage.store.records.sync.left_records import keys_by_reader
-from pknd.storage.store.records.sync.marks import met_devices
+from pknd.storage.store.records.sync.marks import last_serial, met_devices
 from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.social.circles import circles_of
 from pknd.storage.store.social.people import devices_of, untrust_times
@@ -30,10 +33,25 @@ _MAX_UNNAMED_BYTES = 32 * 1024 * 1024
 """Largest content for `trusted` that is copied for each friend. They fetch no larger one unasked."""
 
 
+class _Unsettled(NamedTuple):
+    """The serials of one key's records that may yet be due, while `conditions` stay the same."""
+
+    conditions: object
+    serials: list[int]
+
+
+class Backlog(NamedTuple):
+    """The result of one round that spares the next from reading records which all their readers have."""
+
+    last_serial: int
+    by_tag: Mapping[bytes, _Unsettled]
+
+
 class Dues(NamedTuple):
     by_reader: dict[AuthorId, Due]
     judged_count: int
     """How often a record was judged for a reader, which measures the work of finding these."""
+    backlog: Backlog
 
 
 class _Candidate(NamedTuple):
@@ -45,6 +63,52 @@ class _Candidate(NamedTuple):
     confirmed_by: frozenset[DeviceId]
     is_open: bool
     """Whether a mark says too little, since a reader with the record may lack its content."""
+    may_open: bool
+    """Whether it is open, or would be as the current version with its content."""
+
+
+class _Judge:
+    """The readers' devices and marks, which decide with a record's receipts who lacks it."""
+
+    def __init__(self, db: sqlite3.Connection, readers: Collection[AuthorId]) -> None:
+        self.devices = {reader: slot_devices(db, reader) for reader in readers}
+        marks = {met.device: met.mark for met in met_devices(db) if met.mark}
+        self._marks = {
+            reader: [marks[device] for device in devices if device in marks]
+            for reader, devices in self.devices.items()
+        }
+        self._untrusted_at = untrust_times(db)
+
+    def conditions(self, readers: Collection[AuthorId]) -> object:
+        """Describe all that could make a settled record due again. Later comparisons only cover more."""
+        return {
+            reader: (
+                self.devices[reader],
+                self._untrusted_at.get(reader),
+                [replace(mark, serial=0, instant=0) for mark in self._marks[reader]],
+            )
+            for reader in readers
+        }
+
+    def due_records(self, candidates: Iterable[_Candidate], reader: AuthorId) -> list[DueRecord]:
+        return [
+            candidate.due for candidate in candidates if self._lacks(reader, candidate, candidate.is_open)
+        ]
+
+    def unsettled_serials(self, candidates: Iterable[_Candidate], readers: Collection[AuthorId]) -> list[int]:
+        reachable_readers = [reader for reader in readers if self.devices[reader]]
+        return [
+            candidate.own.serial
+            for candidate in candidates
+            if any(self._lacks(reader, candidate, candidate.may_open) for reader in reachable_readers)
+        ]
+
+    def _lacks(self, reader: AuthorId, candidate: _Candidate, is_open: bool) -> bool:
+        if not candidate.confirmed_by.isdisjoint(self.devices[reader]):
+            return False
+        if not is_open and any(mark.covers(candidate.own) for mark in self._marks[reader]):
+            return False
+        return not is_held_back(candidate.facts, self._untrusted_at.get(reader))
 
 
 def read_decisions(db: sqlite3.Connection, me: AuthorId, labels: Collection[Label]) -> Decisions:
@@ -66,36 +130,46 @@ def read_decisions(db: sqlite3.Connection, me: AuthorId, labels: Collection[Labe
     )
 
 
-def read_due(db: sqlite3.Connection, env: Environment, view: PeopleView, helper: AuthorId) -> Dues:
-    """Read what each reader lacks. The helper is no reader: it gets its own records over the connection."""
-    devices = {reader: slot_devices(db, reader) for reader in view.trusted - {helper}}
-    records: dict[AuthorId, list[DueRecord]] = {reader: [] for reader in devices}
-    marks = {met.device: met.mark for met in met_devices(db) if met.mark}
-    untrusted_at = untrust_times(db)
+def read_due(
+    db: sqlite3.Connection, env: Environment, view: PeopleView, helper: AuthorId, backlog: Backlog | None
+) -> Dues:
+    """Read what each reader lacks. The helper is no reader: it gets its own records over the connection.
+
+    `backlog` is that of the previous round, if there was one.
+    """
+    circles = dict(_carried_circles(db, view, helper))
+    people = (view.trusted - {helper}).union(*circles.values())
+    judge = _Judge(db, people)
+    records: dict[AuthorId, list[DueRecord]] = {reader: [] for reader in people}
+    new_serials = _new_serials(db, view.me, backlog.last_serial) if backlog else {}
+    unsettled = {}
     judged_count = 0
-    for circle, readers in _carried_circles(db, view, helper):
-        candidates = list(_read_candidates(db, env, circle)) if readers else []
-        judged_count += len(candidates) * len(readers)
-        for reader in readers:
-            reader_devices = devices.setdefault(reader, slot_devices(db, reader))
-            records.setdefault(reader, []).extend(
-                candidate.due
-                for candidate in candidates
-                if not _is_confirmed(candidate, reader_devices, marks)
-                if not is_held_back(candidate.facts, untrusted_at.get(reader))
-            )
+    for circle, readers in circles.items():
+        conditions = judge.conditions(readers)
+        for tag in _carried_tags(db, view.me, circle) if readers else ():
+            known = backlog.by_tag.get(tag) if backlog else None
+            if known is not None and known.conditions == conditions:
+                serials = [*known.serials, *new_serials.get(tag, ())]
+            else:
+                serials = _all_serials(db, view.me, tag)
+            candidates, unready_serials = _read_candidates(db, env, circle, tag, serials)
+            judged_count += len(candidates) * len(readers)
+            for reader in readers:
+                records[reader] += judge.due_records(candidates, reader)
+            waiting_serials = judge.unsettled_serials(candidates, readers)
+            unsettled[tag] = _Unsettled(conditions, [*unready_serials, *waiting_serials])
     trusted_tags = frozenset(_carried_tags(db, view.me, TRUSTED))
     confirmed_keys = keys_by_reader(db, view.trusted)
     by_reader = {
         reader: Due(
-            frozenset(devices[reader]),
+            frozenset(judge.devices[reader]),
             {record.id: record for record in due_records},
             trusted_tags - confirmed_keys.get(reader, trusted_tags),
         )
         for reader, due_records in records.items()
-        if devices[reader]
+        if judge.devices[reader]
     }
-    return Dues(by_reader, judged_count)
+    return Dues(by_reader, judged_count, Backlog(last_serial(db), unsettled))
 
 
 def slot_devices(db: sqlite3.Connection, person: AuthorId) -> list[DeviceId]:
@@ -121,49 +195,62 @@ def _carried_tags(db: sqlite3.Connection, me: AuthorId, circle: str) -> list[byt
     return [epoch.key.tag for epoch in grantable_epochs(db, me, circle)][: MAX_KEYS - 1]
 
 
-def _read_candidates(db: sqlite3.Connection, env: Environment, circle: str) -> Iterator[_Candidate]:
+def _all_serials(db: sqlite3.Connection, me: AuthorId, tag: bytes) -> list[int]:
+    query = "SELECT rowid FROM record WHERE wire AND scope = ? AND author = ? AND +kind = 'sealed'"
+    return [serial for (serial,) in db.execute(query, (tag, me))]
+
+
+def _new_serials(db: sqlite3.Connection, me: AuthorId, after: int) -> dict[bytes, list[int]]:
+    """Group the user's sealed records above a serial by the tags of their keys."""
+    query = "SELECT scope, rowid FROM record NOT INDEXED WHERE rowid > ? AND author = ? AND kind = 'sealed'"
+    serials = defaultdict(list)
+    for tag, serial in db.execute(query, (after, me)):
+        serials[tag].append(serial)
+    return serials
+
+
+def _read_candidates(
+    db: sqlite3.Connection, env: Environment, circle: str, tag: bytes, serials: Sequence[int]
+) -> tuple[list[_Candidate], list[int]]:
+    """Read the records that may go into parcels, and the serials of those that are not ready for it yet."""
     now = env.now()
-    for tag in _carried_tags(db, env.keys.author, circle):
-        rows = db.execute(
-            "SELECT sealed.rowid, sealed.id, sealed.time, sealed.expires, length(sealed.block),"
-            " sealed.signer = ?3, record.kind, record.head, size, complete, stage NOT NULL,"
-            " (SELECT group_concat(hex(device)) FROM record_receipt WHERE record = sealed.rowid)"
-            " FROM record AS sealed CROSS JOIN record ON record.rowid = sealed.inner"
-            " LEFT JOIN payload ON payload.record = record.rowid"
-            " LEFT JOIN undelivered ON undelivered.record = record.rowid"
-            " WHERE sealed.wire AND sealed.scope = ?1 AND sealed.author = ?2 AND +record.audience = ?4"
-            " AND (sealed.expires IS NULL OR sealed.expires > ?5)",
-            (tag, env.keys.author, env.keys.device, circle, now),
-        )
-        for row in rows:
-            serial, cid, time, expires, length, is_from_here, kind, is_head = row[:8]
-            size, is_complete, is_undelivered, confirmed_by = row[8:]
-            is_recent = time > now - LIFETIME_MS
-            # This device has no marks for what readers got from the user's other devices.
-            if not (is_from_here or is_undelivered or is_recent):
-                continue
-            if circle == TRUSTED and (size or 0) > _MAX_UNNAMED_BYTES:
-                continue
-            if is_head and is_complete == 0 and size <= MAX_PAYLOAD_BYTES:
-                continue
-            has_payload = bool(is_complete) and size <= (MAX_PAYLOAD_BYTES if is_head else SEALED_CHUNK_BYTES)
-            payload_bytes = size if has_payload else 0
-            is_large = payload_bytes > SEALED_CHUNK_BYTES
-            lacks_content = is_undelivered or (is_reader_set(circle) and kind == "file" and is_recent)
-            yield _Candidate(
-                DueRecord(cid, tag, circle, length + payload_bytes, circle != TRUSTED, has_payload, is_large),
-                OwnRecord(serial, cid, tag, time, expires, is_standing=False),
-                StoredFacts(time, kind in DELETION_KINDS),
-                frozenset(DeviceId(bytes.fromhex(key)) for key in (confirmed_by or "").split(",") if key),
-                is_open=has_payload and bool(is_head and lacks_content),
-            )
-
-
-def _is_confirmed(
-    candidate: _Candidate, devices: Collection[DeviceId], marks: Mapping[DeviceId, Mark]
-) -> bool:
-    if not candidate.confirmed_by.isdisjoint(devices):
-        return True
-    return not candidate.is_open and any(
-        device in marks and marks[device].covers(candidate.own) for device in devices
+    rows = db.execute(
+        "SELECT sealed.rowid, sealed.id, sealed.time, sealed.expires, length(sealed.block),"
+        " sealed.signer = ?2, record.kind, record.head, size, complete, stage NOT NULL,"
+        " (SELECT group_concat(hex(device)) FROM record_receipt WHERE record = sealed.rowid)"
+        " FROM json_each(?1) AS chosen CROSS JOIN record AS sealed ON sealed.rowid = chosen.value"
+        " LEFT JOIN record ON record.rowid = sealed.inner LEFT JOIN payload ON payload.record = record.rowid"
+        " LEFT JOIN undelivered ON undelivered.record = record.rowid"
+        " WHERE (record.rowid IS NULL OR record.audience = ?3)"
+        " AND (sealed.expires IS NULL OR sealed.expires > ?4)",
+        (json.dumps(serials), env.keys.device, circle, now),
     )
+    candidates = []
+    unready_serials = []
+    for row in rows:
+        serial, cid, time, expires, length, is_from_here, kind, is_head = row[:8]
+        size, is_complete, is_undelivered, confirmed_by = row[8:]
+        is_recent = time > now - LIFETIME_MS
+        is_unopened = kind is None
+        if is_unopened or (is_head and is_complete == 0 and size <= MAX_PAYLOAD_BYTES):
+            unready_serials.append(serial)
+            continue
+        # This device has no marks for what readers got from the user's other devices.
+        if not (is_from_here or is_undelivered or is_recent):
+            continue
+        if circle == TRUSTED and (size or 0) > _MAX_UNNAMED_BYTES:
+            continue
+        has_payload = bool(is_complete) and size <= (MAX_PAYLOAD_BYTES if is_head else SEALED_CHUNK_BYTES)
+        payload_bytes = size if has_payload else 0
+        is_large = payload_bytes > SEALED_CHUNK_BYTES
+        lacks_content = bool(is_undelivered or (is_reader_set(circle) and kind == "file" and is_recent))
+        candidate = _Candidate(
+            DueRecord(cid, tag, circle, length + payload_bytes, circle != TRUSTED, has_payload, is_large),
+            OwnRecord(serial, cid, tag, time, expires, is_standing=False),
+            StoredFacts(time, kind in DELETION_KINDS),
+            frozenset(DeviceId(bytes.fromhex(key)) for key in (confirmed_by or "").split(",") if key),
+            is_open=has_payload and bool(is_head) and lacks_content,
+            may_open=lacks_content,
+        )
+        candidates.append(candidate)
+    return candidates, unready_serials

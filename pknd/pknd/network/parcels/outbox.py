@@ -29,7 +29,7 @@ from pkn_protocol.parcels.sending import (
 )
 from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.network.parcels.dependencies import ParcelDependencies, chosen_helpers
-from pknd.network.parcels.due import read_decisions, read_due
+from pknd.network.parcels.due import Backlog, read_decisions, read_due
 from pknd.network.parcels.link import HelperLink, Listing
 from pknd.network.parcels.packing import Packed, UnreadablePayload, pack, read_pieces
 from pknd.network.parcels.unpacking import take_own_parcel
@@ -62,6 +62,7 @@ class Outbox:
         self._taken_names: set[bytes] = set()
         self._noted_records: set[LeftRecord] | None = None
         self._unreadable: set[Cid] = set()
+        self._backlog: Backlog | None = None
         self._judged_at = -1
         """The count of changes at which the parcels were last judged."""
         self.refused_sizes: dict[AuthorId, int] = {}
@@ -109,8 +110,8 @@ class Outbox:
         if not self._may_leave():
             return 0
         view = self._deps.people.view
-        dues, judged_count = await self._store.read(
-            lambda db: read_due(db, self._env, view, self._link.helper)
+        dues, judged_count, self._backlog = await self._store.read(
+            lambda db: read_due(db, self._env, view, self._link.helper, self._backlog)
         )
         await self._withdraw(
             [parcel.name for parcel, due in self._own_parcels(dues) if is_spare(parcel, due)]
