@@ -11,6 +11,7 @@ _COMPOUND_FILE = b"\xd0\xcf\x11\xe0"
 _OUTLOOK_STREAM = "__substg1.0_".encode("utf-16-le")
 _OFFICE_SUFFIXES = (".doc", ".xls", ".ppt", ".pub", ".vsd")
 """Compound files that may have a mail embedded."""
+_WEB_ARCHIVE_SUFFIXES = (".mht", ".mhtml")
 _APPLE_LENGTH = re.compile(rb"(\d{1,10}) *\r?\n")
 _ENVELOPE = rb"From (?!:)[^\r\n]*+\r?\n"
 _LEADING_ENVELOPE = re.compile(rb">?" + _ENVELOPE)
@@ -81,8 +82,11 @@ def _begins_with_mail(head: bytes, suffix: str) -> bool:
     fields = _read_fields(head if envelope is None else head[envelope.end() :])
     if not fields or suffix in (".eml", ".emlx"):
         return bool(fields)
+    is_delivered = bool(fields.keys() & {b"received", b"return-path"})
+    if suffix in _WEB_ARCHIVE_SUFFIXES and not is_delivered:
+        return False
     # A mail that was delivered is a mail, even if it brings a patch.
-    is_patch_file = suffix in (".patch", ".diff") or not fields.keys() & {b"received", b"return-path"}
+    is_patch_file = suffix in (".patch", ".diff") or not is_delivered
     if is_patch_file and (_GIT_ENVELOPE.match(head) or _is_patch(head, fields, suffix)):
         return False
     people = [value for name, value in fields.items() if name in _PEOPLE_FIELDS]

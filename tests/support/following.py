@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import aclosing, asynccontextmanager
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from pkn_protocol.control.folders import FollowedFolder, FollowRequest, ShareKeptRequest
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
@@ -26,8 +27,8 @@ class Garden:
         self.one = one
         self.folder = folder
 
-    async def follow(self, audience: str | None = None) -> ImportSummary:
-        wanted = FollowRequest(str(self.folder), audience, REST)
+    async def follow(self, audience: str | None = None, **more: Any) -> ImportSummary:
+        wanted = FollowRequest(str(self.folder), audience, REST, **more)
         async with aclosing(self.one.daemon.transfer.folders.follow(wanted)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):

@@ -68,7 +68,7 @@ def recognise_foreign_filter(name: str, value: str) -> ForeignFilter | None:
         return ForeignFilter(" ".join(f"-{bound}:{value}" for bound in _INCLUSIVE_BOUNDS[name]))
     value = value.lstrip("@#") or value
     if name == "from" and FILTER_TYPES["author"].accepts(value):
-        aside = f'"mail from {value}" finds the sender of a mail'
+        aside = f'the phrase "from {value}" finds the sender of a mail'
         return ForeignFilter(spell_filter("author", value), is_private=True, aside=aside)
     for own_name, names in _NAMES_BY_FILTER.items():
         filter_type = FILTER_TYPES[own_name]

@@ -131,9 +131,10 @@ def _advise_on_foreign_filters(tokens: Sequence[Token]) -> Iterator[Rewrite]:
             continue
         if token.typed.startswith("-"):
             replacement = f"-{replacement}".removeprefix("--")
+        purpose = "to sort by date" if replacement.startswith("sort:") else "to filter"
         if token.foreign.aside:
             reason += f"; {token.foreign.aside}"
-        purpose = "to sort by date" if replacement.startswith("sort:") else "to filter"
+            purpose = "to filter by the publisher"
         yield Rewrite(f"{reason}; {purpose}", replacement, position, position + 1)
 
 

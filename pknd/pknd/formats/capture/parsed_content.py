@@ -121,7 +121,9 @@ class ParsedContent:
     has_new_marks: bool = False
     """Whether the file keeps something back by a mark that releases up to 0.9.0 did not know."""
     is_from_mail: bool = False
-    """Whether it is a mail's page or file, whose sender can neither mention people nor link notes."""
+    """Whether it is a mail's page or one of its files, which the user may never have opened."""
+    is_inert: bool = False
+    """Whether no link in its text leads to an item."""
     stays_whole: bool = False
     """Whether readers may get it in its original form although it is a mail or a mailbox."""
     file_digests: tuple[bytes, bytes | None] | None = None

@@ -39,6 +39,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_payload
+from pknd.storage.store.records.items.places import is_marked_attached
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import StoredRecord, get_record, stored_versions
 from pknd.storage.store.settings import DEVICE
@@ -91,6 +92,10 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
         raise _missing_content_error(require_item_body(version)) from error
     if not widens_audience(version.record.audience or PUBLIC, audience, people):
         parsed = replace(parsed, stays_whole=True)
+    body = require_item_body(version)
+    if not (body.links or body.targets) and store.read_blocking(lambda db: is_marked_attached(db, old_item)):
+        # It may be a stranger's file from a mail, whose links must not find the user's notes now.
+        parsed = replace(parsed, is_inert=True)
     return store.read_blocking(
         lambda db: UnsignedVersion(
             parsed,
@@ -102,7 +107,7 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
         ).with_fields(
             handle=handle_of(db, old_item),
             was=state_of(db, old_item).lineage,
-            episode=require_item_body(version).episode,
+            episode=body.episode,
         )
     )
 

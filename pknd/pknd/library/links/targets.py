@@ -35,9 +35,10 @@ _VAULT_MARKERS = (
 
 def hrefs_of(parsed: ParsedContent) -> tuple[str, ...]:
     """List the links in parsed content as written, except those to the web."""
+    if parsed.is_inert:
+        return ()
     hrefs = parsed.links
-    is_note = (parsed.name or "").lower().endswith(NOTE_SUFFIXES) and not parsed.is_from_mail
-    if not hrefs and parsed.text and is_note:
+    if not hrefs and parsed.text and (parsed.name or "").lower().endswith(NOTE_SUFFIXES):
         hrefs = links_of(without_comments(parsed.text, parsed.syntax))
     return local_hrefs(hrefs)
 

@@ -13,9 +13,11 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.search.believed import document_of
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.media_types import HEAD_BYTES
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.media.pages.mails import MailPage, capture_attachment, is_mail_file
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.version_drafts import UnsignedVersion
+from pknd.library.sources.existing_items import has_content
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
@@ -33,7 +35,7 @@ def refuse_mail_file(store: Store, draft: UnsignedVersion) -> None:
     parsed = draft.parsed
     if draft.audience == PRIVATE or draft.origin in _KNOWN_ORIGINS or draft.same_content_as:
         return
-    if parsed.stays_whole or not (is_mail_file(parsed) or mail_type(parsed.data or b"")):
+    if parsed.stays_whole or not (is_mail_file(parsed) or mail_type(parsed.data or b"", parsed.name or "")):
         return
     item = draft.item
     if item and store.read_blocking(lambda db: is_stored_mail(db, store.files, current_version(db, item))):
@@ -53,6 +55,14 @@ def is_stored_mail(db: sqlite3.Connection, files: BlockFiles, version: StoredRec
         return document.media_type in MAIL_TYPES
     head = read_text(db, files, version, max_bytes=HEAD_BYTES) or ""
     return mail_type(head.encode(errors="replace"), body_of(version.record).name or "") is not None
+
+
+def is_another_mail(version: StoredRecord | None, mail: ParsedContent) -> bool:
+    """Tell whether a file has changed since it was stored as this mail. Blocking."""
+    if version is None or (payload := body_of(version.record).payload) is None:
+        return False
+    # An earlier release may have stored it as a note, in another encoding.
+    return payload.type == mail.media_type and not has_content(version.record, mail)
 
 
 def with_mail_files(draft: UnsignedVersion, page: MailPage) -> UnsignedVersion:

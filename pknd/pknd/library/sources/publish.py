@@ -44,7 +44,7 @@ from pknd.library.publishing.bookmarks import (
 )
 from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.guessed_lines import read_as_prose, settle_guess, warn_of_narrowing
-from pknd.library.publishing.mails import is_stored_mail, with_mail_files
+from pknd.library.publishing.mails import is_another_mail, is_stored_mail, with_mail_files
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.page_checks import reason_to_refuse_page
 from pknd.library.publishing.publisher import Publisher
@@ -272,7 +272,10 @@ def _needs_page(
         return request.kind is not Kind.FILE
     if draft.item is None:
         return draft.audience != PRIVATE
-    return not is_stored_mail(db, files, current_version(db, draft.item))
+    version = current_version(db, draft.item)
+    if not is_stored_mail(db, files, version):
+        return True
+    return draft.audience != PRIVATE and is_another_mail(version, draft.parsed)
 
 
 def plan_publication(

@@ -10,7 +10,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pknd.formats.capture.exports.archive_privacy import is_kept_private
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.publishing.mails import is_stored_mail
+from pknd.library.publishing.mails import is_another_mail, is_stored_mail
 from pknd.library.sources.existing_items import has_content
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
@@ -41,9 +41,11 @@ class MailCheck:
         if source is None:
             return audience != PRIVATE
         old_audience = audience_of_source(db, source) or PRIVATE
-        if is_stored_mail(db, self._files, current_version(db, source.item)):
-            return widens_audience(old_audience, audience, self._people)
         is_same_file = (source.path, source.digest) == (read.file.path, read.file.digest)
+        version = current_version(db, source.item)
+        if is_stored_mail(db, self._files, version):
+            is_replaced = audience != PRIVATE and not is_same_file and is_another_mail(version, read.parsed)
+            return is_replaced or widens_audience(old_audience, audience, self._people)
         return not is_same_file or (audience != old_audience and not is_kept_private(read.parsed))
 
     def find_shared_file(self, db: sqlite3.Connection, mail: ParsedContent, audience: str) -> Cid | None:

@@ -122,7 +122,7 @@ def private_export_omission(export: DetectedExport) -> OmissionKind:
     outcome = f"kept private, because it may hold {export.program.private_content}"
     advice = _export_advice(export) or "pkn cannot read it"
     if export.program is MAIL_PROGRAM:
-        advice = "publish a mail by itself to share it as a page"
+        advice = "to share one mail as a page, publish it by itself and choose its readers"
     if any(map(is_visible, export.extra_names - export.members)):
         advice += "; move any files of your own out of its folder"
     return OmissionKind(f"file {origin}", f"files {origin}", outcome, advice)

@@ -181,7 +181,7 @@ MAIL_PROGRAM = SourceProgram(
     _mail_store(("cur", ""), ("new", ""), ("tmp", ""), members=_MAILDIR_FILES),
     # Uploads and archives lack the empty folders.
     _mail_store(("cur/.*", mail_type), members=_MAILDIR_FILES),
-    _mail_store((r"new/\d{9,}[._].*", mail_type), members=_MAILDIR_FILES),
+    _mail_store((r"(?:new|tmp)/\d{9,}[._].*", mail_type), members=_MAILDIR_FILES),
     _mail_store(("new/.*", mail_type), ("cur", ""), members=_MAILDIR_FILES),
     _mail_store((r"\.mh_sequences", ""), members=_MH_FILES),
     _mail_store((r"\d+", mail_type), members=_MH_FILES),

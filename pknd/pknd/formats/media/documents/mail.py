@@ -57,10 +57,10 @@ def _add_part(part: Message, extraction: Extraction) -> None:
         extraction.add_text(
             body_with_rows(text) if content_type == "text/html" else without_table_marks(text)
         )
-    elif not content_type.startswith(("image/", "audio/", "video/")):
-        extraction.hidden.add(HiddenContent.ATTACHED_FILES)
     elif _has_camera_data(content_of(part)):
         extraction.hidden.add(HiddenContent.CAMERA_DATA)
+    elif not content_type.startswith(("image/", "audio/", "video/")):
+        extraction.hidden.add(HiddenContent.ATTACHED_FILES)
 
 
 def _has_camera_data(data: bytes) -> bool:

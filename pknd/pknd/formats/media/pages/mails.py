@@ -110,7 +110,7 @@ def capture_attachment(name: str, data: bytes) -> ParsedContent:
     parsed = capture_stored(name, "", data)
     return ParsedContent(
         ItemKind.FILE,
-        _shown_name(name),
+        shown_name(name),
         parsed.media_type,
         parsed.text,
         data=parsed.data,
@@ -119,6 +119,7 @@ def capture_attachment(name: str, data: bytes) -> ParsedContent:
         hidden=parsed.hidden,
         credentials=parsed.credentials,
         is_from_mail=True,
+        is_inert=True,
     )
 
 
@@ -159,9 +160,9 @@ class _MailConverter:
 
     def describe(self, files: dict[str, bytes]) -> tuple[str, ...]:
         """Tell the publisher what the readers get, and what stays back."""
-        notes = ["the mail has become a page; its readers do not get the original"]
+        notes = ["readers get the mail as a page, without the original"]
         if files:
-            notes.append("they also get " + ", ".join(f'"{_shown_name(name)}"' for name in files))
+            notes.append("they also get " + ", ".join(f'"{shown_name(name)}"' for name in files))
         if self._lost_pictures:
             notes.append(f"it lacks {count(self._lost_pictures, 'picture')} that may track the reader")
         return (*notes, *self._left_out)
@@ -286,5 +287,6 @@ def _unique_name(name: str, data: bytes) -> str:
     return f"{stem}-{blake2b(data, digest_size=5).hexdigest()}{suffix}"
 
 
-def _shown_name(name: str) -> str:
+def shown_name(name: str) -> str:
+    """Return the name that one of a page's `files` had in its mail."""
     return _NAME_DIGEST.sub("", name)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.steps import Notice, NoticeCode
@@ -14,6 +15,7 @@ from pkn_protocol.control.work import UnshownFile
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES
 from pknd.formats.hidden_content import SEARCHED_KINDS
+from pknd.formats.media.pages.mails import shown_name
 from pknd.library.contents.findings import Concern, Finding, consent_token, describe_findings
 from pknd.library.contents.stored_findings import agreed_keys
 from pknd.social.trust.audiences import widens_audience
@@ -44,6 +46,29 @@ class ContentCheck:
         self._allowed = frozenset(job.selection.allowed if job.selection else ())
         self._asking_folders = {folder.path for folder in followed_folders(db) if folder.asks_about_unshown}
         self._new_findings: dict[int, list[Finding]] = {}
+        self._pass_findings_to_mails()
+
+    def _pass_findings_to_mails(self) -> None:
+        """Let a followed folder's mail wait for its attachments, since they are no files of the folder."""
+        scan = self._scan
+        files_by_mail = scan.converted.conversions.files_by_mail
+        if not files_by_mail or not self._asking_folders:
+            return
+        by_path = {scan.path(number): scanned for number, scanned in scan.files.items()}
+        passed = []
+        for path, attached_paths in files_by_mail.items():
+            if (page := by_path.get(path)) is None or not self._may_wait(page):
+                continue
+            attached = [by_path[file] for file in attached_paths if file in by_path]
+            findings = [
+                replace(finding, words=f'{finding.words} in "{shown_name(scan.path(file.number).name)}"')
+                for file in attached
+                for finding in self._select_unshown(file.findings)
+            ]
+            scan.put(replace(page, findings=(*page.findings, *findings)))
+            passed += attached
+        for file in passed:
+            scan.put(replace(file, findings=tuple(_select_credentials(file.findings))))
 
     @property
     def _files(self) -> list[ScannedFile]:

@@ -41,7 +41,7 @@ from pknd.formats.media.pages.converter import (
     stays_source,
 )
 from pknd.formats.media.pages.dokuwiki import AccessControlList, find_data_folder, is_internal_file
-from pknd.formats.media.pages.mails import UnreadableMail, capture_attachment, convert_mail
+from pknd.formats.media.pages.mails import UnreadableMail, capture_attachment, convert_mail, shown_name
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.pandoc import NoPandoc
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
@@ -96,6 +96,8 @@ class PageConversions:
     _warnings: dict[Path, str] = field(default_factory=dict)
     _restricted: set[Path] = field(default_factory=set)
     _mail_files: set[Path] = field(default_factory=set)
+    files_by_mail: dict[Path, list[Path]] = field(default_factory=dict)
+    """The paths of each converted mail's attachments."""
     _unreadable_mails: set[Path] = field(default_factory=set)
     _temp_folder: Path | None = None
 
@@ -186,9 +188,8 @@ class PageConversions:
         # Raw or converted, it is the same file: it does not come back after a retraction, and can move.
         self._pages[path] = replace(page.parsed, file_digests=(file.digest, file.content))
         self._documents.add(path)
-        new_paths = [
-            path.with_name(name) for name in page.files if path.with_name(name) not in self._attachments
-        ]
+        self.files_by_mail[path] = [path.with_name(name) for name in page.files]
+        new_paths = [attached for attached in self.files_by_mail[path] if attached not in self._attachments]
         self._mail_files.update(new_paths)
         self._make_temp_folder(env)
         self._add_attachments(path, ConvertedPage(page.parsed, page.files))
@@ -251,6 +252,12 @@ class PageConversions:
         file, stored_path = self._attachments[path]
         # A changed original has another name in its page, and is the same item.
         return _ATTACHMENTS_ROOT / make_import_key(str(file.parent)) / stored_path.name
+
+    def shown_path(self, path: Path) -> Path:
+        """Return the path by which messages name an attachment. A mail's file lies within its mail."""
+        if path in self._mail_files:
+            return self._attachments[path][0] / shown_name(path.name)
+        return path.with_name(self.item_name(path))
 
     def path_on_disk(self, path: Path) -> Path:
         """Return the path of a file's bytes. Attached pictures and originals are stored under other paths."""

@@ -186,9 +186,7 @@ class ConvertedExports:
         if location is None:
             stable_path = self.conversions.stable_path(path)
             if stable_path is not path:
-                self._display_paths[stable_path] = format_path(
-                    path.with_name(self.conversions.item_name(path))
-                )
+                self._display_paths[stable_path] = format_path(self.conversions.shown_path(path))
             return stable_path
         export, inner_path = location
         stable_path = export.stable_root / (

@@ -1,0 +1,263 @@
+"""Every way in which a mail can get readers, judged by all that the reader's computer receives."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.records.ids import Cid, cid_text
+from tests.support.documents import zipped
+from tests.support.folders import write
+from tests.support.harness import running, trust_each_other
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.mails import BODY, ENVELOPE, SUBJECT, UNSEEN, emlx, mail, msg
+from tests.support.page import browser_of
+from tests.support.photos import MAKER, photo
+from tests.support.released import ReleasedNode
+from tests.support.uploads import confirm, drop
+
+pytestmark = pytest.mark.slow
+
+KILN = bytes(mail("Kiln", "Close the valve.", files={"crack.jpg": photo("JPEG")}))
+PRIVATE = bytes(mail("Doctor", "It is migraine.\n"))
+TOKEN = "ghp_" + "aB3dE5gH7jK9mN1pQ3sT5vW7yZ9bC1dE3fG5"
+
+
+@pytest.fixture
+def bea(tmp_path: Path) -> InsideNode:
+    return InsideNode("Bea", tmp_path)
+
+
+@pytest.fixture
+def anna(tmp_path: Path, bea: InsideNode) -> Iterator[InsideNode]:
+    node = InsideNode("Anna", tmp_path)
+    with running(node, bea):
+        node.connect(bea)
+        trust_each_other(node, bea)
+        yield node
+
+
+def received(reader: InsideNode) -> list[str]:
+    """List the title of each version that a reader has, and check that none holds anything unseen."""
+    settle()
+    rows = reader.asked_of_disk("SELECT id FROM record WHERE kind IN ('note', 'page', 'file')")
+    ids = [cid_text(Cid(record)) for (record,) in rows]
+
+    async def read(ref: str) -> bytes:
+        content = await reader.inside.daemon.library.items.contents.payload(ref, timeout_s=30)
+        return b"".join([chunk async for chunk in content.chunks])
+
+    contents = b"".join(Background.current().run(read(ref)) for ref in ids)
+    for word in (*UNSEEN, MAKER, "MIME-Version", "migraine"):
+        assert word.encode() not in contents and not reader.files_with(word.encode())
+    return sorted(reader.pkn("show", ref)["title"] for ref in ids)
+
+
+def listed(node: InsideNode) -> list[tuple[str, str, str]]:
+    return sorted(
+        (item["title"], item["kind"], item["audience"])
+        for item in node.pkn("list")["items"]
+        if item["title"] != "crack.jpg"
+    )
+
+
+def test_a_published_mail_is_one_page_however_often_it_comes(anna, bea, tmp_path) -> None:
+    folder = write(tmp_path / "notes", {"kiln": KILN})
+    assert 'they also get "crack.jpg"' in anna.run("publish", str(folder / "kiln")).stderr
+    assert anna.pkn("publish", str(folder / "kiln"))["unchanged"]
+    anna.pkn("import", str(folder), "--yes")
+    assert received(bea) == ["Kiln", "crack.jpg"]
+    assert bea.titles('"mail from Dora"') == ["Kiln"]
+
+
+def test_an_imported_mail_is_one_page_however_often_it_comes(anna, bea, tmp_path) -> None:
+    files = {
+        "a.eml": KILN,
+        "b.emlx": emlx(bytes(mail("Apple"))),
+        "c.msg": msg({SUBJECT: "Outlook", BODY: "Hi"}),
+    }
+    folder = write(tmp_path / "notes", files)
+    for _ in range(2):
+        anna.pkn("import", str(folder), "--yes")
+    assert anna.pkn("publish", str(folder / "a.eml"))["unchanged"]
+    assert received(bea) == ["Apple", "Kiln", "Outlook", "crack.jpg"]
+
+
+def test_a_piped_mail_becomes_a_page_and_mentions_nobody(anna, bea) -> None:
+    anna.publish(KILN.decode())
+    anna.publish("From: a@example.org\nMessage-ID: <a@example.org>\nSubject: Für @Bea #kiln\n\n@Bea, grüß!")
+    assert received(bea) == ["Für @Bea #kiln", "Kiln", "crack.jpg"]
+    assert "mentioned" not in bea.run("news").stdout and not bea.pkn("tags")["tags"]
+
+
+def test_a_moved_mail_leaves_its_private_original(anna, bea, tmp_path) -> None:
+    folder = write(tmp_path / "notes", {"kiln.eml": KILN})
+    original = anna.pkn("publish", str(folder / "kiln.eml"), "--to", "private")["item"]
+    for _ in range(2):
+        anna.run("move", original, "--to", "trusted", "--yes")
+    anna.pkn("import", str(folder), "--yes")
+    assert received(bea) == ["Kiln", "crack.jpg"]
+    assert listed(anna) == [("Kiln", "file", "private"), ("Kiln", "page", "trusted")]
+
+
+@pytest.mark.parametrize("way", ["move on disk", "move in the tree", "import", "publish"])
+def test_a_private_folder_s_mail_gets_readers_as_a_page(anna, bea, tmp_path, way: str) -> None:
+    folder = write(tmp_path / "notes", {"saved/kiln.eml": KILN, "saved/Inbox": ENVELOPE + PRIVATE})
+    anna.pkn("import", str(folder), "--to", "private")
+    words = {
+        "move on disk": ("move", f"{folder}/"),
+        "move in the tree": ("move", "saved/"),
+        "import": ("import", str(folder)),
+        "publish": ("publish", str(folder / "saved/kiln.eml")),
+    }
+    for _ in range(2):
+        anna.pkn(*words[way], "--to", "trusted", "--yes")
+    anna.pkn("import", str(folder), "--yes")
+    assert received(bea) == ["Kiln", "crack.jpg"]
+    assert ("Kiln", "file", "private") in listed(anna)
+
+
+@pytest.mark.parametrize("way", ["import", "move", "edit"])
+def test_a_mail_that_a_note_embeds_becomes_a_page(anna, bea, tmp_path, way: str) -> None:
+    folder = write(tmp_path / "notes", {"plan.md": "# Plan\n\n![](kiln.eml)\n", "kiln.eml": KILN})
+    if way == "edit":
+        anna.pkn("edit", anna.publish("# Plan\n"), str(folder / "plan.md"))
+    else:
+        anna.pkn("import", str(folder), "--yes", "--to", "trusted" if way == "import" else "private")
+    if way == "move":
+        anna.pkn("move", "Plan", "--to", "trusted", "--yes")
+    assert set(received(bea)) == {"Kiln", "Plan", "crack.jpg"}
+    assert bea.pkn("show", "Kiln")["backlinks"]
+
+
+def test_a_mail_s_source_does_not_replace_a_shared_text(anna, bea, tmp_path) -> None:
+    path = str(write(tmp_path / "notes", {"kiln.eml": KILN}) / "kiln.eml")
+    note = anna.publish("# Plan\n")
+    for words in (("--kind", "file", path), ("-",)):
+        assert "source of a mail" in anna.run("edit", note, *words, text=KILN.decode()).stderr
+    assert received(bea) == ["Plan"]
+
+
+def test_a_mail_that_answers_a_question_is_not_sent_as_its_file(anna, bea, tmp_path) -> None:
+    path = write(tmp_path / "notes", {"kiln.eml": KILN}) / "kiln.eml"
+    original = anna.pkn("publish", str(path), "--to", "private")["item"]
+    question = bea.pkn("ask", "How do I stop it?")["id"]
+    settle()
+    anna.pkn("answer", question, "--with", original, "--yes")
+    assert received(bea) == ["Kiln"]
+
+
+def test_a_dropped_mail_becomes_a_page(anna, bea) -> None:
+    async def send() -> str:
+        async with browser_of(anna.inside.daemon) as browser:
+            address, plan = await drop(browser, "", {"kiln.eml": KILN})
+            if "Import for people I trust" not in plan:
+                plan = await confirm(browser, address, to="trusted")
+            await confirm(browser, address, to="trusted")
+            return plan
+
+    assert "crack.jpg" in Background.current().run(send())
+    Background.current().run(send())
+    assert received(bea) == ["Kiln", "crack.jpg"]
+
+
+def test_attachments_pass_the_check_one_by_one(anna, bea, tmp_path) -> None:
+    link = f'<a href="https://dora:{TOKEN}@example.org/">this</a>'
+    files = {
+        "token.eml": mail("Token", files={"setup.txt": f"token = {TOKEN}\n".encode()}),
+        "link.eml": mail("Link", html=link, files={"a.txt": b"migraine", "a": b"migraine!"}),
+        "opaque.eml": mail("Opaque", files={"old.doc": b"\xd0\xcf\x11\xe0" + bytes(600)}),
+        "zip.eml": mail("Zip", files={"all.zip": zipped({"a": "migraine"}), "id_rsa": b"migraine"}),
+    }
+    folder = write(tmp_path / "notes", {name: bytes(message) for name, message in files.items()})
+    report = anna.run("import", str(folder), "--yes").stderr
+    assert "opaque.eml/old.doc: the file still holds" in report and '"id_rsa" is not attached' in report
+    assert received(bea) == ["Opaque", "Token", "Zip", "old.doc"]
+    assert "GitHub token" in anna.run("publish", "-", text=str(files["link.eml"])).stderr
+    assert 'the attachment "old.doc" holds' in anna.run("publish", "-", text=str(files["opaque.eml"])).stderr
+    assert "Link" not in received(bea)
+
+
+def test_the_file_of_a_mail_is_shared_only_on_request_and_with_a_warning(anna, bea, tmp_path) -> None:
+    sealed = b"Subject: Sealed\nContent-Type: multipart/encrypted; boundary=b\n\n--b\n\nxx\n--b--\n"
+    folder = write(tmp_path / "notes", {"kiln.eml": KILN, "sealed.eml": sealed})
+    warning = anna.run("publish", str(folder / "kiln.eml"), "--kind", "file").stderr
+    assert "all its headers" in warning and "location" in warning
+    assert "encrypted" in anna.run("import", str(folder), "--yes").stderr
+    assert listed(anna) == [("Kiln", "file", "trusted"), ("Sealed", "file", "trusted")]
+
+
+def test_a_deleted_page_takes_its_files_and_does_not_come_back(anna, bea, tmp_path) -> None:
+    folder = write(tmp_path / "notes", {"kiln.eml": KILN})
+    anna.pkn("import", str(folder), "--yes")
+    anna.pkn("retract", "Kiln", "--yes")
+    anna.pkn("import", str(folder), "--yes")
+    assert received(bea) == []
+
+
+@pytest.mark.needs("release")
+def test_mails_that_0_12_shared_stay_as_they_are_and_a_store_is_named(tmp_path: Path) -> None:
+    files = {"kiln.eml": KILN, "saved": bytes(mail("Saved")), "a.msg": msg({BODY: "Hi"})}
+    files |= {"Mail/cur/1772525700.M1P2.laptop": PRIVATE, "Mail/new/1772525701.M1P3.laptop": PRIVATE + b"."}
+    folder = write(tmp_path / "notes", files)
+    with running(old := ReleasedNode("Anna", tmp_path, "0.12.0")):
+        old.pkn("import", str(folder), "--yes", "--all")
+        before = {item["item"] for item in old.pkn("list")["items"] if item["audience"] == "trusted"}
+    with running(anna := InsideNode("Anna", tmp_path)):
+        settle()
+        print(anna.run("import", str(folder), "--yes"))
+        for name in "kiln.eml", "saved", "a.msg":
+            print(anna.run("publish", str(folder / name)))
+        print(listed(anna))
+        assert {item["item"] for item in anna.pkn("list")["items"]} == before and len(before) == len(files)
+        status = " ".join(anna.run("status").stdout.split())
+        print(status)
+        assert "shared 2 files of a mail program's store" in status and "Mail/" in status
+        print(anna.run("move", f"{folder}/Mail/", "--to", "private", "--yes"))
+        assert "mail program" not in anna.run("status").stdout
+
+
+@pytest.mark.parametrize("way", ["publish", "import", "move"])
+def test_a_sender_cannot_reach_the_publisher_s_notes(anna, bea, tmp_path, way: str) -> None:
+    tricks = b"---\ntags: [evil]\n---\n![[pay.jpg]] ![](pay.jpg) [[Pay]] <img src='pay.jpg'> @Bea #evil\n"
+    files = {f"a{suffix}": tricks + suffix.encode() for suffix in (".md", ".txt", ".html", ".org", ".canvas")}
+    source = bytes(mail("@Bea [[Pay]] #evil", tricks.decode(), files=files))
+    own = {"Pay.md": "# Pay\n\nIt is migraine. ![](pay.jpg)\n", "pay.jpg": photo("JPEG")}
+    folder = write(tmp_path / "notes", {"Pay.md": "---\nprivate: true\n---\n" + own.pop("Pay.md"), **own})
+    anna.pkn("import", str(folder), "--yes")
+    path = str(write(folder, {"a.eml": source}) / "a.eml")
+    if way == "import":
+        anna.pkn("import", str(folder), "--yes")
+    elif way == "publish":
+        anna.pkn("publish", path)
+    else:
+        anna.pkn("move", anna.pkn("publish", path, "--to", "private")["item"], "--to", "trusted", "--yes")
+    [page] = [item["item"] for item in anna.pkn("list")["items"] if item["kind"] == "page"]
+    anna.pkn("edit", page, "--append", "A remark.")
+    anna.pkn("move", page, "--to", "public", "--yes")
+    print(received(bea), bea.run("news").stdout, bea.pkn("news"))
+    assert not {"Pay", "pay.jpg"} & set(received(bea))
+    assert not bea.pkn("tags")["tags"] and not anna.pkn("show", "Pay")["backlinks"]
+    assert "mentioned" not in bea.run("news").stdout
+
+
+@pytest.mark.parametrize("command", ["publish", "import"])
+def test_another_mail_in_a_shared_file_s_place_becomes_a_page(anna, tmp_path, command: str) -> None:
+    path = write(tmp_path / "notes", {"last.eml": KILN}) / "last.eml"
+    item = anna.pkn("publish", str(path), "--kind", "file")["item"]
+    path.write_bytes(bytes(mail("Glaze", "More feldspar.")))
+    anna.pkn(command, str(path), "--yes")
+    assert listed(anna) == [("Glaze", "page", "trusted")]
+    assert anna.pkn("show", item)["text"].endswith("More feldspar.\n")
+
+
+def test_patches_and_saved_web_pages_are_no_mails(anna, tmp_path) -> None:
+    route = "Received: from a by b; Tue, 3 Mar 2026 09:15:00 +0100\n"
+    files = {
+        "a.patch": f"{route}From: a@example.org\nSubject: [PATCH] Cool\n\n---\ndiff --git a/x b/x\n",
+        "a.mht": "From: a@example.org\nMIME-Version: 1.0\nContent-Type: multipart/alternative\n\nHello",
+    }
+    for name in files:
+        assert anna.pkn("publish", str(write(tmp_path / "notes", files) / name))["kind"] != "page"
