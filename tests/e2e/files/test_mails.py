@@ -207,15 +207,13 @@ def test_mails_that_0_12_shared_stay_as_they_are_and_a_store_is_named(tmp_path: 
         before = {item["item"] for item in old.pkn("list")["items"] if item["audience"] == "trusted"}
     with running(anna := InsideNode("Anna", tmp_path)):
         settle()
-        print(anna.run("import", str(folder), "--yes"))
+        anna.pkn("import", str(folder), "--yes")
         for name in "kiln.eml", "saved", "a.msg":
-            print(anna.run("publish", str(folder / name)))
-        print(listed(anna))
+            anna.pkn("publish", str(folder / name))
         assert {item["item"] for item in anna.pkn("list")["items"]} == before and len(before) == len(files)
         status = " ".join(anna.run("status").stdout.split())
-        print(status)
         assert "shared 2 files of a mail program's store" in status and "Mail/" in status
-        print(anna.run("move", f"{folder}/Mail/", "--to", "private", "--yes"))
+        anna.pkn("move", f"{folder}/Mail/", "--to", "private", "--yes")
         assert "mail program" not in anna.run("status").stdout
 
 
@@ -237,7 +235,6 @@ def test_a_sender_cannot_reach_the_publisher_s_notes(anna, bea, tmp_path, way: s
     [page] = [item["item"] for item in anna.pkn("list")["items"] if item["kind"] == "page"]
     anna.pkn("edit", page, "--append", "A remark.")
     anna.pkn("move", page, "--to", "public", "--yes")
-    print(received(bea), bea.run("news").stdout, bea.pkn("news"))
     assert not {"Pay", "pay.jpg"} & set(received(bea))
     assert not bea.pkn("tags")["tags"] and not anna.pkn("show", "Pay")["backlinks"]
     assert "mentioned" not in bea.run("news").stdout

@@ -262,7 +262,10 @@ def _plan_mail(
     outcome = plan(PublishInput(apply_request_fields(page.parsed, request), mail.file, file_content))
     if isinstance(outcome, UnchangedItem):
         return outcome
-    return replace(outcome, draft=with_mail_files(outcome.draft, page))
+    draft = with_mail_files(outcome.draft, page)
+    if draft.parsed.kind is ItemKind.FILE:  # It has inherited the kind of a mail that the item was before.
+        draft = replace(draft, parsed=replace(draft.parsed, kind=ItemKind.PAGE))
+    return replace(outcome, draft=draft)
 
 
 def _needs_page(

@@ -58,7 +58,6 @@ async def test_a_mail_with_an_unreadable_attachment_waits_for_a_yes(tmp_path: Pa
         sealed = b"Subject: Sealed\nContent-Type: multipart/encrypted; boundary=b\n\n--b\n\nxx\n--b--\n"
         write(garden.folder, {"kiln.eml": bytes(mail("Kiln", "See it.", files=files)), "sealed.eml": sealed})
         await garden.rests()
-        print(await garden.state(), await garden.titles())
         assert await garden.shared() == {"Plan"} and await garden.kept() == {"kiln.eml", "sealed.eml"}
         await garden.share("kiln.eml")
         assert await garden.shared() == {"Plan", "Kiln", "old.doc", "log.txt"}
