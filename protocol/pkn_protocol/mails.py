@@ -15,6 +15,7 @@ _WEB_ARCHIVE_SUFFIXES = (".mht", ".mhtml")
 _APPLE_LENGTH = re.compile(rb"(\d{1,10}) *\r?\n")
 _ENVELOPE = rb"From (?!:)[^\r\n]*+\r?\n"
 _LEADING_ENVELOPE = re.compile(rb">?" + _ENVELOPE)
+_DATED_ENVELOPE = re.compile(rb"From \S++ ++\w{3} \w{3} [ \d]?\d \d\d:\d\d")
 _LATER_HEAD = re.compile(rb"\n(" + _ENVELOPE + rb"[\w-]++:[^\n]*+(?>\n(?!From )[^\r\n][^\n]*+)*+)")
 _GIT_ENVELOPE = re.compile(rb"From [0-9a-f]{40,64} Mon Sep 17 00:00:00 2001")
 _DIFF = re.compile(rb"\n(?:diff --git |--- [^\n]*+\n\+\+\+ )")
@@ -89,6 +90,8 @@ def _begins_with_mail(head: bytes, suffix: str) -> bool:
     is_patch_file = suffix in (".patch", ".diff") or not is_delivered
     if is_patch_file and (_GIT_ENVELOPE.match(head) or _is_patch(head, fields, suffix)):
         return False
+    if _DATED_ENVELOPE.match(head):
+        return True
     people = [value for name, value in fields.items() if name in _PEOPLE_FIELDS]
     content_type = fields.get(b"content-type", b"")
     if _ROUTE.search(fields.get(b"received", b"")[:3000]) or (

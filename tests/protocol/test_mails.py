@@ -17,6 +17,7 @@ CONTENTS = {
     "a saved mail": (MAIL, 1),
     "with Windows' mark and line ends": (b"\xef\xbb\xbf" + MAIL.replace(b"\n", b"\r\n"), 1),
     "with an envelope": (ENVELOPE + MAIL, 1),
+    "with little more than an envelope": (ENVELOPE + b"Subject: Kiln\n\nHello", 1),
     "Apple's": (emlx(MAIL), 1),
     "Outlook's": (msg({BODY: "Hello"}), 1),
     "with a broken header": (ROUTE + b"broken line\nFrom: dora@example.org\n\nHello", 1),

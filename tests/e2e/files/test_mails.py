@@ -140,6 +140,11 @@ def test_a_mail_s_source_does_not_replace_a_shared_text(anna, bea, tmp_path) -> 
     assert received(bea) == ["Plan"]
 
 
+def test_a_mail_that_is_piped_into_a_comment_counts_as_hidden_content(anna) -> None:
+    done = anna.run("comment", anna.publish("# Plan\n"), "-", text=PRIVATE.decode())
+    assert "a mail's source" in done.stderr
+
+
 def test_a_mail_that_answers_a_question_is_not_sent_as_its_file(anna, bea, tmp_path) -> None:
     path = write(tmp_path / "notes", {"kiln.eml": KILN}) / "kiln.eml"
     original = anna.pkn("publish", str(path), "--to", "private")["item"]
@@ -222,8 +227,8 @@ def test_a_sender_cannot_reach_the_publisher_s_notes(anna, bea, tmp_path, way: s
     tricks = b"---\ntags: [evil]\n---\n![[pay.jpg]] ![](pay.jpg) [[Pay]] <img src='pay.jpg'> @Bea #evil\n"
     files = {f"a{suffix}": tricks + suffix.encode() for suffix in (".md", ".txt", ".html", ".org", ".canvas")}
     source = bytes(mail("@Bea [[Pay]] #evil", tricks.decode(), files=files))
-    own = {"Pay.md": "# Pay\n\nIt is migraine. ![](pay.jpg)\n", "pay.jpg": photo("JPEG")}
-    folder = write(tmp_path / "notes", {"Pay.md": "---\nprivate: true\n---\n" + own.pop("Pay.md"), **own})
+    pay = "---\nprivate: true\n---\n# Pay\n\nIt is migraine. ![](pay.jpg)\n"
+    folder = write(tmp_path / "notes", {"Pay.md": pay, "pay.jpg": photo("JPEG")})
     anna.pkn("import", str(folder), "--yes")
     path = str(write(folder, {"a.eml": source}) / "a.eml")
     if way == "import":

@@ -7,6 +7,7 @@ from dataclasses import replace
 from enum import Enum, auto
 from pathlib import Path
 
+from pkn_protocol.mails import mail_type
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.audience import GuessedLine
 from pknd.formats.capture.files.unreadable import unreadable_error
@@ -100,8 +101,12 @@ def findings_of_fields(content: ParsedContent) -> list[Finding]:
 
 
 def findings_of_text(text: str, name: str = "") -> list[Finding]:
-    """List the credentials in a typed text, or in one that was taken from the file `name`."""
-    return [*whole_secret(_secret_text(text), text), *map(_from_credential, find_credentials(text, name))]
+    """List the findings in a typed text, or in one that was taken from the file `name`."""
+    findings = [*whole_secret(_secret_text(text), text), *map(_from_credential, find_credentials(text, name))]
+    # A mail program pipes all of a mail, also into a comment.
+    if mail_type(text.encode(errors="replace")) is not None:
+        findings.append(_from_hidden(HiddenContent.MAIL_SOURCE))
+    return findings
 
 
 def find_unrendered(text: str, syntax: str | None) -> list[Finding]:
