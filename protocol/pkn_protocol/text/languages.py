@@ -96,7 +96,8 @@ _DEFAULT_LANGUAGE_SCORE = 6
 _MIN_SCORE_MARGIN = 4
 _KNOWN_SCORE_MARGIN = 12
 """A language counts as known only on more evidence than a guess needs."""
-_ASCII_BYTES = bytes(range(128))
+_ANY_SCRIPT = lazy_pattern("[\u0370-\u10ff\u3040-\ud7a3]")
+"""Pattern that spans all of `_SCRIPT_RANGES`."""
 _MAX_JUDGED_CHARS = 6_000
 _SCRIPT_LANGUAGES = {lang for _, _, lang in _SCRIPT_RANGES} | {"fa", "ne", "yi"}
 _PROOF_OF_LANGUAGE = {
@@ -163,25 +164,24 @@ def known_language(text: str, recorded: str | None = None, default: str | None =
         return guess_by_telltale_words(_take_sample(text), "") or (by_script if is_proven else "")
     if recorded and recorded not in _SCRIPT_LANGUAGES and (recorded != default or recorded == "en"):
         return recorded
-    sample = _take_sample(text)
+    return _known_by_words(_take_sample(text))
+
+
+@word_cache(maxsize=256)
+def _known_by_words(sample: str) -> str:
     guess = guess_by_telltale_words(sample, "") or _guess_by_words(sample, "", _KNOWN_SCORE_MARGIN)
     return guess if guess and guess not in _SCRIPT_LANGUAGES else ""
 
 
 def _find_main_script(text: str) -> str | None:
     """Return the language of the script that has at least half of a text's letters, unless that is Latin."""
-    if not _count_script_letters(without_ascii(text)):
+    if text.isascii() or not _ANY_SCRIPT.search(text):
         return None
     prose = _INLINE_CODE_TAG_OR_URL.sub(" ", _FENCED_CODE.sub(" ", text))
     for lang, count in _count_script_letters(prose).most_common(1):
         if 2 * count >= sum(map(str.isalpha, prose)):
             return lang
     return None
-
-
-def without_ascii(text: str) -> str:
-    """Drop a text's ASCII, which is several times quicker than searching it for other scripts."""
-    return text.encode(errors="replace").translate(None, _ASCII_BYTES).decode()
 
 
 def _take_sample(text: str) -> str:

@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from pkn_protocol.patterns import lazy_pattern
-from pkn_protocol.text.languages import without_ascii
 
 LTR = "ltr"
 RTL = "rtl"
@@ -20,6 +19,9 @@ _AUTO = "auto"
 
 _RTL_CHARS = "\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\U00010800-\U00010fff\U0001e800-\U0001efff"
 """Unicode's blocks for Hebrew, Arabic and the other scripts that run from right to left."""
+_RTL_FIRST_BYTES = bytes([*range(0xD6, 0xE1), 0xEF, 0xF0])
+"""The bytes with which these characters begin in UTF-8."""
+_ASCII_BYTES = bytes(range(128))
 _RTL_WORD = lazy_pattern(f"[{_RTL_CHARS}]+")
 _UNCOUNTED = lazy_pattern(r"&#?\w++;|`[^`]*+`|(?:https?://|www\.)\S++")
 _NAME_IN_SENTENCE = lazy_pattern(
@@ -52,7 +54,13 @@ _UNMARKED_ELEMENTS = frozenset({"code", "option", "pre", "textarea", "title"})
 
 
 def has_rtl_letters(text: str) -> bool:
-    return not text.isascii() and _RTL_WORD.search(without_ascii(text)) is not None
+    if text.isascii():
+        return False
+    # Every view comes here, and a byte is found many times quicker than a pattern.
+    encoded = text.encode(errors="replace")
+    if not any(byte in encoded for byte in _RTL_FIRST_BYTES):
+        return False
+    return _RTL_WORD.search(encoded.translate(None, _ASCII_BYTES).decode()) is not None
 
 
 def direction_of(text: str) -> str | None:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from functools import lru_cache
 
 from markupsafe import Markup, escape
 
 from pkn_protocol.amounts import join_with_and
+from pkn_protocol.caches import word_cache
 
 _NAME = Markup('<bdi translate="no">{}</bdi>')
 _RELATION = re.compile("(, through |, kept by )")
@@ -24,7 +24,7 @@ def mark_name(name: object) -> Markup:
     return _mark_words(name.unescape() if isinstance(name, Markup) else str(name))
 
 
-@lru_cache(maxsize=256)
+@word_cache(maxsize=256)
 def _mark_words(words: str) -> Markup:
     if words in _PRONOUNS:
         return escape(words)
