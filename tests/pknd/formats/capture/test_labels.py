@@ -149,6 +149,9 @@ def test_a_label_is_believed_however_it_is_joined(form: str) -> None:
         "password: Credential | None = None",
         f'<img src="https://files.test/plan.png?width=600&amp;token={letters(32)}">',
         "| Password: please ask Bea | Guests |",
+        f"![](https://files.apis.test/v0/plan.png?alt=media&token={letters(32)})",
+        "- KILN_ROOT_PASSWORD: Sets the secret key",
+        r"- Strong password: `^(?=.*[a-z])(?=.*\d).{8,}$`",
         f"![](https://files.test/o/plan?alt=media&token={letters(32)})",
         f"https://files.test/plan.png?width=600&token={letters(32)}",
         f"https://news.test/post?id=7&token={letters(32)}&utm_source=mail",
@@ -199,6 +202,11 @@ def test_other_values_pass(text: str) -> None:
 )
 def test_a_files_name_is_a_label(name: str, text: str, is_found: bool) -> None:
     assert bool(find_credentials(text, name)) == is_found
+
+
+def test_the_times_in_a_note_on_tokens_are_no_entries() -> None:
+    text = "---\ncreated: 2024-05-24T15:36:51Z\nupdated: 2025-09-16T10:13:52+02:00\n---\n"
+    assert not find_credentials(text, "Tokens.md")
 
 
 @pytest.mark.parametrize(

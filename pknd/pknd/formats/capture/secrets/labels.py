@@ -19,7 +19,7 @@ from pknd.formats.capture.secrets.passwords import (
     find_below,
     find_in_line,
 )
-from pknd.formats.capture.secrets.settings import find_settings
+from pknd.formats.capture.secrets.settings import find_settings, is_in_harmless_link
 from pknd.formats.capture.secrets.values import MARKUP_CHARS, is_identifier, is_key, is_mixed, is_real, trim
 from pknd.formats.table_marks import CELL_LINE_BREAK, without_table_marks
 
@@ -65,12 +65,6 @@ _MAX_COMPARED_VALUES = 20
 _MAX_NAME_LINE_CHARS = 120
 _VALUE_FOLLOWS = lazy_pattern(r"[*_]{0,2} ?[:=][*_]{0,2}(?: [|>]-?| ?\\)?$")
 _VALUE_FIELD = lazy_pattern(r"""["']?[Vv]alue["']? ?[:=]|<string>""")
-_PICTURE_OR_NEWSLETTER = lazy_pattern(
-    r"(?i)\.(?:png|jpe?g|gif|webp|avif|svg)\?|[?&;](?:alt=media|utm_)|unsubscribe"
-)
-_ADDRESS_END = lazy_pattern(r"""[\s"'<>()\[\]]""")
-_MAX_ADDRESS_CHARS = 500
-"""Characters of an address that are read on each side of its token."""
 _NO_SECRET_BEFORE = lazy_pattern(
     r"(?i)(?:next|page|starting|continuation|client|request|change|task|sync|csrf|idempotency)[ _-]token"
 )
@@ -159,7 +153,7 @@ def _in_line(line: str) -> Iterator[tuple[str, str]]:
         value = match["quoted"] or trim(match["bare"])
         is_cursor = _NO_SECRET_BEFORE.search(line, max(match.start() - 15, 0), match.start("sign"))
         sign = match.start("sign")
-        is_link_token = line.endswith(_LINK_TOKENS, 0, sign) and _is_in_harmless_link(line, sign)
+        is_link_token = line.endswith(_LINK_TOKENS, 0, sign) and is_in_harmless_link(line, sign)
         if is_key(value) and not (is_cursor or is_link_token):
             yield _KEY, value
     yield from ((_PASSWORD, value) for value in find_in_line(line))
@@ -179,13 +173,6 @@ def _in_setting_below(lines: Sequence[str], index: int) -> Iterator[tuple[str, s
     elif not _VALUE_FIELD.match(below):
         return
     yield from (secret for secret in _in_settings(f"{line} {below}") if secret[1] in below)
-
-
-def _is_in_harmless_link(line: str, sign: int) -> bool:
-    """Tell whether `sign` lies in a picture's or newsletter's address, to which its host adds tokens."""
-    before = _ADDRESS_END.split(line[max(sign - _MAX_ADDRESS_CHARS, 0) : sign])[-1]
-    after = _ADDRESS_END.split(line[sign : sign + _MAX_ADDRESS_CHARS])[0]
-    return _PICTURE_OR_NEWSLETTER.search(before + after) is not None
 
 
 def _in_table(lines: Sequence[str], start: int) -> tuple[list[LabelledSecret], int]:

@@ -24,6 +24,10 @@ _SETTING = lazy_pattern(
 )
 _NEXT_PARAMETER = lazy_pattern(r"&[A-Za-z_]++=")
 _MAX_ADDRESS_CHARS = 1000
+"""Characters of an address that are read on each side of a parameter."""
+_PICTURE_OR_NEWSLETTER = lazy_pattern(
+    r"(?i)\.(?:png|jpe?g|gif|webp|avif|svg)\?|[?&;](?:alt=media|utm_)|unsubscribe"
+)
 _ADDRESS_END = lazy_pattern(r"""[\s"'<>()\[\]]""")
 _API_ADDRESS = lazy_pattern(r"api|hook|/v\d/")
 _DOWNLOADER = lazy_pattern(r"\b(?:curl|wget) ")
@@ -80,7 +84,15 @@ def _is_in_ordinary_link(text: str, offset: int) -> bool:
     before = text[max(offset - _MAX_ADDRESS_CHARS, 0) : offset]
     address = _ADDRESS_END.split(before)[-1]
     is_parameter = "&" in address or ("://" in address and "?" in address)
-    return is_parameter and not (_API_ADDRESS.search(address.partition("?")[0]) or _DOWNLOADER.search(before))
+    is_for_program = _API_ADDRESS.search(address.partition("?")[0]) or _DOWNLOADER.search(before)
+    return is_parameter and (not is_for_program or is_in_harmless_link(text, offset))
+
+
+def is_in_harmless_link(text: str, offset: int) -> bool:
+    """Tell whether `offset` lies in a picture's or newsletter's address, to which its host adds tokens."""
+    before = _ADDRESS_END.split(text[max(offset - _MAX_ADDRESS_CHARS, 0) : offset])[-1]
+    after = _ADDRESS_END.split(text[offset : offset + _MAX_ADDRESS_CHARS])[0]
+    return _PICTURE_OR_NEWSLETTER.search(before + after) is not None
 
 
 def _whole_name(match: re.Match[str]) -> str:

@@ -22,7 +22,7 @@ _PLACEHOLDER_WORD = lazy_pattern(
 _TEMPLATE = lazy_pattern(
     r"^(?:<[\w .'/-]*+>|<[a-z_-]*+|\[[\w .'/-]*+\]|\{[\w .:-]*+\}|\([a-z -]*+\)|%\(?[A-Za-z_]++\)?[%s]?)$"
     r"|\{\{[\w .\"|()'-]*+(?:\}\}|$)|[$#]\{[\w.:?-]++(?:\}|$)"
-    r"|^\$\([a-zA-Z]|^<%|^<\w++>|://|^arn:|^--[a-z]|^!![a-z]"
+    r"|^\$\([a-zA-Z]|^<%|^<\w++>|://|^arn:|^--[a-z]|^!![a-z]|^\^\(\?="
     # Variables, hashes and paths
     r"|^u?'?(?:sha1|sha256|argon2):|^\{S?SHA\d*+\}|^[\w.-]++:\$(?:2[aby]|apr1)\$|^//[\w.-]++@|^#\{\$"
     r"|^\$(?:\d\w?\$|(?:apr1|argon2\w*)\$|(?:(?>[A-Z_]++\d?)++|[a-z_:.]++|[A-Za-z]?[a-z:]++(?>[A-Z][a-z]++)++)$)"
@@ -54,8 +54,8 @@ _ORDINARY_VALUES = frozenset(
 _ACCOUNT_PREFIX = lazy_pattern(r"^(?:pi|ubnt|admin|root|user|guest)/")
 """The first half of a well-known default such as `pi/raspberry`."""
 _MEASURE = lazy_pattern(
-    r"(?i)\d+[+-]?(?:bit|byte|char|digit|day)\w*|(?:sha|aes|rsa|base|utf|argon)-?\d.*|\d{4}-\d\d-\d\d"
-    r"|\d?\d(?::[0-5]\d){1,2}"
+    r"(?i)\d+[+-]?(?:bit|byte|char|digit|day)\w*|(?:sha|aes|rsa|base|utf|argon)-?\d.*"
+    r"|\d{4}-\d\d-\d\d(?:T\d\d:[\d:.+-]++Z?)?|\d?\d(?::[0-5]\d){1,2}"
 )
 _CALL = lazy_pattern(
     r"(?:[a-z_][a-z\d_.:]*+|[A-Za-z_.:]++)(?:[(\[<](?:[\"'$:)\]]|(?:[A-Z_]++|[A-Z]?[a-z_.]*+)[)\]>(,]*+$))"
@@ -77,7 +77,8 @@ _POINTER_WORDS = frozenset(
     """ask see please same as in on at from via use used using enter type leave choose set select specify
     provide must should will can may not no none n/a if when only any each this that it is was to for with
     without by a an or and your stored sent given provided generated required optional minimum whatever
-    contact check look call frag fragen bitte siehe wie im auf bei steht kein keine nicht wird""".split()  # noqa: SIM905
+    sets specifies defines contact check look call
+    frag fragen bitte siehe wie im auf bei steht kein keine nicht wird""".split()  # noqa: SIM905
 )
 """First words of a sentence that says where to find a password, or how to choose one."""
 _SMALL_WORDS = _POINTER_WORDS | frozenset(
