@@ -150,6 +150,8 @@ def test_a_label_is_believed_however_it_is_joined(form: str) -> None:
         f'<img src="https://files.test/plan.png?width=600&amp;token={letters(32)}">',
         "| Password: please ask Bea | Guests |",
         f"![](https://files.apis.test/v0/plan.png?alt=media&token={letters(32)})",
+        "| Field | Type |\n|---|---|\n| password | varchar(512) |",
+        "/login:user=^USER^&password=^PASS^:failed",
         "- KILN_ROOT_PASSWORD: Sets the secret key",
         r"- Strong password: `^(?=.*[a-z])(?=.*\d).{8,}$`",
         f"![](https://files.test/o/plan?alt=media&token={letters(32)})",
