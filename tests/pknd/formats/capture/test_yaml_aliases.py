@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.fields.yaml_loading import MAX_ALIAS_CHARS, YamlTooLarge, compose_yaml, load_yaml
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.sites.sources import read_site_settings
@@ -31,6 +32,12 @@ def test_a_note_stays_whole_and_private_and_says_why(fields: str, tmp_path: Path
     assert note.audience == "private"
     assert any(TOO_LARGE in warning for warning in note.warnings)
     assert note.text and fields in note.text and "# Firing" in note.text
+
+
+def test_broken_front_matter_expands_no_field(tmp_path: Path) -> None:
+    levels = ", ".join(f"&a{level} [*a{level - 1}, *a{level - 1}]" for level in range(1, 14))
+    fields = "".join(f"field{number}: [&a0 x, {levels}]\n" for number in range(20))
+    assert len(str(read_front_matter(f"---\ntitle: a: b\n{fields}---\nText.\n").entries)) < 2 * len(fields)
 
 
 def test_ordinary_aliases_work(tmp_path: Path) -> None:

@@ -39,7 +39,6 @@ from pknd.formats.capture.fields.lines import (
 from pknd.formats.capture.fields.parsing import (
     FIELD_KEY,
     Field,
-    FieldsTooLarge,
     FieldSyntaxError,
     ParsedFields,
     normalise_key,
@@ -50,6 +49,7 @@ from pknd.formats.capture.fields.parsing import (
     strip_invisible,
     strip_separators,
 )
+from pknd.formats.capture.fields.yaml_loading import YamlTooLarge
 
 _PROPERTY_LINE = lazy_pattern(
     r"[ \t]*(?:[-*][ \t]+)?[*_]{0,3}+([^\W\d_][\w /.-]{0,40}?)[*_]{0,3}::"
@@ -233,7 +233,7 @@ def _parse_fenced_front_matter(text: str, head: str) -> tuple[FrontMatter, int]:
         is_blank = all(strip_line(line) in ("", *FENCES) for line in inner_lines)
         parse_fields = parse_toml_fields if opening == TOML_FENCE else parse_yaml_fields
         parsed = ParsedFields(()) if is_blank else parse_fields("".join(inner_lines), opening_index + 2)
-    except FieldsTooLarge as error:
+    except YamlTooLarge as error:
         # Its fields may name the readers, so the text stays private, and keeps them as they are written.
         return FrontMatter((), text, audience_error=f"the front matter cannot be read: {error}"), 0
     except FieldSyntaxError:

@@ -16,7 +16,7 @@ import yaml
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.patterns import lazy_pattern
-from pknd.formats.capture.fields.yaml_loading import BadYaml, YamlTooLarge, compose_yaml
+from pknd.formats.capture.fields.yaml_loading import MAX_ALIAS_CHARS, BadYaml, YamlTooLarge, compose_yaml
 
 Value: TypeAlias = "str | list[Value] | dict[str, Value] | None"
 """Value of a field or setting: a string, nested lists and dicts of strings, or None."""
@@ -57,23 +57,22 @@ class FieldSyntaxError(Exception):
     """Error for a block of text that cannot be parsed as fields."""
 
 
-class FieldsTooLarge(FieldSyntaxError):
-    """Error for a block whose YAML aliases would make it huge. Its message says so."""
-
-
-def parse_yaml_fields(block: str, first_line_number: int) -> ParsedFields:
+def parse_yaml_fields(
+    block: str, first_line_number: int, max_alias_chars: int = MAX_ALIAS_CHARS
+) -> ParsedFields:
     """Parse a block of YAML into fields.
 
     `first_line_number` is the line number at which the block starts in the whole text.
 
     Raises:
         FieldSyntaxError: the block is not a YAML mapping.
+        YamlTooLarge: its aliases would make it huge.
     """
     lines = block.splitlines() if "#" in block else ()
     try:
-        node = compose_yaml(block)
-    except YamlTooLarge as error:
-        raise FieldsTooLarge(str(error)) from error
+        node = compose_yaml(block, max_alias_chars)
+    except YamlTooLarge:
+        raise
     except BadYaml as error:
         raise FieldSyntaxError from error
     if node is None:
@@ -194,9 +193,11 @@ def recover_fields(lines: Sequence[str], first_line_number: int) -> ParsedFields
         if match is None:
             invalid_lines.append(first_line_number + index)
             continue
+        block = "".join(field_lines)
         try:
-            fields = parse_yaml_fields("".join(field_lines), first_line_number + index).entries
-        except FieldSyntaxError:
+            # With the usual limit, each of hundreds of fields could use all of it.
+            fields = parse_yaml_fields(block, first_line_number + index, max_alias_chars=len(block)).entries
+        except (FieldSyntaxError, YamlTooLarge):
             fields = ()
         if not fields:  # An invalid field keeps its raw text.
             items = [item[1].strip() for line in field_lines[1:] if (item := _LIST_ITEM.match(line))]

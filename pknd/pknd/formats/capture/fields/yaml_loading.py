@@ -18,12 +18,12 @@ class BadYaml(ValueError):
 
 
 class YamlTooLarge(BadYaml):
-    """Error for a text whose aliases exceed `MAX_ALIAS_CHARS`."""
+    """Error for a text whose aliases exceed the limit."""
 
 
-def compose_yaml(text: str) -> yaml.Node | None:
+def compose_yaml(text: str, max_alias_chars: int = MAX_ALIAS_CHARS) -> yaml.Node | None:
     """Parse a short text into nodes, which know their lines. Raises BadYaml."""
-    return _compose(text, _QuickLoader)
+    return _compose(text, _QuickLoader, max_alias_chars)
 
 
 def load_yaml(text: str) -> object:
@@ -32,24 +32,26 @@ def load_yaml(text: str) -> object:
     Raises BadYaml.
     """
     # A long file can nest deeper than libyaml's stack allows, whereas Python's own parser raises an error.
-    node = _compose(text.encode("utf-8", "replace").decode(), yaml.BaseLoader)
+    node = _compose(text.encode("utf-8", "replace").decode(), yaml.BaseLoader, MAX_ALIAS_CHARS)
     try:
         return None if node is None else yaml.BaseLoader("").construct_document(node)
     except (yaml.YAMLError, RecursionError) as error:
         raise BadYaml("it is not valid YAML") from error
 
 
-def _compose(text: str, loader: type[yaml.SafeLoader | yaml.BaseLoader]) -> yaml.Node | None:
+def _compose(
+    text: str, loader: type[yaml.SafeLoader | yaml.BaseLoader], max_alias_chars: int
+) -> yaml.Node | None:
     try:
         root: yaml.Node | None = yaml.compose(text, loader)
     except (yaml.YAMLError, ValueError, RecursionError) as error:
         raise BadYaml("it is not valid YAML") from error
-    if root is not None and "*" in text and _count_alias_chars(root) > MAX_ALIAS_CHARS:
-        raise YamlTooLarge(f"its YAML aliases repeat more than {MAX_ALIAS_CHARS:,} characters")
+    if root is not None and "*" in text and _count_alias_chars(root, max_alias_chars) > max_alias_chars:
+        raise YamlTooLarge(f"its YAML aliases repeat more than {max_alias_chars:,} characters")
     return root
 
 
-def _count_alias_chars(root: yaml.Node) -> int:
+def _count_alias_chars(root: yaml.Node, limit: int) -> int:
     """Count the characters of all nodes that come a second time. Stop as soon as they exceed the limit.
 
     An alias within the node that it names counts as one character, since nobody follows it.
@@ -57,7 +59,7 @@ def _count_alias_chars(root: yaml.Node) -> int:
     seen: set[yaml.Node] = set()
     repeated_chars = 0
     walks = {root: _iter_children(root)}
-    while walks and repeated_chars <= MAX_ALIAS_CHARS:
+    while walks and repeated_chars <= limit:
         innermost_walk = next(reversed(walks.values()))
         node = next(innermost_walk, None)
         if node is None:
