@@ -127,6 +127,16 @@ test("a text that would be read otherwise is reported with its place", () => {
   assert.equal(source.save(doc).difference?.pos, doc.child(0).nodeSize);
 });
 
+test("tables that would unfold to millions of cells stay source", () => {
+  const text = `${"|a".repeat(250)}|\n${"|-".repeat(250)}|\n${"x\n".repeat(250)}\n`.repeat(30);
+  const source = open(text);
+  assert.deepEqual(
+    source.doc.children.map((block) => block.type.name),
+    ["raw_block"],
+  );
+  assert.equal(source.write(source.doc), text);
+});
+
 test("any text is kept byte for byte", () => {
   const odd = [
     "",

@@ -27,6 +27,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_use_colour
 from pkn_cli.output.wrapping import find_line_starts
 from pkn_protocol.text.conflicts import BEGIN_MARKER, find_conflicts, split_lines
+from pkn_protocol.text.markdown_limits import MarkdownTooLarge, limits_plugin
 
 _WIKI_LINK_PATTERN = re.compile(r"\[\[([^\[\]\n]+)\]\]")
 _MAX_PROSE_COLUMNS = 96
@@ -52,9 +53,12 @@ def render_markdown(
     A first heading that repeats the `title` is left out. `targets` maps the address of each link to the id of
     the linked item.
 
-    Return None if the text has no Markdown, is nested too deeply, or has too many table cells.
+    Return None if the text has no Markdown, is nested too deeply, or unfolds too far.
     """
-    tokens = _parse(sanitized(text, lines=True, prose=True))
+    try:
+        tokens = _parse(sanitized(text, lines=True, prose=True))
+    except MarkdownTooLarge:
+        return None
     if any(token.level >= _MAX_NESTING - 1 for token in tokens) or not (
         tokens and (targets or any(map(_is_markup, tokens)))
     ):
@@ -106,7 +110,7 @@ def _parse(text: str) -> list[Token]:
 def _parser() -> MarkdownIt:
     parser = MarkdownIt("commonmark", {"html": False, "maxNesting": _MAX_NESTING})
     parser.enable(["table", "strikethrough"]).inline.ruler.before("escape", "formula", formula_rule)
-    return parser
+    return parser.use(limits_plugin)
 
 
 def _is_markup(token: Token) -> bool:

@@ -15,6 +15,9 @@ _TIMEOUT_SECONDS = 20
 _MARKDOWN = "commonmark+pipe_tables+strikeout+task_lists+footnotes+tex_math_dollars"
 _MAX_MARKDOWN_BYTES = 8 * 1024 * 1024
 """Limit on the Markdown of one text, since macros can multiply a short one."""
+_MAX_HTML_GROWTH = 50
+"""Limit on the HTML of a text as a multiple of its length, since substitutions can multiply a short one."""
+_SPARE_HTML_BYTES = 1024 * 1024
 _MEMORY_LIMIT_OPTION = "-M512m"
 _MIN_VERSION_BY_SYNTAX = {"asciidoc": (3, 8, 3)}
 _MIN_SANDBOX_VERSION = (2, 15)
@@ -79,8 +82,8 @@ class Pandoc:
         if required_version := self.missing_version(syntax):
             raise NoPandoc(path, required_version)
         output = self._convert(text, f"--from={syntax}", "--to=html", *self._options)
-        if output is None:
-            reason = "pandoc refuses its markup, or exceeds the limits of time and memory"
+        if output is None or len(output) > _MAX_HTML_GROWTH * len(text) + _SPARE_HTML_BYTES:
+            reason = "pandoc refuses its markup, or exceeds the limits of time, memory and size"
             raise CaptureError("not-captured", f"{format_path(path)} cannot become a page: {reason}")
         return output.decode("utf-8", "replace")
 

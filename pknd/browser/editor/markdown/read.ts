@@ -5,7 +5,7 @@ import type { Attrs, Node } from "prosemirror-model";
 import { BEGIN, type CalloutHead, END } from "./block-rules.ts";
 import { expandTabs, Masks } from "./comments.ts";
 import type { Context } from "./context.ts";
-import { MOST_NESTING, markdown } from "./dialect.ts";
+import { hasTooManyCells, MOST_NESTING, markdown } from "./dialect.ts";
 import { BOX, Origin } from "./origin.ts";
 import { closedElements } from "./prose.ts";
 import { readInline } from "./read-inline.ts";
@@ -204,10 +204,11 @@ export function read(text: string, known: Partial<Context> = {}): Reading {
   const references = Object.assign(Object.create(null), known.references);
   const closed = new Set([...closedElements(masked), ...(known.closed ?? [])]);
   const context = { masks, references, closed, isPasted: known.isPasted, isFormer: known.isFormer };
-  markdown.block.parse(`${lines.join("\n").replaceAll("\0", "\ufffd")}\n`, markdown, context, tokens);
+  const source = `${lines.join("\n").replaceAll("\0", "\ufffd")}\n`;
+  markdown.block.parse(source, markdown, context, tokens);
   const root = new Origin("doc", 0, lines.length, null, lines.map(expanded));
   const builder = new Builder(tokens, lines, context);
-  if (tokens.some(({ level }) => level >= MOST_NESTING - 1)) {
+  if (hasTooManyCells(tokens, source) || tokens.some(({ level }) => level >= MOST_NESTING - 1)) {
     const whole = new Origin("raw", 0, lines.length, root);
     whole.node = builder.source("raw_block", null, lines.join("\n"));
     root.children.push(whole);

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 import re
+from collections import defaultdict
 from urllib.parse import quote
 
 from pkn_protocol.patterns import lazy_pattern
@@ -38,6 +39,12 @@ _RAW_HTML = lazy_pattern(r"`(</?[a-z][^`\n]*+)`\{=html\}")
 _RAW_FORMAT = lazy_pattern(r"(?<=`) ?\{=\w++\}")
 _PROPERTY = lazy_pattern(r"^[ \t]*+:([^\s:]++):[ \t]++(\S[^\n]*+)", re.MULTILINE)
 _TECHNICAL_PROPERTY = lazy_pattern(r"(?:CUSTOM_)?ID\Z|(?:ATTACH_)?DIR\Z|header-args|EXPORT_", re.IGNORECASE)
+_MACRO_DEFINITION = lazy_pattern(r"^[ \t]*+#\+macro:[ \t]*+(\S++)([^\n]*+)", re.I | re.M)
+_INNERMOST_MACRO_CALL = lazy_pattern(r"\{\{\{([\w-]++)(?:\(((?>(?!\{\{\{|\)\}\}\}).)*+)\))?\}\}\}", re.DOTALL)
+_MAX_MACRO_CHARS = 1_000_000
+"""Limit on the characters that the macros of a note produce, on all levels together."""
+_MAX_MACRO_DEPTH = 10
+_RUNAWAY_NOTICE = "(The macros of this note repeat too much to be filled in.)\n\n"
 
 
 class OrgNote:
@@ -52,6 +59,8 @@ class OrgNote:
         text = _SOURCE_BLOCK.sub(r"\1 :exports both", _PROPERTIES.sub(_list_properties, text))
         text = _DROPPED_KEYWORD.sub(r"\n\1\2\n", text)
         text = _INCLUDE.sub(r"\n\1(The file =\2= is not included here.)\n", text)
+        if _has_runaway_macros(text):
+            text = _RUNAWAY_NOTICE + _MACRO_DEFINITION.sub("", text)
         self.source = _OPTIONS + _LINK_TARGET.sub(self._stand_in, text)
 
     def _stand_in(self, link: re.Match[str]) -> str:
@@ -88,6 +97,32 @@ class OrgNote:
             return target + (use[3] or "")
         href = target if target.startswith("pkn:") else f"[[{target.strip()}]]"
         return _PUNCTUATION.sub(r"\\\g<0>", href) if use[1] == "<" else f"]({quote(href)}"
+
+
+def _has_runaway_macros(text: str) -> bool:
+    """Try out a note's macros. If they multiply each other, pandoc works until it runs out of time."""
+    definitions = _MACRO_DEFINITION.findall(text)
+    # Of two definitions either may count, so they are joined.
+    bodies = defaultdict[str, str](str)
+    for name, body in definitions:
+        bodies[name] += body
+    chars_left = _MAX_MACRO_CHARS
+
+    def expand(call: re.Match[str]) -> str:
+        nonlocal chars_left
+        body = bodies[call[1]]
+        # Each parameter gets all arguments, which overestimates the size.
+        arguments = call[2] or ""
+        if chars_left >= 0:
+            chars_left -= len(body) + body.count("$") * len(arguments)
+        return body.replace("$", arguments) if chars_left >= 0 else ""
+
+    text = _MACRO_DEFINITION.sub("", text) if definitions else ""
+    for _ in range(_MAX_MACRO_DEPTH):
+        text, call_count = _INNERMOST_MACRO_CALL.subn(expand, text)
+        if not call_count:
+            return chars_left < 0
+    return True
 
 
 def show_raw_parts(markdown: str) -> str:

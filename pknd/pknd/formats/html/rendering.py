@@ -33,6 +33,7 @@ from mdit_py_plugins.dollarmath import dollarmath_plugin
 from mdit_py_plugins.footnote import footnote_plugin
 from mdit_py_plugins.front_matter import front_matter_plugin
 
+from pkn_protocol.text.markdown_limits import MarkdownTooLarge, limits_plugin
 from pknd.base.libraries.catalogue import LIBRARY_BROKEN, MissedLibraries
 from pknd.base.worker import Pipes
 from pknd.formats.capture.syntax.extensions import (
@@ -47,9 +48,10 @@ from pknd.formats.capture.syntax.markdown_stripping import plain_inline
 from pknd.formats.html.addresses import addresses_plugin
 from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 from pknd.formats.html.callouts import callouts_plugin
-from pknd.formats.html.conflict_frames import render_verbatim
+from pknd.formats.html.conflict_frames import prepend_notice, render_verbatim
 from pknd.formats.html.conflicts import conflicts_plugin
 from pknd.formats.html.diagrams import DIAGRAM_SOURCE_TAG
+from pknd.formats.html.formulas import to_mathml
 from pknd.formats.html.prose import prose_plugin
 from pknd.formats.html.sanitizer import EXTERNAL_URL, WIDE_CLASS
 
@@ -73,15 +75,6 @@ _MKDOCS_ICON = re.compile(
 _TRAILING_PICTURE_SIZE = re.compile(rf"\|{_PICTURE_SIZE.pattern}$")
 _GENERIC_ALT_TEXTS = ("alt", "image", "img", "logo", "photo", "picture", "screenshot", "untitled")
 _FILE_SUFFIX = re.compile(r"\S\.[A-Za-z]\w{1,3}$")
-_MULTILINE_LATEX_ENVIRONMENT = re.compile(
-    r"\\(begin|end)\{(?:aligned|gather(?:ed)?|eqnarray|multline|flalign|(?:alignat|alignedat))\*?\}(?:(?<=at\})\{\d\}|(?<=at\*\})\{\d\})?"
-)
-"""Pattern for the start or end of a multi-line LaTeX environment, such as `aligned` or `gather`.
-
-The library latex2mathml does not lay out these environments as a table of lines.
-"""
-_LATEX_LINE_SPACING = re.compile(r"(?<=\\\\)\[-?[\d.]+ ?[a-z]{2}\]")
-"""LaTeX's extra space below a line, such as `[2pt]`, which latex2mathml would show as text."""
 _TRAILING_ATTRIBUTES = re.compile(
     r"(?:(?:^|\n)[ \t]*|(?P<space> +))"
     r"\{:? ?(?:\.[\w-]|(?<= )#\w|(?:style|class|title|data-[\w-]+)=\")[^{}\n]{0,200}\}$"
@@ -95,9 +88,12 @@ def markdown_html(text: str, title: str = "", task_mark: str = "") -> str:
     """Render a Markdown text as HTML that is not sanitized yet, and whose links are not resolved."""
     source = with_plain_destinations(text.removeprefix("\ufeff"))
     # The plugin for admonitions reads past a last line that has only the mark of a quotation.
-    tokens = _MARKDOWN_PARSER.parse(
-        f"{source}\n" if source.rstrip(" \t").endswith(">") else source, {"tasks": task_mark}
-    )
+    if source.rstrip(" \t").endswith(">"):
+        source += "\n"
+    try:
+        tokens = _MARKDOWN_PARSER.parse(source, {"tasks": task_mark})
+    except MarkdownTooLarge as error:
+        return prepend_notice(render_verbatim(text, task_mark), f"This text is not formatted: {error}.")
     if any(token.level >= _MAX_NESTING - 1 for token in tokens):
         return render_verbatim(text, task_mark)
     first = next((index for index, token in enumerate(tokens) if token.type != "front_matter"), 0)
@@ -360,17 +356,8 @@ def _render_formula(content: str, options: dict[str, Any]) -> str:
     if len(content) <= _MAX_FORMULA_CHARS:
         # The parser raises whatever it stumbles over.
         with suppress(Exception), _missed_libraries:
-            # Few texts have a formula, and the first page of a morning waits for this process.
-            from latex2mathml.converter import convert
-
-            display_mode = "block" if options["display_mode"] else "inline"
-            latex = _MULTILINE_LATEX_ENVIRONMENT.sub(
-                lambda end: rf"\{end[1]}{{align*}}", _LATEX_LINE_SPACING.sub("", content)
-            )
-            for formula in (latex, rf"\begin{{align*}}{latex}\end{{align*}}"):
-                # Browsers ignore a line break outside a table.
-                if 'linebreak="newline"' not in (mathml := str(convert(formula, display=display_mode))):
-                    return mathml
+            if mathml := to_mathml(content, is_block=options["display_mode"]):
+                return mathml
     return f"<code>{html.escape(content)}</code>"
 
 
@@ -411,6 +398,7 @@ def _build_parser() -> MarkdownIt:
         conflicts_plugin,
         prose_plugin,
         addresses_plugin,
+        limits_plugin,
     ):
         markdown.use(plugin)
     markdown.use(
