@@ -95,7 +95,28 @@ WEB = (
     "<blockquote><ul><li>a<ul><li>b</ul></ul></blockquote>"
     "<pre><code class=language-py>if a:\n  b\n</code></pre>"
 )
+BREAK = "<span data-stringify-type=paragraph-break></span>"
+CHAT = (
+    "<div><button class=avatar><img src='https://chat.test/dora.png'></button>"
+    "<button class=c-message__sender_button>Dora</button> 9:15<br>"
+    f"<div>Close it <img alt=':fire:' src='https://chat.test/fire.png'>{BREAK}Then ask "
+    "<button><a class=mention-link>@ben</a></button><span style='display: block'>Run:</span></div>"
+    f"<pre><div>cd /srv{BREAK}kiln reset<br><br>exit</div>"
+    "<button>Copy</button></pre><button>Reply</button></div>"
+)
+CODE_LINES = "<pre><div>a</div>\n<div>b</div><div><br></div><span style='display:block'>  c\n</span>d</pre>"
+PIXELS = (
+    "<p>Hello<img src='https://example.org/open.gif' width=1 height=1>"
+    "<img src='https://example.org/seen.gif' style='width:0px'> "
+    "<img src='https://example.org/a.png' width='1%'></p>"
+)
 PASTES = [
+    (
+        {"text/html": CHAT},
+        "Dora 9:15\n\nClose it :fire:\n\nThen ask @ben\n\nRun:\n\n```\ncd /srv\nkiln reset\n\nexit\n```\n",
+    ),
+    ({"text/html": CODE_LINES}, "```\na\nb\n\n  c\nd\n```\n"),
+    ({"text/html": PIXELS}, "Hello [Picture](https://example.org/a.png)\n"),
     (
         {"text/html": WORD, "text/rtf": rf"{{\pict\picw9\pngblip {PNG}}}"},
         "# Rota\n\nAsk **Ida first** or [read](https://example.org/a).\n\n3. Water\n   - *ferns*\n4. Post\n\n"

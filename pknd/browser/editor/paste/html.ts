@@ -8,15 +8,22 @@ import { withFixedSpaces } from "./plain.ts";
 import { tableOf } from "./tables.ts";
 
 const names = (list: string) => new Set(list.split(" "));
-const SKIPPED = names("script style title template noscript svg canvas select button input xml rp");
+const SKIPPED = names("script style title template noscript svg canvas select input xml rp");
 /** Comments of Calc and Word. They were not written for the readers of the text. */
 const REMARKS = "comment, .MsoCommentReference, [data-style*='mso-element:comment']";
 const BLOCKS = names(
   "p div section article header footer main aside nav address figure figcaption details summary dl dt dd form " +
     "fieldset center caption li h1 h2 h3 h4 h5 h6",
 );
+/** Chats make a button of a sender's or mentioned person's name. Any other button is no part of the text. */
+const PERSON = ["sender", "author", "username", "user-popover", "mention"]
+  .map((word) => `[class*=${word} i]`)
+  .join();
+/** Tracking pixels and spacers are no wider or higher than this. */
+const MAX_PIXEL_SIDE = 3;
 const PLAYERS = names("iframe video audio embed");
 const PICTURE = /^data:image\/(?:png|jpeg|gif|webp);base64,/i;
+const EMOJI = /^(?:\p{Extended_Pictographic}\P{L}*|:[\w+-]+:)$/u;
 const WEB = /^https?:\/\//i;
 
 /** For each mark: its elements, and whether a style sets or ends it. */
@@ -54,6 +61,20 @@ const stated = (value: string | undefined, pattern: RegExp) =>
 const decoration = (style: Style) => style["text-decoration"] ?? style["text-decoration-line"] ?? "";
 const count = (value: string | null | undefined) =>
   /^\d{1,9}$/.test(value ?? "") ? Number(value) : undefined;
+
+const isControl = (element: Element) =>
+  element.localName === "button" && !element.matches(PERSON) && !element.querySelector(PERSON);
+
+/** Slack ends a paragraph with an empty span. */
+const isBlock = (element: Element, style: Style) =>
+  BLOCKS.has(element.localName) ||
+  /^(?:block|flex|grid|list-item)$/.test(style.display ?? "") ||
+  element.matches("[data-stringify-type=paragraph-break]");
+
+function isPixel(picture: Element, style: Style): boolean {
+  const sides = ["width", "height"].map((side) => style[side] ?? picture.getAttribute(side) ?? "");
+  return sides.some((side) => /^[\d.]+(?:px)?$/.test(side) && Number.parseFloat(side) <= MAX_PIXEL_SIDE);
+}
 
 function addressOf(link: Element): string | undefined {
   const href = link.getAttribute("href")?.trim() ?? "";
@@ -166,7 +187,8 @@ class Collector {
     const name = element.localName;
     const style = this.pasted.styleOf(element);
     const isHidden = style.display === "none" || element.matches(`[hidden], [aria-hidden=true], ${REMARKS}`);
-    if (SKIPPED.has(name) || isHidden || (outer.isEntry && style["mso-list"] === "ignore")) return;
+    const isNoText = SKIPPED.has(name) || isControl(element) || (name === "img" && isPixel(element, style));
+    if (isNoText || isHidden || (outer.isEntry && style["mso-list"] === "ignore")) return;
     const format = this.formatOf(element, style, outer);
     const level = count(/\blevel(\d+)/.exec(style["mso-list"] ?? "")?.[1]);
     if (name === "br") this.add(schema.node("hard_break"), format);
@@ -181,9 +203,10 @@ class Collector {
       if (blocks.length) this.block(schema.node("blockquote", null, blocks));
     } else if (level && name === "p" && !format.heading) this.wordEntry(element, format, level);
     else {
-      if (BLOCKS.has(name)) this.endLine();
+      const hasOwnLines = isBlock(element, style);
+      if (hasOwnLines) this.endLine();
       this.children(element, format);
-      if (BLOCKS.has(name)) this.endLine();
+      if (hasOwnLines) this.endLine();
     }
   }
 
@@ -194,7 +217,7 @@ class Collector {
     const alt = element.getAttribute("alt")?.replace(/\s+/g, " ").trim() ?? "";
     if (element.localName === "img" && PICTURE.test(src))
       this.add(schema.node("image", { src, alt }), format);
-    else if (/^\p{Extended_Pictographic}\P{L}*$/u.test(alt)) this.text(alt, format);
+    else if (EMOJI.test(alt)) this.text(alt, format);
     else if (WEB.test(src)) {
       const link = schema.marks.link.isInSet(format.marks) ?? schema.mark("link", { href: src });
       this.text(alt || (element.localName === "img" ? "Picture" : src), {
@@ -210,12 +233,34 @@ class Collector {
     else this.children(element, format);
   }
 
+  /** The text of a code block, in which each block has lines of its own. */
+  private codeText(code: Element): string {
+    const pieces: string[] = [];
+    let isAtBorder = false;
+    const add = (piece: string, endsLine: boolean) => {
+      const isInLine = pieces.length > 0 && !pieces.at(-1)?.endsWith("\n");
+      if (isAtBorder && isInLine && !endsLine) pieces.push("\n");
+      pieces.push(piece);
+      isAtBorder = false;
+    };
+    const visit = (parent: Element) => {
+      for (const child of parent.childNodes) {
+        if (child instanceof Text && child.data) add(child.data, /^[\r\n]/.test(child.data));
+        if (!(child instanceof Element) || child.matches("script, button")) continue;
+        // Between two blocks, `br` is an empty line, whereas a line feed only separates them.
+        if (child.localName === "br") add("\n", false);
+        const hasOwnLines = isBlock(child, this.pasted.styleOf(child));
+        isAtBorder ||= hasOwnLines;
+        visit(child);
+        isAtBorder ||= hasOwnLines;
+      }
+    };
+    visit(code);
+    return pieces.join("");
+  }
+
   private code(element: Element): void {
-    for (const end of element.querySelectorAll("br")) end.replaceWith("\n");
-    for (const line of element.querySelectorAll("div + div"))
-      if (!line.previousSibling?.textContent?.endsWith("\n")) line.before("\n");
-    for (const other of element.querySelectorAll("script, button")) other.remove();
-    const text = element.textContent?.replace(/\r\n?/g, "\n").replace(/\n$/, "") ?? "";
+    const text = this.codeText(element).replace(/\r\n?/g, "\n").replace(/\n$/, "");
     const classes = [element, element.firstElementChild, element.parentElement]
       .map((one) => one?.className)
       .join(" ");
