@@ -348,6 +348,12 @@ _PROGRAMS = (
     SourceProgram(
         "Discord",
         TextPattern(_json_regex("guild", "channel", "messages", "author")),
+        # DiscordChatExporter also writes text, CSV, and HTML whose long styles come first.
+        TextPattern(r"\s*+={20,}+\s++Guild: [^\n]*+\nChannel: "),
+        TextPattern(csv_header_regex("AuthorID", "Author", "Date", "Content"), is_table=True),
+        TextPattern(
+            r"(?i)\s*+<(?:!doctype|html)(?>(?!<body).)*?\.(?:preamble__guild-icon|chatlog__message)\b"
+        ),
         _layout_with_marker_file(
             r"channel\.json",
             _json_regex("id", "(?:recipients|guild)"),
@@ -355,6 +361,14 @@ _PROGRAMS = (
             descriptor="messages.*",
         ),
         private_content=_PRIVATE_CHATS_WORDING,
+    ),
+    SourceProgram(
+        "Zoom",
+        # A saved chat has the user's direct messages among the others.
+        TextPattern(
+            r"\s*+(?:\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d[ \t]++(?:From|Von|De|Da|Van|От|发件人) [^\n:]{1,200}+:"
+        ),
+        private_content="direct messages",
     ),
     SourceProgram(
         "Telegram",
