@@ -49,6 +49,10 @@ class TermVector(NamedTuple):
         """Build a sketch of all the text's stems, without the usual limit on their number."""
         return sketch_of_counts(Counter(self._unpack_stems().tolist()).items(), self.length)
 
+    def unpack(self) -> TextStems:
+        """Undo `term_vector`. Of the shared analysis only the length is known, so its stems are zeros."""
+        return TextStems([0] * self.length, self._unpack_stems().tolist(), self.token_sizes().tolist())
+
     def distinct_stems(self) -> set[int]:
         return set(self._unpack_stems().tolist())
 

@@ -8,15 +8,19 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.search.documents import text_stems
 from pknd.finding.search.indexing.unread_documents import (
+    MIN_BULK_DOCUMENTS,
     PendingDocument,
     apply_changes,
     compute_changes,
+    has_unindexed,
     load_pending_documents,
 )
 from pknd.formats.capture.syntax.html import searchable_text
-from pknd.storage.store.contents.blocks import set_complete
+from pknd.formats.capture.syntax.markdown_stripping import visible_words
+from pknd.storage.store.contents.blocks import put_payloads, set_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index import recent, runs
 from pknd.storage.store.index.index import NewDocument, add_documents, purge_removed_documents
@@ -24,6 +28,7 @@ from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.deleting.removal import drop_payload, remove_records
 from tests.support.indexing import WORDS, written
 from tests.support.people import NOW, Person
+from tests.support.searching import search, view_of
 
 PAGE = "<title>Frost</title><script>var c = hidden</script><p>The <b>frost</b> of May.</p>"
 
@@ -81,6 +86,54 @@ def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
     found = held(db), db.execute("SELECT * FROM term_vector").fetchall()
     add_documents(db, expected_of)
     assert (held(db), db.execute("SELECT * FROM term_vector").fetchall()) == found
+
+
+@pytest.mark.parametrize("is_removed_between", [False, True])
+def test_texts_in_bulk_are_found_before_their_passages_are_made(
+    db: sqlite3.Connection, anna: Person, tmp_path: Path, is_removed_between: bool
+) -> None:
+    anna.join(db)
+    files = BlockFiles(tmp_path)
+    chance = random.Random(2)
+    texts = [" ".join(chance.choices(WORDS, k=30 + number)) for number in range(MIN_BULK_DOCUMENTS)]
+    texts += ["Cold.\n\n## Late quinces\n\nCO<sub>2</sub> and qu**in**ce on C# beds.", "A quince."]
+    records = [written(anna, number, text, "text/markdown") for number, text in enumerate(texts)]
+    rowids = [ingest(db, record, now=NOW).rowid for record in records]
+    text_by_row = dict(zip(rowids, texts, strict=True))
+    put_payloads(db, files, {record.id: text.encode() for record, text in zip(records, texts, strict=True)})
+
+    def read() -> None:
+        apply_changes(db, compute_changes(load_pending_documents(db, files, set())))
+
+    def state() -> list[object]:
+        purge_removed_documents(db)
+        tables = [db.execute(f"SELECT * FROM {name}").fetchall() for name in ("term_vector", "passage_index")]
+        rows = db.execute("SELECT words FROM document_words ORDER BY doc")
+        return [held(db), tables, [set(words.split()) for (words,) in rows]]
+
+    def find(words: str) -> set[int]:
+        found = search(
+            db, words, view_of({anna.author: 1}), text_of=lambda _, stored: text_by_row[stored.rowid]
+        )
+        return {hit.version.rowid for hit in found.hits}
+
+    read()
+    assert db.execute("SELECT count(*) FROM whole_document").fetchone() == (len(texts),)
+    assert db.execute("SELECT count(*) FROM passage_index").fetchone() == (0,)
+    assert has_unindexed(db)
+    assert find("quince") == set(rowids[-2:])
+    assert find('"late quinces"') == {rowids[-2]}
+    if is_removed_between:
+        remove_records(db, [rowids[0]])
+    read()
+    assert not has_unindexed(db)
+    in_two_steps = state()
+    documents = [
+        NewDocument(rowid, record, True, text_stems(body_of(record), text, visible_words))
+        for rowid, record, text in zip(rowids, records, texts, strict=True)
+    ]
+    add_documents(db, documents[is_removed_between:])
+    assert state() == in_two_steps
 
 
 def test_of_a_text_that_goes_no_word_stays(db: sqlite3.Connection, anna: Person) -> None:

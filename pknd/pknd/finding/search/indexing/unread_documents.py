@@ -1,6 +1,9 @@
 """Reindexing of documents whose text arrived or was removed after indexing (SPEC, On disk, Postings).
 
 SQL triggers queue these documents in the table `unread_document`. Only changed index entries are written.
+
+Texts that arrive in bulk become searchable first, and then stay queued for their passages and word lists.
+That second step takes a text's stems from its term vector, so each text is analysed once.
 """
 
 from __future__ import annotations
@@ -18,8 +21,8 @@ from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.recognised import NO_RECOGNISED_TEXT, RecognisedText, recognition_kind_of
 from pkn_protocol.search.believed import analysed_as, counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.documents import build_indexed_text, item_stems, terms_of, without_sketch
-from pkn_protocol.text.indexed import IndexedText
+from pkn_protocol.search.documents import Terms, build_indexed_text, item_stems, terms_of, without_sketch
+from pkn_protocol.text.indexed import IndexedText, stems_for_index
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.text.sketch_making import make_sketches
@@ -33,7 +36,13 @@ from pknd.formats.missing_text import SCAN_PROBLEMS
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index import term_vectors, vocabulary
-from pknd.storage.store.index.document_texts import DocumentText, document_text, needs_file_to_index, put_text
+from pknd.storage.store.index.document_texts import (
+    DocumentText,
+    document_text,
+    needs_file_to_index,
+    put_text,
+    queue_for_reading,
+)
 from pknd.storage.store.index.doubted_authors import all_doubted_authors
 from pknd.storage.store.index.index import NewDocument, add_documents, update_postings
 from pknd.storage.store.index.postings import IndexedTerms
@@ -48,7 +57,12 @@ BATCH_BYTES = 1024 * 1024
 
 A batch must stay small, because removing its old index entries rewrites many chunks of the index.
 """
+MIN_BULK_DOCUMENTS = 32
+"""Size of a batch from which passages are postponed. Those of fewer notes take under 20 ms."""
 _LANGUAGE_SAMPLE_PARAGRAPH_COUNT = 50
+_AWAITS_PASSAGES_SQL = (
+    "(doc IN (SELECT doc FROM term_vector) AND doc NOT IN (SELECT doc FROM passage_index) AND NOT outdated)"
+)
 
 
 @value_class
@@ -78,6 +92,20 @@ class PendingDocument:
     """The numbers of the lines of `extracted` that are headings."""
     earlier_vector: TermVector | None = None
     """The indexed words of a document that may lack only its sections or rows."""
+    vector_without_passages: TermVector | None = None
+    """The indexed words of a text whose passages were postponed."""
+    is_in_bulk: bool = False
+    """Whether so many texts wait that the passages should be postponed."""
+
+    @property
+    def is_plain_text(self) -> bool:
+        """Whether all words come from the document's own stored text, by today's rules."""
+        has_other_words = document_of(self.record) or has_page(self.record) or self.recognised.parts
+        return self.text is not None and not (has_other_words or self.outdated)
+
+    @property
+    def postpones_passages(self) -> bool:
+        return self.is_in_bulk and self.is_plain_text and not self.is_fully_indexed
 
     @property
     def file_to_extract(self) -> Payload | None:
@@ -110,39 +138,47 @@ def load_pending_documents(
 ) -> list[PendingDocument]:
     """Load the next documents that wait to be reindexed, newest first.
 
-    Documents whose text must be extracted from a file are loaded last, one per call. Their numbers are kept
-    in the set `slow_docs` between calls.
+    Texts that only await their passages come after the others. Documents whose text must be extracted from a
+    file are loaded last, one per call. Their numbers are kept in the set `slow_docs` between calls.
     """
-    while documents := _load_batch(db, files, slow_docs, only_these=False):
-        slow_docs.update(document.doc for document in documents if document.file_to_extract is not None)
-        if texts := [document for document in documents if document.file_to_extract is None]:
-            return texts
+    for stage in (f"NOT {_AWAITS_PASSAGES_SQL}", _AWAITS_PASSAGES_SQL):
+        while documents := _load_batch(db, files, f"{stage} AND doc NOT IN", slow_docs):
+            slow_docs.update(document.doc for document in documents if document.file_to_extract is not None)
+            if texts := [document for document in documents if document.file_to_extract is None]:
+                return _mark_if_bulk(db, texts)
     while slow_docs and not documents:
         newest = max(slow_docs)
         slow_docs.remove(newest)
-        documents = _load_batch(db, files, {newest}, only_these=True)
+        documents = _load_batch(db, files, "doc IN", {newest})
     return documents
 
 
+def _mark_if_bulk(db: sqlite3.Connection, texts: list[PendingDocument]) -> list[PendingDocument]:
+    # A stored search judges a text once, so it needs the headings and rendered words that come with passages.
+    stored_searches = "SELECT 1 FROM ongoing_search UNION ALL SELECT 1 FROM watch LIMIT 1"
+    if len(texts) < MIN_BULK_DOCUMENTS or db.execute(stored_searches).fetchone():
+        return texts
+    return [replace(text, is_in_bulk=True) for text in texts]
+
+
 def _load_batch(
-    db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, only_these: bool
+    db: sqlite3.Connection, files: BlockFiles, condition: str, docs: set[int]
 ) -> list[PendingDocument]:
     """Load a batch of the documents that wait to be reindexed, newest first.
 
-    If `only_these` is true, only documents in `docs` are loaded. If it is false, the documents in `docs` are
-    skipped.
+    `condition` is SQL that ends before a list, and `docs` is that list.
     """
     rows = db.execute(
-        "SELECT doc, outdated, public, doc IN (SELECT doc FROM whole_document),"
-        " EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
+        "SELECT doc, outdated, public, doc IN (SELECT doc FROM whole_document),"  # noqa: S608
+        f" EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete), {_AWAITS_PASSAGES_SQL}"
         " FROM unread_document JOIN document USING (doc)"
-        " WHERE (doc IN (SELECT value FROM json_each(?))) = ? ORDER BY doc DESC LIMIT ?",
-        (json.dumps([*docs]), only_these, MAX_DOCUMENTS_PER_BATCH),
+        f" WHERE {condition} (SELECT value FROM json_each(?)) ORDER BY doc DESC LIMIT ?",
+        (json.dumps([*docs]), MAX_DOCUMENTS_PER_BATCH),
     )
     documents: list[PendingDocument] = []
     size = 0
     doubted_authors = all_doubted_authors(db)
-    for doc, is_outdated, is_public, is_fully_indexed, is_on_disk in rows.fetchall():
+    for doc, is_outdated, is_public, is_fully_indexed, is_on_disk, awaits_passages in rows.fetchall():
         stored = get_by_rowid(db, doc)
         if stored is None:
             continue
@@ -164,22 +200,23 @@ def _load_batch(
             earlier_extraction = scan
             is_final = scan.problem in SCAN_PROBLEMS
         is_author_doubted = stored.record.author in doubted_authors
-        documents.append(
-            PendingDocument(
-                doc,
-                _with_language(stored.record, recognised),
-                bool(is_public),
-                bool(is_fully_indexed),
-                bool(is_on_disk),
-                is_author_doubted,
-                text,
-                earlier_extraction if is_final else None,
-                outdated=bool(is_outdated),
-                earlier_extraction=earlier_extraction,
-                recognised=recognised,
-                earlier_vector=term_vectors.vector_of(db, stored) if needs_file else None,
-            )
+        document = PendingDocument(
+            doc,
+            _with_language(stored.record, recognised),
+            bool(is_public),
+            bool(is_fully_indexed),
+            bool(is_on_disk),
+            is_author_doubted,
+            text,
+            earlier_extraction if is_final else None,
+            outdated=bool(is_outdated),
+            earlier_extraction=earlier_extraction,
+            recognised=recognised,
+            earlier_vector=term_vectors.vector_of(db, stored) if needs_file else None,
         )
+        if awaits_passages and document.is_plain_text:
+            document = replace(document, vector_without_passages=term_vectors.vector_of(db, stored))
+        documents.append(document)
         size += len(earlier_extraction.text if earlier_extraction else text or "") + TEXT_BYTES * len(
             recognised.parts
         )
@@ -205,7 +242,7 @@ def compute_changes(documents: Sequence[PendingDocument]) -> list[IndexChange]:
     """
     if not documents:
         return []
-    claimed_sketches = [_sketch_unless_author_doubted(document) for document in documents]
+    claimed_sketches = [_sketch_to_compare(document) for document in documents]
     stems_per_document = [_split_into_stems(document) for document in documents]
     actual_sketches = make_sketches([stems or () for _, stems in stems_per_document])
     changes = []
@@ -224,9 +261,12 @@ def compute_changes(documents: Sequence[PendingDocument]) -> list[IndexChange]:
     return changes
 
 
-def _sketch_unless_author_doubted(document: PendingDocument) -> bytes:
+def _sketch_to_compare(document: PendingDocument) -> bytes:
+    """Return the record's sketch, unless its author is doubted or the text has replaced it already."""
     item = document.record.body
-    return (counted_sketch(item) or b"") if isinstance(item, Item) and not document.doubted else b""
+    if not isinstance(item, Item) or document.doubted or document.vector_without_passages is not None:
+        return b""
+    return counted_sketch(item) or b""
 
 
 def _split_into_stems(document: PendingDocument) -> tuple[IndexedText | None, list[int] | None]:
@@ -243,9 +283,13 @@ def _split_into_stems(document: PendingDocument) -> tuple[IndexedText | None, li
     if source is None or not isinstance(item, Item) or item.payload is None:
         return None, None
     visible_text = searchable_text(source, item.payload.type)
-    stems = item_stems(item, visible_text)
-    heading_lines = document.heading_lines or searchable_headings(source, item.payload.type)
-    text = build_indexed_text(item, visible_text, stems, markup_stripper(item.payload.type), heading_lines)
+    vector = document.vector_without_passages
+    stems = item_stems(item, visible_text) if vector is None else vector.unpack()
+    if document.postpones_passages:
+        text = stems_for_index(stems, ())
+    else:
+        headings = document.heading_lines or searchable_headings(source, item.payload.type)
+        text = build_indexed_text(item, visible_text, stems, markup_stripper(item.payload.type), headings)
     if document.text is None or document.is_fully_indexed or item.lang is None:
         return text, None
     return text, (stems if visible_text == document.text else item_stems(item, document.text)).analysed
@@ -273,17 +317,26 @@ def _compute_change(
         )
     if document.outdated and (text is not None or not document.is_fully_indexed):
         return IndexChange(document, text, is_rewrite=True)
+    record = without_sketch(document.record) if document.doubted else document.record
+    vector = document.vector_without_passages
+    if text is not None and vector is not None and text.vector.sizes != vector.sizes:
+        # The passages have brought words that only the rendered text has.
+        return _change_between(document, text, terms_of(record, vector.sketch()), terms_of(record, text))
     if document.is_fully_indexed or not isinstance(item, Item):
         # Only the index knows the words of a removed text. A stored text may still lack its vector.
         return IndexChange(document, text, is_rewrite=document.is_fully_indexed and not document.is_on_disk)
-    record = without_sketch(document.record) if document.doubted else document.record
-    old_terms = terms_of(record, sketch=sketch)
-    new_terms = terms_of(record, text)
+    return _change_between(document, text, terms_of(record, sketch=sketch), terms_of(record, text))
+
+
+def _change_between(
+    document: PendingDocument, text: IndexedText | None, old_terms: Terms, new_terms: Terms
+) -> IndexChange:
     if new_terms.length != old_terms.length or has_page(document.record):
         # Each posting says how long its document is. Only the index knows if a web page's words count.
         return IndexChange(document, text, is_rewrite=True)
-    added = {stem: kind for stem, kind in new_terms.classes.items() if old_terms.classes.get(stem) != kind}
-    dropped_stems = [stem for stem, kind in old_terms.classes.items() if new_terms.classes.get(stem) != kind]
+    changed_stems = {stem for stem, _ in new_terms.classes.items() ^ old_terms.classes.items()}
+    added = {stem: new_terms.classes[stem] for stem in changed_stems & new_terms.classes.keys()}
+    dropped_stems = [*changed_stems & old_terms.classes.keys()]
     return IndexChange(
         document,
         text,
@@ -318,7 +371,7 @@ def apply_changes(db: sqlite3.Connection, changes: Sequence[IndexChange]) -> Non
         (
             (change.document.doc, change.document.record, change.text.words)
             for change in valid_changes
-            if not change.is_rewrite and change.text is not None
+            if change.text is not None and not (change.is_rewrite or change.document.postpones_passages)
         ),
     )
     add_documents(
@@ -335,6 +388,9 @@ def apply_changes(db: sqlite3.Connection, changes: Sequence[IndexChange]) -> Non
     db.execute(
         "DELETE FROM unread_document WHERE doc IN (SELECT value FROM json_each(?))",
         (_docs_as_json(valid_changes),),
+    )
+    queue_for_reading(
+        db, *(change.document.doc for change in valid_changes if change.document.postpones_passages)
     )
     for change in valid_changes:
         if change.document.extracted is not None:
@@ -353,26 +409,23 @@ def _record_to_index(document: PendingDocument) -> Record:
 def _drop_stale_changes(db: sqlite3.Connection, changes: Sequence[IndexChange]) -> list[IndexChange]:
     """Keep only the changes whose documents have not changed since they were loaded.
 
-    SQLite reuses row numbers, and a text may have been removed.
+    SQLite reuses row numbers, a text may have been removed, and a document may have been indexed anew.
     """
     current_states = set(
         db.execute(
-            "SELECT doc, record.id, EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
+            "SELECT doc, record.id, EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete),"
+            " doc IN (SELECT doc FROM whole_document)"
             " FROM unread_document CROSS JOIN record ON record.rowid = doc"
             " WHERE doc IN (SELECT value FROM json_each(?))",
             (_docs_as_json(changes),),
         )
     )
-    unchanged = (
-        change
-        for change in changes
-        if (change.document.doc, change.document.record.id, change.document.is_on_disk) in current_states
-    )
-    return [
-        change
-        for change in unchanged
-        if searchable_words(db, change.document.record) == change.document.recognised
-    ]
+
+    def is_unchanged(document: PendingDocument) -> bool:
+        state = document.doc, document.record.id, document.is_on_disk, document.is_fully_indexed
+        return state in current_states and searchable_words(db, document.record) == document.recognised
+
+    return [change for change in changes if is_unchanged(change.document)]
 
 
 def _docs_as_json(changes: Sequence[IndexChange]) -> str:
