@@ -68,7 +68,7 @@ def count_terms(record: Record, sentences: Iterable[str], query: Query) -> int:
     return sum(term.word in text or not stems.isdisjoint(term.stems) for term in query.content_terms)
 
 
-def has_repeats(passages: Iterable[Passage | None]) -> bool:
+def has_repeats(passages: Iterable[Passage | None], min_count: int = _MIN_REPEATS) -> bool:
     """Tell whether many of the passages match by the same sentences. Further passages do not count."""
     marked = [passage for passage in passages if passage and passage.marks]
     # Equal sentences have equal marked words, which are much quicker to compare.
@@ -79,9 +79,9 @@ def has_repeats(passages: Iterable[Passage | None]) -> bool:
     counts = Counter(
         _own_sentences(passage)
         for passage, key in zip(marked, words, strict=True)
-        if word_counts[key] >= _MIN_REPEATS
+        if word_counts[key] >= min_count
     )
-    return max(counts.values(), default=0) >= _MIN_REPEATS
+    return max(counts.values(), default=0) >= min_count
 
 
 class Match(NamedTuple):

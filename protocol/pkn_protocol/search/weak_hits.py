@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.query import Hit, Suggestion
@@ -13,10 +13,15 @@ _SHARE_OF_SECOND = 0.6
 """The second score sets the limit within that range, since a title can lift the best far above good hits."""
 
 
+def weak_threshold(scores: Iterable[float]) -> float:
+    """Return the score below which a hit that lacks a word or is scattered is weak."""
+    best, second, *_ = [*sorted(scores, reverse=True), 0.0, 0.0]
+    return min(max(_SHARE_OF_SECOND * second, _MIN_SHARE_OF_BEST * best), _MAX_SHARE_OF_BEST * best)
+
+
 def with_weak_marks(hits: Sequence[Hit]) -> tuple[Hit, ...]:
     """Mark the hits after the first that lack a word or are scattered, and score far below the best."""
-    best, second, *_ = [*sorted((hit.score for hit in hits), reverse=True), 0.0, 0.0]
-    threshold = min(max(_SHARE_OF_SECOND * second, _MIN_SHARE_OF_BEST * best), _MAX_SHARE_OF_BEST * best)
+    threshold = weak_threshold(hit.score for hit in hits)
     marked_hits = []
     for position, hit in enumerate(hits):
         is_weak = position > 0 and bool(hit.missing_words or hit.scattered) and hit.score < threshold

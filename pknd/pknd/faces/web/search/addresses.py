@@ -56,6 +56,15 @@ class SearchParams:
         return self.newest_first or self.typed.newest_first
 
     @property
+    def can_quote_later(self) -> bool:
+        """Whether the first screen is known without the passages of all hits.
+
+        An order by date needs them, and so do a list that is merged from two kinds and a phrase's retry.
+        """
+        is_usual_list = self.limit == DEFAULT_HIT_LIMIT and not (self.explains or self.is_sorted_by_date)
+        return is_usual_list and not self.filters.only_texts and '"' not in self.words
+
+    @property
     def is_narrowed(self) -> bool:
         return self.unanswered or bool(self.filter_parameters() or self.typed.conditions)
 
@@ -83,10 +92,8 @@ class SearchParams:
         return " – ".join(bounds) if any(bounds) else "Any date"
 
     @property
-    def filter_count(self) -> int:
-        """The number of choices that narrow the search, for the button that unfolds them."""
-        chosen = [name for name, _ in self.filter_parameters() if name != "sections"]
-        return len(chosen) + self.unanswered + self.local_only
+    def has_dates(self) -> bool:
+        return bool(self.filters.dated_from or self.filters.dated_until)
 
     @property
     def query_string(self) -> str:
@@ -107,6 +114,11 @@ class SearchParams:
         """List the filters that the search form must send again without showing a control."""
         hidden = [(name, value) for name, value in self.filter_parameters() if name not in _FORM_CONTROLS]
         return [*hidden, ("unanswered", "1")] if self.unanswered else hidden
+
+    def scope_fields(self) -> list[tuple[str, str]]:
+        """List the parameters that limit who gets the search."""
+        fields = ("only", "here" if self.local_only else None), ("team", self.team)
+        return [(name, value) for name, value in fields if value]
 
     def address(self, **changes: str | None) -> str:
         """Return the URL of this search with some parameters changed. None removes a parameter."""

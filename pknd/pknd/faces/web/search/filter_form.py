@@ -28,6 +28,7 @@ _KINDS = {
     "bookmark": "Bookmarks",
 }
 _ORDERS = {"": "Best first", "newest": "Newest first"}
+_SCOPE = "only"
 _REACHES = {"": "Other computers too", "here": "Only this computer"}
 
 
@@ -38,6 +39,11 @@ class FilterList(NamedTuple):
     title: str
     labels: dict[str, str]
     chosen: str | None
+
+    @property
+    def is_folded(self) -> bool:
+        """Whether the list waits behind a control. The scope never does: it decides who gets the words."""
+        return not self.chosen and self.name != _SCOPE
 
     @property
     def options(self) -> list[tuple[str, str]]:
@@ -56,13 +62,13 @@ async def filter_lists(face: Face, params: SearchParams, known_people: KnownPeop
     if filters.kind:
         kinds.setdefault(filters.kind, f"{filters.kind.capitalize()}s")
     lists = [
+        FilterList(_SCOPE, "Where to search", _REACHES, "here" if params.local_only else None),
         FilterList("team", "Team", _audience_labels(face, known_people), filters.circle),
         FilterList("folder", "Folder", {"": "Any folder", **folders}, filters.folder),
         FilterList(
             "by", "Person", _people_labels(known_people, author), author.id if author else filters.author
         ),
         FilterList("kind", "Kind", kinds, params.kind_choice),
-        FilterList("only", "Where to search", _REACHES, "here" if params.local_only else None),
     ]
     if params.words:
         lists.append(FilterList("sort", "Order", _ORDERS, "newest" if params.is_sorted_by_date else None))

@@ -84,6 +84,10 @@ class SearchPage:
         return links
 
     @property
+    def has_poor_results(self) -> bool:
+        return self.result is not None and not self.result.has_good_hit()
+
+    @property
     def may_keep_looking(self) -> bool:
         return self.result is not None and not self.pending_names and not self.params.local_only
 

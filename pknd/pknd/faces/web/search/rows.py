@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from markupsafe import Markup
+
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.query import FoundComment, FurtherPassage, Hit, Variant
 from pkn_protocol.control.summaries import ItemSummary
@@ -12,6 +14,7 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.search.passage_lines import shown_order
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.faces.web.common.names import mark_name
 from pknd.faces.web.common.words import STRANGER_DISTANCE, Speaker
 from pknd.faces.web.face import Face, KnownPeople
 from pknd.faces.web.pages.late_passages import span_query
@@ -49,10 +52,6 @@ class ResultRow:
     def hit(self) -> Hit | None:
         """The item with its passage, if a search for words has found it."""
         return self.item if isinstance(self.item, Hit) else None
-
-    @property
-    def is_weak(self) -> bool:
-        return self.hit is not None and self.hit.weak
 
     @property
     def passages(self) -> list[Hit | FurtherPassage]:
@@ -108,12 +107,13 @@ class ResultRow:
         return _READERS_BY_AUDIENCE.get(self.item.audience, self.item.audience)
 
     @property
-    def credit(self) -> str:
+    def credit(self) -> Markup:
         editor = self.editor
-        credit = editor.name
+        credit = mark_name(editor.name)
         if self.item.begun_by and self.writer.id != editor.id:
-            credit = f"{self.writer.name}, changed by {'you' if editor.own else editor.name}"
-        return f"{credit}, {editor.note}" if self.is_in_team and self.item.author_left else credit
+            changer = mark_name("you" if editor.own else editor.name)
+            credit = Markup("{}, changed by {}").format(mark_name(self.writer.name), changer)
+        return credit + f", {editor.note}" if self.is_in_team and self.item.author_left else credit
 
     @property
     def remarks(self) -> list[FoundComment]:
@@ -188,6 +188,8 @@ def usual_audience(
 async def result_rows(
     face: Face, items: Sequence[ItemSummary], known_people: KnownPeople, unmarked_audience: str | None
 ) -> list[ResultRow]:
+    if not items:
+        return []
     collections = face.library.collections
     teams = collections.circle_names()
     places = await collections.folder_labels(

@@ -34,11 +34,13 @@ from pkn_protocol.text.normal import normal_form
 from pknd.faces.web.face import FACE, IN_PLACE_HEADER, Face, form_field, query_number, redirect_to
 from pknd.faces.web.questions.asking import audience_choices
 from pknd.faces.web.routing import WebRoute, get, post
-from pknd.faces.web.search.addresses import DEFAULT_HIT_LIMIT, SHOW_MORE_HIT_LIMIT, parse_params
+from pknd.faces.web.search.addresses import DEFAULT_HIT_LIMIT, SHOW_MORE_HIT_LIMIT, SearchParams, parse_params
 from pknd.faces.web.search.filter_form import filter_lists, further_filters
+from pknd.faces.web.search.further import build_lists
 from pknd.faces.web.search.page import SearchPage
 from pknd.faces.web.search.rows import result_rows, usual_audience
 from pknd.faces.web.search.typing_help import may_end_mid_word
+from pknd.finding.search.first_screen import ScreenRequest
 from pknd.finding.search.stages import Stage
 from pknd.finding.search.unquoted_retry import final_result
 
@@ -89,8 +91,11 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
     # A browser gets this disk's results at once, and its script then asks for the rest.
     is_browser = IN_PLACE_HEADER in request.headers or "text/html" in request.headers.get("Accept", "")
     asks_peers_later = bool(peer_names) and is_browser and "wait" not in request.query
+    stage = Stage.LOCAL if asks_peers_later else _choose_stage(request, is_browser=is_browser)
     if params.words:
-        query_request = QueryRequest(
+        wants_all = is_live or stage is Stage.WHOLE or "all" in request.query
+        request_type = ScreenRequest if params.can_quote_later and not wants_all else QueryRequest
+        query_request = request_type(
             params.words,
             limit=_LIVE_SEARCH_HIT_LIMIT if is_live else params.limit,
             scope=Scope.LOCAL if is_live else scope,
@@ -101,20 +106,9 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
             as_typed=params.as_typed,
             newest_first=params.is_sorted_by_date,
         )
-        query_request = filters.applied_to(query_request)
-        stage = Stage.LOCAL if asks_peers_later else _choose_stage(request, is_browser=is_browser)
         run_query = partial(_run_query, face, stage)
         search = partial(_search_with_prefix, face, run_query, typed=request.query["q"], is_live=is_live)
-        result = await (
-            _search_text_kinds(search, query_request)
-            if filters.only_texts and filters.kind is None
-            else search(query_request)
-        )
-        if params.kind_choice is None and params.limit == DEFAULT_HIT_LIMIT and not params.is_sorted_by_date:
-            result, has_more = await _limit_pictures(search, query_request, result)
-        # The list may have been merged from several searches.
-        result = replace(result, hits=with_weak_marks(result.hits))
-        has_more = has_more or len(result.hits) == params.limit
+        result, has_more = await _find_hits(search, filters.applied_to(query_request), params)
     else:
         list_filter = ListFilter(
             limit=_MAX_LISTED_ITEMS,
@@ -126,10 +120,10 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
     items: Sequence[ItemSummary] = (
         result.hits if result is not None else () if listing is None else listing.items
     )
-    items = _drop_duplicate_podcast_files(items)
-    unmarked_audience = usual_audience(face, items, filters.circle, is_live=is_live)
-    rows = await result_rows(face, items, known_people, unmarked_audience)
+    items = await _drop_duplicate_podcast_files(face, items)
     if is_live:
+        unmarked_audience = usual_audience(face, items, filters.circle, is_live=True)
+        rows = await result_rows(face, items, known_people, unmarked_audience)
         corrections = result.corrected if result and rows else ()
         return face.render(request, "found.html", rows=rows, corrections=corrections, near=known_people)
     page = SearchPage(
@@ -144,21 +138,54 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         cursor=None if listing is None else listing.cursor,
         has_only_teams=face.has_only_teams(),
     )
-    return face.render(
+    return await _render_page(request, page, is_for_script=not is_browser and stage is not Stage.WHOLE)
+
+
+async def _find_hits(
+    search: _SearchFunction, query_request: QueryRequest, params: SearchParams
+) -> tuple[QueryResult, bool]:
+    """Run the searches that a page needs. Return their result, and whether there may be more hits."""
+    has_more = False
+    if params.kind_choice and params.filters.kind is None:
+        result = await _search_text_kinds(search, query_request)
+    else:
+        result = await search(query_request)
+    if params.kind_choice is None and params.limit == DEFAULT_HIT_LIMIT and not params.is_sorted_by_date:
+        result, has_more = await _limit_pictures(search, query_request, result)
+    # The list may have been merged from several searches.
+    result = replace(result, hits=with_weak_marks(result.hits))
+    return result, has_more or len(result.hits) == params.limit
+
+
+async def _render_page(request: web.Request, page: SearchPage, *, is_for_script: bool) -> web.Response:
+    """Render a search. The script that asks for a later stage gets only the parts that it replaces."""
+    face = request.app[FACE]
+    params = page.params
+    result = page.result
+    known_people = page.known_people
+    unmarked_audience = usual_audience(face, page.items, params.filters.circle, is_live=False)
+    best, weak = await build_lists(face, params, page.items, known_people, unmarked_audience)
+    render = partial(
+        face.render,
         request,
-        "search.html",
         page=page,
         wanted=params,
         result=result,
-        rows=rows,
+        best=best,
+        weak=weak,
         near=known_people,
         unmarked_audience=unmarked_audience,
-        filter_lists=await filter_lists(face, params, known_people),
-        further_filters=further_filters(face, params, known_people),
-        filter_types=FILTER_TYPES.values(),
         askable=audience_choices(result.askable if result else (), known_people),
         model=await face.finding.model_offers.suggest_model() if result and result.meaning_may_help else "",
         model_bytes=MODEL_BYTES,
+    )
+    if is_for_script:
+        return render("search/answers.html")
+    return render(
+        "search.html",
+        filter_lists=await filter_lists(face, params, known_people),
+        further_filters=further_filters(face, params, known_people),
+        filter_types=FILTER_TYPES.values(),
     )
 
 
@@ -291,12 +318,14 @@ async def _limit_pictures(
     return replace(result, hits=shown_hits), len(shown_hits) < len(hits)
 
 
-def _drop_duplicate_podcast_files(items: Sequence[ItemSummary]) -> list[ItemSummary]:
+async def _drop_duplicate_podcast_files(face: Face, items: Sequence[ItemSummary]) -> list[ItemSummary]:
     """Leave out the files of a podcast episode if the episode's feed entry is listed too.
 
     The entry and its files all open the same page. A file stays if the search matched a passage in the file
     itself.
     """
+    if any(item.feed and item.kind == "file" for item in items):
+        items = await face.finding.queries.further_results.quote_now(items)
     entries = {(item.feed, item.title) for item in items if item.feed and item.kind != "file"}
     return [
         item

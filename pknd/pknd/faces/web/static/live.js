@@ -35,13 +35,20 @@ onView((signal) => {
     for (const one of fields) if (one.value) one.value = "";
   });
 
+  // A scope that was chosen for the view's own field holds for the sidebar's too, even before it is applied.
+  const scopeChoice = document.querySelector("[name=only]:is([form=query], [form=ask])");
+  const staysHere = () => Boolean(scopeChoice && new FormData(scopeChoice.form).get("only"));
+  const takeScope = ({ formData }) => (staysHere() ? formData.set("only", "here") : formData.delete("only"));
+  if (scopeChoice) document.querySelector("#sidebar-search")?.addEventListener("formdata", takeScope, { signal });
+
   const showFor = async (words) => {
     // A space at the end is sent too: it says that the last word is whole.
     const show = words.trim().length > 1;
     let rows = "";
     if (show) {
       // This machine answers alone: words half typed never leave it.
-      rows = await textAt(`/search?part=list&q=${encodeURIComponent(words)}`);
+      const team = new FormData(field.form).get("team");
+      rows = await textAt(`/search?${new URLSearchParams({ part: "list", q: words, ...(team && { team }) })}`);
     }
     if (signal.aborted) return;
     if (words !== field.value.trimStart()) return showFor(field.value.trimStart());
@@ -57,6 +64,7 @@ onView((signal) => {
     status.textContent = list.children.length
       ? `${list.children.length} on this computer. Press Enter to search other computers too.`
       : "Nothing on this computer. Press Enter to search other computers, or to ask people.";
+    if (staysHere()) status.textContent = `${list.children.length || "Nothing"} on this computer. Enter asks no other computer.`;
     if (rows === null) status.textContent = "pkn sends no results just now.";
     clearTimeout(announcing);
     announcing = setTimeout(() => results.isConnected && announce(status.textContent), TYPING_PAUSE_MS);

@@ -8,9 +8,11 @@ from functools import partial
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.model import Record
+from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.repetition import Match, Spread, count_terms, has_repeats, spread_repeats
 from pkn_protocol.search.strong_hits import are_strong
 from pkn_protocol.search.variants import Ranked
+from pknd.finding.search.first_screen import FIRST_SCREEN_HITS, ScreenRequest
 from pknd.finding.search.matching.arranging.listing import Listing, arrange_hits
 from pknd.finding.search.passages.item_passages import has_sentences
 from pknd.finding.search.query_state import Arrangement, QueryState
@@ -31,7 +33,7 @@ def arrange(
             records=state.records,
             ranks=state.ranks,
             variants=state.variants,
-            spread=partial(_spread, db, state, limit=request.limit),
+            spread=partial(_spread, db, state, request),
             says_more=partial(_says_more, db, state),
         )
         groups = arrange_hits(listing)
@@ -39,11 +41,20 @@ def arrange(
     return state.arrangement
 
 
-def _spread(db: sqlite3.Connection, state: QueryState, hits: list[Ranked], limit: int) -> Spread[Ranked]:
-    ids = [hit.record.id for hit in hits[:limit]]
+def _quote(db: sqlite3.Connection, state: QueryState, hits: list[Ranked]) -> list[Passage | None]:
+    ids = [hit.record.id for hit in hits]
     strengths = are_strong([state.ranks[cid].score for cid in ids])
-    passages = state.passages_of(db, dict(zip(ids, strengths, strict=True)))
-    if not has_repeats(passages):
+    return state.passages_of(db, dict(zip(ids, strengths, strict=True)))
+
+
+def _spread(
+    db: sqlite3.Connection, state: QueryState, request: QueryRequest, hits: list[Ranked]
+) -> Spread[Ranked]:
+    limit = request.limit
+    # The first of several equal hits never moves, so a screen without a pair stays as it is.
+    if isinstance(request, ScreenRequest) and not has_repeats(_quote(db, state, hits[:FIRST_SCREEN_HITS]), 2):
+        return Spread(hits)
+    if not has_repeats(_quote(db, state, hits[:limit])):
         return Spread(hits)
 
     def describe(hit: Ranked) -> Match:

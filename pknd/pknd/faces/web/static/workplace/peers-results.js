@@ -1,5 +1,6 @@
 // A search shows this computer's results at once. Those of other people join them here, and last comes
 // their order by meaning. A list that the user is pointing at stays as it is.
+import { followFurtherResults } from "./further-results.js";
 import { patch } from "./navigation.js";
 import { onView } from "./view.js";
 
@@ -8,6 +9,7 @@ const NEXT_STEP = "a#asking, a#ordering";
 
 onView(async (signal) => {
   const reading = watchReading(signal);
+  const furtherResults = followFurtherResults(signal);
   let link = document.querySelector(NEXT_STEP);
   while (link instanceof HTMLAnchorElement) {
     const html = await fetch(link.href, { signal })
@@ -21,12 +23,18 @@ onView(async (signal) => {
       link.textContent = "pkn gave no answer. Search the other computers again.";
       return;
     }
+    furtherResults.fill(view);
     if (reading.isBusy() && addresses(document) !== addresses(view)) {
       link.textContent = link.id === "asking" ? "Show what has arrived" : "Show the new order";
       await reading.released(link);
     }
     fresh.querySelector(".weaker")?.toggleAttribute("open", old.querySelector(".weaker[open]") !== null);
+    // The user may have read on while the answer waited.
+    furtherResults.fill(view);
     patch(old, fresh);
+    const [oldActions, freshActions] = [document, view].map((page) => page.querySelector("#search-actions"));
+    if (oldActions && freshActions) patch(oldActions, freshActions);
+    furtherResults.watch();
     link = document.querySelector(NEXT_STEP);
   }
 });

@@ -7,9 +7,10 @@ that would have stayed out of sight. A source returns its finds, and changes nei
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 
+from pkn_protocol.records.ids import Cid
 from pknd.finding.search.matching.hits import LocalHit
 from pknd.finding.search.matching.sources.commented_items import find_commented_items
 from pknd.finding.search.matching.sources.exact_wordings import (
@@ -82,6 +83,19 @@ def find_candidates(search: IndexSearch) -> list[LocalHit]:
     _add_commented_items(search)
     for source in _SOURCES_AFTER_COMMENTS:
         search.add(source(search))
+    return [*search.hits.values()]
+
+
+def load_candidates(search: IndexSearch, items: Collection[Cid]) -> list[LocalHit]:
+    """Load the current versions of those items that may still be shown, and pass the filters."""
+    scoring = search.scoring
+    docs = search.newest_documents(items).values()
+    scores = dict.fromkeys(docs, 0.0) | dict(search.matches.scores_of(docs))
+    # A comment may have the phrases in place of its item.
+    search.add(search.load(scores, replace(scoring.query, phrases=()), limit=len(scores)))
+    _add_commented_items(search)
+    if scoring.embedding:
+        scoring.embedding.begin_search(search.db, search.hits.keys(), scoring.statistics)
     return [*search.hits.values()]
 
 
