@@ -17,11 +17,18 @@ class Visitor:
     def load(self, path: str, fields: Mapping[str, str] | None = None, *, expecting: str = "") -> str:
         """Get a page or send a form, and follow redirects. A page without `expecting` is an error."""
         data = None if fields is None else urlencode(fields).encode()
-        with self._opener.open(Request(self._site + path, data)) as answer:
+        with self._opener.open(Request(self._site + path, data, {"Accept": "text/html"})) as answer:
             page: str = answer.read().decode()
         if expecting not in page:
             raise RuntimeError(f"{path} does not show {expecting!r}")
         return page
+
+    def fetch(self, path: str) -> str:
+        """Get what a page's script would ask for."""
+        headers = {"Accept": "*/*", "Sec-Fetch-Dest": "empty"}
+        with self._opener.open(Request(self._site + path, headers=headers)) as answer:
+            text: str = answer.read().decode()
+        return text
 
     def form(self, path: str, field: str) -> dict[str, str]:
         """Return the values of the form that has a field."""

@@ -31,6 +31,7 @@ from bench.wiki_pages import INDEX, LINKS, Pages
 from pkn_protocol.control.invitations import JOIN, JoinRequest
 from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.ids import cid_text
+from pknd.finding.search.first_screen import FIRST_SCREEN_HITS
 from tests.support.chromium import PROGRAM
 from tests.support.harness import Node, running, wait_for
 
@@ -62,7 +63,13 @@ class Pkn:
         return self._get(f"/items/{self._items[page]}", ' id="text-')
 
     def search(self, words: str) -> Request:
-        return self._get(f"/search?q={quote(words)}", "<mark")
+        path = f"/search?q={quote(words)}"
+
+        def load_first_screen() -> None:
+            if "wait=usual" in self._visitor.load(path, expecting="<mark"):
+                self._visitor.fetch(f"{path}&wait=usual")
+
+        return load_first_screen
 
     def editor(self, page: str) -> Request:
         return self._get(f"/items/{self._items[page]}/edit", 'name="text"')
@@ -100,7 +107,8 @@ class MediaWiki:
         return self._get(_title(page), "Saved in parser cache")
 
     def search(self, words: str) -> Request:
-        return self._get(f"Special:Search&fulltext=1&search={quote(words)}", "mw-search-result-heading")
+        search = f"Special:Search&fulltext=1&limit={FIRST_SCREEN_HITS}&search={quote(words)}"
+        return self._get(search, "mw-search-result-heading")
 
     def editor(self, page: str) -> Request:
         return self._get(f"{_title(page)}&action=edit", "wpTextbox1")

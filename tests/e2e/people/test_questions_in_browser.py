@@ -116,10 +116,10 @@ def test_a_phone_shows_results_first_and_folds_the_filters(four, chromium):
     expect(page.locator("#peers")).to_contain_text("went to Carla")
     first_result = page.locator(".results > li").first.bounding_box()
     assert first_result and first_result["y"] <= 220
-    expect(page.locator("input:visible, select:visible")).to_have_count(1)
-    press(page, "Filters")
+    expect(page.locator("input:visible, select:visible")).to_have_count(2)
+    page.locator("#search-tools > summary").click()
     page.get_by_label("Kind").select_option(label="Files")
-    expect(page.get_by_role("button", name="Filters 1")).to_be_visible()
+    expect(page.locator("#filters").get_by_label("Kind")).to_be_visible()
     expect(page.locator(".results > li")).to_have_count(0)
     visit.close()
 

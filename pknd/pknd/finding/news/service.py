@@ -197,12 +197,17 @@ class NewsFeed:
         files = self._env.store.files
         return lambda db, entry: _build_line(db, files, entry, 1, view, holders)
 
-    async def count_unread(self, *, bundled: bool = True) -> int:
-        """Count the unread inbox entries. With `bundled`, many similar entries by one person count as one."""
+    async def count_unread(self, *, bundled: bool = True, with_searches: bool = False) -> int:
+        """Count the unread inbox entries. With `bundled`, many similar entries by one person count as one.
+
+        `with_searches` adds the lines of the searches that keep looking.
+        """
+        describer = self.search_describer()
 
         def count_entries(db: sqlite3.Connection) -> int:
             sizes = self._unread_cache.read(db, self._env.now()).group_sizes
-            return count_lines(sizes) if bundled else sizes.total()
+            search_count = len(describer.list_news(db)) if with_searches else 0
+            return search_count + (count_lines(sizes) if bundled else sizes.total())
 
         return await self._env.store.read(count_entries)
 

@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid, parse_cid
 from pkn_protocol.search.variants import Likeness
 from pkn_protocol.values import dataclass
 
-FIRST_SCREEN_HITS = 6
+FIRST_SCREEN_HITS = 5
 """The results that fill a laptop's screen. Weak ones are folded away, and do not count."""
 _NO_REQUEST = QueryRequest("")
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncGenerator, Collection, Sequence
+from collections.abc import AsyncGenerator, Callable, Collection, Sequence
 from contextlib import aclosing
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 
 from pkn_protocol.caches import WordDict
 from pkn_protocol.control.collections import (
@@ -277,20 +277,21 @@ class Collections:
         A label has the titles of the last two folders in the path, as in "Parent / Folder".
         """
         circles = self.circle_names()
+        in_circles = [place for place in places if place[0] in circles]
 
-        def read_labels(db: sqlite3.Connection) -> dict[tuple[str, str], str]:
+        def join_labels(path: str, label: Callable[[str], str]) -> str:
+            return " / ".join(map(label, trail(path)[1:][-2:]))
+
+        def read_titles(db: sqlite3.Connection) -> dict[tuple[str, str], str]:
             @cache
-            def label(audience: str, path: str) -> str:
-                if audience not in circles:
-                    return readable_name(split_path(path)[1])
+            def title(audience: str, path: str) -> str:
                 return self._tree_reader(db, TreeRequest(audience)).folder(path).label
 
-            return {
-                (audience, path): " / ".join(label(audience, folder) for folder in trail(path)[1:][-2:])
-                for audience, path in places
-            }
+            return {place: join_labels(place[1], partial(title, place[0])) for place in in_circles}
 
-        return await self._env.store.read(read_labels) if places else {}
+        titles = await self._env.store.read(read_titles) if in_circles else {}
+        names = {place: join_labels(place[1], _folder_name) for place in places}
+        return names | titles
 
     async def folder_title(self, request: TreeRequest) -> str:
         """Read the title that was set for a folder, if any."""
@@ -400,3 +401,7 @@ class Collections:
             excluded_circles,
             questions_apart=questions_apart,
         )
+
+
+def _folder_name(path: str) -> str:
+    return readable_name(split_path(path)[1])

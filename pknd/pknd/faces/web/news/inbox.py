@@ -58,9 +58,7 @@ async def recount_unread(request: web.Request) -> None:
 
 async def _count_unread(request: web.Request) -> int:
     news = request.app[FACE].finding.news
-    return (
-        await news.count_unread() + len(await news.list_read_requests()) + len(await news.list_search_news())
-    )
+    return await news.count_unread(with_searches=True) + len(await news.list_read_requests())
 
 
 def is_seen_by_user(request: web.Request) -> bool:

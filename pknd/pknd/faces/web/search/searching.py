@@ -52,7 +52,7 @@ Pictures are found by their names alone, and a handbook can have dozens called "
 """
 _SearchFunction = Callable[[QueryRequest], Awaitable[QueryResult]]
 _PEOPLE_CACHE_MS = 60_000
-"""How long the list of known people is reused for the searches that run while the user types."""
+"""How long the list of known people is reused for the requests of a page's scripts."""
 _MAX_TAGS = 2_000
 _MAX_LISTED_ITEMS = 30
 
@@ -76,7 +76,9 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
     if link := ITEM_LINK.fullmatch(params.words.strip("<>")):
         address = f"/items/{without_address(link[0])}{link[3] or ''}"
         return face.render(request, "pasted_link.html", address=address) if is_live else redirect_to(address)
-    known_people = await face.known_people(max_age_ms=_PEOPLE_CACHE_MS if is_live else 0)
+    is_browser = IN_PLACE_HEADER in request.headers or "text/html" in request.headers.get("Accept", "")
+    is_for_script = not is_browser and ("wait" in request.query or "order" in request.query)
+    known_people = await face.known_people(max_age_ms=_PEOPLE_CACHE_MS if is_live or is_for_script else 0)
     result = None
     listing = None
     has_more = False
@@ -89,7 +91,6 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
     )
     wait_ms = min(1000 * query_number(request.query, "wait"), MAX_TIMEOUT_MS) or DEFAULT_TIMEOUT_MS
     # A browser gets this disk's results at once, and its script then asks for the rest.
-    is_browser = IN_PLACE_HEADER in request.headers or "text/html" in request.headers.get("Accept", "")
     asks_peers_later = bool(peer_names) and is_browser and "wait" not in request.query
     stage = Stage.LOCAL if asks_peers_later else _choose_stage(request, is_browser=is_browser)
     if params.words:
@@ -138,7 +139,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         cursor=None if listing is None else listing.cursor,
         has_only_teams=face.has_only_teams(),
     )
-    return await _render_page(request, page, is_for_script=not is_browser and stage is not Stage.WHOLE)
+    return await _render_page(request, page, is_for_script=is_for_script)
 
 
 async def _find_hits(

@@ -1,5 +1,7 @@
 // A search quotes the results of its first screen. The others join their list when the user reaches its end.
 const LINK = "a.further-results";
+/** A link that only peeps over the window's lower edge does not count as reached. */
+const REACHED = { rootMargin: "0px 0px -48px 0px" };
 
 /**
  * Load further results in this view.
@@ -9,6 +11,7 @@ export function followFurtherResults(signal) {
   /** @type {Map<string, string>} The rows behind each link's address. */
   const loaded = new Map();
   const requested = new Set();
+  const failed = new Set();
   const linksIn = (/** @type {ParentNode} */ view) =>
     /** @type {HTMLAnchorElement[]} */ ([...view.querySelectorAll(LINK)]);
   const addressOf = (/** @type {Element} */ link) => link.getAttribute("href") ?? "";
@@ -33,15 +36,17 @@ export function followFurtherResults(signal) {
     if (requested.has(address)) return;
     requested.add(address);
     const answer = await fetch(`${address}&part=rows`, { signal }).catch(() => null);
-    // The link stays. Once the daemon has forgotten the list, it leads to a new search.
-    if (!answer?.ok) return;
-    loaded.set(address, await answer.text());
+    // After a failure the link stays. Once the daemon has forgotten the list, it leads to a new search.
+    if (answer?.ok) loaded.set(address, await answer.text());
+    else failed.add(address);
     if (!signal.aborted) fill(document);
   };
 
-  const observer = new IntersectionObserver((entries) => {
+  /** @type {IntersectionObserverCallback} */
+  const loadReached = (entries) => {
     for (const { isIntersecting, target } of entries) if (isIntersecting) load(target);
-  });
+  };
+  const observer = new IntersectionObserver(loadReached, REACHED);
   /** Watch the links that the document has now. */
   const watch = () => {
     observer.disconnect();
@@ -52,11 +57,19 @@ export function followFurtherResults(signal) {
 
   // The arrow keys go from title to title, so the next one must be there before the link is in sight.
   const loadBehindFocus = (/** @type {Event} */ { target }) => {
-    const lastRow = target instanceof Element && target.closest("ol.results > li:last-child");
-    const link = lastRow && lastRow.parentElement?.nextElementSibling;
-    if (link && link.matches(LINK)) load(link);
+    if (!(target instanceof Element)) return;
+    const link = target.closest("ol.results > li:last-child")?.parentElement?.nextElementSibling;
+    if (link?.matches(LINK)) load(link);
   };
   document.addEventListener("focusin", loadBehindFocus, { signal });
+
+  const loadInPlace = (/** @type {Event} */ event) => {
+    const link = event.target instanceof Element && event.target.closest(LINK);
+    if (!link || failed.has(addressOf(link))) return;
+    event.preventDefault();
+    load(link);
+  };
+  document.addEventListener("click", loadInPlace, { signal });
 
   // Back must bring the whole list, or the browser could not return to the user's place in it.
   const askForAllOnReturn = (/** @type {Event} */ { target }) => {

@@ -1,0 +1,165 @@
+"""The browser shows a search's first screen at once, and the further results when the user reaches them."""
+
+from __future__ import annotations
+
+from urllib.parse import urljoin
+
+import pytest
+from lxml import html
+from playwright.sync_api import expect
+
+from pkn_protocol.control.items import EditRequest
+from tests.support.chromium import Visit, requests_of
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.page import anna as anna
+from tests.support.page import browser as browser
+from tests.support.page import published
+
+SEARCH = "/search?q=resin+mould"
+GOOD_NOTES = 12
+
+
+def note(number):
+    steps = " ".join(f"step{number}x{step}" for step in range(5 + number))
+    return (
+        f"# Batch {number}\n\nWe began with {steps}.\n\nThe resin left mould {number} after {number} hours."
+    )
+
+
+def rows_of(page):
+    """List the results of a view, each with its text and its marked words."""
+    return [
+        (row.findtext(".//h2/a"), " ".join(row.text_content().split()), row.xpath(".//mark/text()"))
+        for row in html.fromstring(page).xpath("//ol[contains(@class, 'results')]/li")
+    ]
+
+
+def further_links(page):
+    return html.fromstring(page).xpath("//a[contains(@class, 'further-results')]/@href")
+
+
+async def first_screen(anna, browser):
+    items = {f"Batch {number}": await published(anna, note(number)) for number in range(GOOD_NOTES)}
+    for number in range(3):
+        await published(
+            anna, f"# Violin {number}\n\n" + f"Bow {number} is old. " * 30 + f"Its resin is {number}."
+        )
+    return items, (await browser.get(SEARCH, Accept="text/html"))[1]
+
+
+async def test_without_scripts_links_lead_to_the_same_results_in_the_same_order(anna, browser):
+    _, page = await first_screen(anna, browser)
+    assert len(rows_of(page)) == 5
+    assert "Show 7 more results" in page and "3 weaker matches" in page
+    rows = rows_of(page)
+    for link in further_links(page):
+        rows += rows_of((await browser.get(link))[1])
+    assert rows == rows_of((await browser.get(f"{SEARCH}&all=1", Accept="text/html"))[1])
+    assert len(rows) == GOOD_NOTES + 3 and all("resin" in marks for _, _, marks in rows)
+
+
+async def test_further_results_are_checked_again_and_no_new_one_joins_them(anna, browser):
+    items, _ = await first_screen(anna, browser)
+    link = further_links((await browser.get(f"{SEARCH}+-cracked", Accept="text/html"))[1])[0]
+    titles = [title for title, _, _ in rows_of((await browser.get(link))[1])]
+    library = anna.daemon.library
+    await library.items.edit(items[titles[0]], EditRequest(text=f"# {titles[0]}\n\nThe resin mould cracked."))
+    await library.items.edit(items[titles[1]], EditRequest(text=f"# {titles[1]}\n\nA new resin mould."))
+    await published(anna, "# Resin mould\n\nA resin mould.")
+    rows = rows_of((await browser.get(link))[1])
+    assert [title for title, _, _ in rows] == titles[1:]
+    assert rows[0][1].endswith("A new resin mould.")
+
+    await library.items.retract(items[titles[2]])
+    assert titles[2] not in [title for title, _, _ in rows_of((await browser.get(link))[1])]
+
+
+async def test_a_forgotten_list_leads_to_a_new_search(anna, browser):
+    await first_screen(anna, browser)
+    link = "/search/further?q=resin+mould&only=here&hits=unknown"
+    assert (await browser.get(f"{link}&part=rows"))[0] == 410
+    assert len(rows_of((await browser.get(link, Accept="text/html"))[1])) == GOOD_NOTES + 3
+
+
+@pytest.fixture
+def friends(tmp_path):
+    anna, ben = InsideNode("Anna", tmp_path), InsideNode("Ben", tmp_path)
+    with running(anna, ben):
+        ben.pkn("join", anna.pkn("invite")["invitation"])
+        for number in range(GOOD_NOTES):
+            ben.publish(note(number), "--to", "trusted")
+        settle()
+        yield anna, ben
+
+
+@pytest.mark.slow
+def test_scrolling_and_the_arrow_keys_reach_all_results_and_back_returns_to_them(friends, chromium):
+    visit = Visit(chromium, friends[0], viewport={"width": 1100, "height": 400})
+    page = visit.page
+    titles = page.locator(".results h2 a")
+    page.goto(urljoin(page.url, SEARCH))
+    expect(page.locator("#peers")).to_contain_text("went to Ben")
+    expect(titles).to_have_count(5)
+    requests = requests_of(page)
+    titles.nth(3).focus()
+    page.keyboard.press("ArrowDown")
+    expect(titles).to_have_count(GOOD_NOTES)
+    page.keyboard.press("ArrowDown")
+    expect(titles.nth(5)).to_be_focused()
+    assert not any("/search?" in request for request in requests)
+    order = titles.all_text_contents()
+
+    page.reload()
+    expect(page.locator("#peers")).to_contain_text("went to Ben")
+    page.locator("main").evaluate("main => main.scrollIntoView(false)")
+    expect(titles).to_have_text(order)
+    titles.last.click()
+    page.wait_for_url("**/items/*")
+    page.go_back()
+    expect(titles).to_have_text(order)
+    expect(page.locator("a.further-results")).to_have_count(0)
+    visit.close()
+
+
+@pytest.mark.slow
+def test_the_screen_folds_all_but_the_scope_the_filters_in_use_and_help_with_poor_results(friends, chromium):
+    visit = Visit(chromium, friends[0])
+    page = visit.page
+    controls = page.locator("main :is(select, button, summary, a.button):visible")
+    sidebar_place = page.get_by_role("link", name="Recently viewed").bounding_box()
+    page.goto(urljoin(page.url, "/search?q=resin+mould+3+hours&all=1"))
+    expect(page.locator("#peers")).to_have_text("The search went to Ben.")
+    expect(controls).to_have_text(["Other computers tooOnly this computer", "Filters and more"])
+    assert page.get_by_role("link", name="Recently viewed").bounding_box() == sidebar_place
+    page.get_by_text("Filters and more").click()
+    expect(page.get_by_role("button", name="Keep looking")).to_be_visible()
+    expect(page.get_by_text("People you do not know then see your search.")).to_be_visible()
+    page.get_by_label("Kind").select_option(label="Files")
+    expect(page.locator("#filters").get_by_label("Kind")).to_be_visible()
+    expect(page.get_by_role("button", name="Keep looking")).to_be_visible()
+    expect(page.get_by_role("button", name="Ask people")).to_be_visible()
+    expect(page.get_by_role("button", name="Save this search")).to_be_hidden()
+    visit.close()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_scripts", [True, False])
+def test_the_sidebars_field_obeys_the_scope(friends, chromium, has_scripts):
+    visit = Visit(chromium, friends[0], java_script_enabled=has_scripts)
+    page = visit.page
+    page.goto(urljoin(page.url, "/search?q=resin&only=here"))
+    page.locator("#q").fill("mould")
+    page.locator("#q").press("Enter")
+    page.wait_for_url("**/search?q=mould*")
+    expect(page.locator("#peers")).to_have_text("No other computer got the search.")
+    if has_scripts:
+        # The arrow keys choose without sending the form.
+        page.goto(urljoin(page.url, "/search?q=resin"))
+        page.get_by_label("Where to search").press("ArrowDown")
+        page.locator("#q").fill("hours")
+        expect(page.get_by_text("Enter asks no other computer.").first).to_be_visible()
+        page.locator("#q").press("Enter")
+        page.wait_for_url("**/search?q=hours&only=here")
+    visit.close()
