@@ -249,7 +249,7 @@ def test_results_follow_the_typed_words(chromium: Browser, friends: Friends) -> 
     anna, _ = friends
     anna.publish("# Nightjars\n\nThey hunt at dusk.")
     with closing(Visit(chromium, anna)) as visit:
-        field, results = visit.page.get_by_role("searchbox"), visit.page.locator(".found.live")
+        field, results = visit.page.locator("#ask [name=q]"), visit.page.locator(".found.live")
         field.press_sequentially("nightjars")
         results.get_by_role("link", name="Nightjars").wait_for()
         field.fill("")
@@ -261,7 +261,7 @@ def test_the_arrow_waits_for_the_results_of_the_typed_words(chromium: Browser, f
     for title in ("Owls", "Larks"):
         anna.publish(f"# {title}")
     with closing(Visit(chromium, anna)) as visit:
-        field, results = visit.page.get_by_role("searchbox"), visit.page.locator(".found.live")
+        field, results = visit.page.locator("#ask [name=q]"), visit.page.locator(".found.live")
         field.fill("owls")
         expect(results).to_contain_text("Owls")
         with slow_daemon(visit.page):

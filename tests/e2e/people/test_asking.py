@@ -112,7 +112,7 @@ def test_a_note_is_chosen_by_some_of_its_words(three, chromium: Browser) -> None
     page = (visit := Visit(chromium, carla)).page
     readers = page.get_by_text("Anna and Chris can see your words")
     page.goto(urljoin(page.url, "/"))
-    field = page.get_by_role("searchbox")
+    field = page.locator("#ask [name=q]")
     expect(readers).to_be_hidden()
     field.fill("insulation")
     expect(page.locator(".live")).to_contain_text("Insulation tests")
@@ -157,6 +157,8 @@ def test_the_browser_asks_friends_or_a_team(three: list[InsideNode], chromium: B
     carla.publish("# Holiday\n\nI saw a lathe in a museum.", "--to", "private")
     for words, audience, reader in (("lathe", "my friends", anna), ("kiln", "works", chris)):
         page.goto(urljoin(page.url, f"/search?q={words}"))
+        if words == "lathe":
+            page.get_by_text("Filters and more").click()
         page.get_by_role("button", name="Ask people").click()
         # Enter must not choose one of two audiences.
         page.get_by_label("Your question").press("Enter")

@@ -102,7 +102,8 @@ def test_the_writer_sees_her_note_and_the_team_sees_one_copy(four, direct):
     assert ", sent" not in printed(writer, "list"), "scripts read the audience from a pipe"
     if not direct:
         assert "Answers go to Anna and Anna's team" in view(writer, f"/items/{story.asked}")
-        assert not writer.files_with(b"/lab")
+        # Compiled templates have the tag </label>.
+        assert all(name.startswith("template-") for name in writer.files_with(b"/lab"))
     for act in (
         ("edit", source, "--append", "Or a multimeter."),
         ("history", source, "--drop-old", "--yes"),

@@ -71,6 +71,7 @@ def test_a_search_becomes_a_solution_that_the_next_person_finds(four, chromium):
     press(dora, "Questions and answers", "link")
     expect(dora.locator(".listing a > span")).to_have_text([title, QUESTION])
     dora.go_back()
+    dora.get_by_text("Filters and more").click()
     press(dora, "Ask people")
     dora.get_by_label("Your question").fill("My kettle trips the fuse")
     press(dora, "Ask works")

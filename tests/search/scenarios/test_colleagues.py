@@ -128,7 +128,7 @@ def test_a_member_who_never_joined_is_asked_once_in_the_browser(people, chromium
     page.goto(urljoin(page.url, "/search?q=paper"))
     expect(page.locator("#outcome")).to_contain_text("Carla was not reached.")
     expect(page.locator("#peers")).to_contain_text("Your searches do not go to aero.")
-    expect(page.get_by_role("button", name="Save this search")).to_be_visible()
+    expect(page.get_by_role("button", name="Keep looking")).to_be_visible()
     expect(page.locator("#outcome")).not_to_contain_text("Nobody")
     visit.close()
 

@@ -62,12 +62,14 @@ async def test_without_scripts_links_lead_to_the_same_results_in_the_same_order(
 
 async def test_further_results_are_checked_again_and_no_new_one_joins_them(anna, browser):
     items, _ = await first_screen(anna, browser)
-    link = further_links((await browser.get(f"{SEARCH}+-cracked", Accept="text/html"))[1])[0]
+    link = further_links((await browser.get(f"{SEARCH}+title:Batch", Accept="text/html"))[1])[0]
     titles = [title for title, _, _ in rows_of((await browser.get(link))[1])]
     library = anna.daemon.library
-    await library.items.edit(items[titles[0]], EditRequest(text=f"# {titles[0]}\n\nThe resin mould cracked."))
+    await library.items.edit(
+        items[titles[0]], EditRequest(text="# Waste\n\nThe resin mould cracked.", title="Waste")
+    )
     await library.items.edit(items[titles[1]], EditRequest(text=f"# {titles[1]}\n\nA new resin mould."))
-    await published(anna, "# Resin mould\n\nA resin mould.")
+    await published(anna, "# Batch of resin moulds\n\nA resin mould.")
     rows = rows_of((await browser.get(link))[1])
     assert [title for title, _, _ in rows] == titles[1:]
     assert rows[0][1].endswith("A new resin mould.")

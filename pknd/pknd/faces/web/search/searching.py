@@ -166,9 +166,10 @@ async def _render_page(request: web.Request, page: SearchPage, *, is_for_script:
     known_people = page.known_people
     unmarked_audience = usual_audience(face, page.items, params.filters.circle, is_live=False)
     best, weak = await build_lists(face, params, page.items, known_people, unmarked_audience)
-    render = partial(
-        face.render,
+    may_offer_model = result is not None and result.meaning_may_help
+    return face.render(
         request,
+        "search/answers.html" if is_for_script else "search.html",
         page=page,
         wanted=params,
         result=result,
@@ -176,17 +177,12 @@ async def _render_page(request: web.Request, page: SearchPage, *, is_for_script:
         weak=weak,
         near=known_people,
         unmarked_audience=unmarked_audience,
-        askable=audience_choices(result.askable if result else (), known_people),
-        model=await face.finding.model_offers.suggest_model() if result and result.meaning_may_help else "",
-        model_bytes=MODEL_BYTES,
-    )
-    if is_for_script:
-        return render("search/answers.html")
-    return render(
-        "search.html",
-        filter_lists=await filter_lists(face, params, known_people),
+        filter_lists=() if is_for_script else await filter_lists(face, params, known_people),
         further_filters=further_filters(face, params, known_people),
         filter_types=FILTER_TYPES.values(),
+        askable=audience_choices(result.askable if result else (), known_people),
+        model=await face.finding.model_offers.suggest_model() if may_offer_model else "",
+        model_bytes=MODEL_BYTES,
     )
 
 
