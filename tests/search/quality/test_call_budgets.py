@@ -26,7 +26,7 @@ BUDGETS = {
     "query with new hits": 43_400,
     "answer to a stranger": 19_800,
     "answer to a friend": 3_200,
-    "search in the browser": 73_300,
+    "search in the browser": 42_800,
 }
 """The most calls for one of the `QUERIES`, on average. Versions of Python differ by a percent."""
 QUERIES = ("boiler valve", "how do I replace the filter of the garden pump", "invoice", "ladder stored shed")
