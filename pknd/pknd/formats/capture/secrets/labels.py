@@ -191,21 +191,35 @@ def _in_table(lines: Sequence[str], start: int) -> tuple[list[LabelledSecret], i
         return [LabelledSecret(start + 1, _PASSWORD, others[0])], start
     # In the first column, the label may be one of a list of settings.
     takes_words = not _COLUMN.fullmatch(first) and not (start and separator in lines[start - 1])
+    end = _find_table_end(lines, start, separator)
     secrets = []
-    end = start + 1
-    while end < len(lines) and (separator in lines[end] or not lines[end].strip()):
-        row = _split_row(lines[end], separator)
-        if not lines[end - 1].strip() and any(map(_COLUMN.fullmatch, row)):
-            break  # The next table begins.
-        for column, value in enumerate(row):
-            if column not in labels or " " in value or not is_real(value):
-                continue
-            if not labels[column]["password"]:
-                secrets += [LabelledSecret(end + 1, _KEY, value)] if is_key(value) else []
-            elif is_mixed(value) or (takes_words and not is_identifier(value)):
-                secrets.append(LabelledSecret(end + 1, _PASSWORD, value))
-        end += 1
+    for index in range(start + 1, end):
+        for column, value in enumerate(_split_row(lines[index], separator)):
+            if column in labels and (kind := _judge_cell(value, labels[column], takes_words=takes_words)):
+                secrets.append(LabelledSecret(index + 1, kind, value))
     return secrets, end
+
+
+def _find_table_end(lines: Sequence[str], start: int, separator: str) -> int:
+    """Return the index of the first line after the table whose header is at `start`."""
+    for index in range(start + 1, len(lines)):
+        line = lines[index]
+        is_row = separator in line or not line.strip()
+        follows_gap = not lines[index - 1].strip()
+        is_next_header = follows_gap and any(map(_COLUMN.fullmatch, _split_row(line, separator)))
+        if is_next_header or not is_row:
+            return index
+    return len(lines)
+
+
+def _judge_cell(value: str, label: re.Match[str], *, takes_words: bool) -> str | None:
+    """Return the kind of secret that a cell below a label holds, if any."""
+    if " " in value or not is_real(value):
+        return None
+    if not label["password"]:
+        return _KEY if is_key(value) else None
+    is_password = is_mixed(value) or (takes_words and not is_identifier(value))
+    return _PASSWORD if is_password else None
 
 
 def _split_row(line: str, separator: str) -> list[str]:

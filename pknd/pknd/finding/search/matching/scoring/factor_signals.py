@@ -88,14 +88,18 @@ def place_long_summaries(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Ranks:
         factor = 1.0
         if visible.is_undecided and raised_counts[author] < _MAX_LISTED_PER_AUTHOR:
             raised_counts[author] += 1
-            # A note that has each word once scores the total weight.
-            factor = max(1.0, 1 + JUST_BELOW * (total_weight / rank.text - 1))
-        factor = max(1.0, _squeezed(factor, min(ceilings.values(), default=inf) / rank.score))
+            factor = _raise_to_all_words(rank, total_weight, min(ceilings.values(), default=inf))
         if finding.coverage.share < finding.coverage.share_anywhere:
-            ceiling = min((score for seen, score in ceilings.items() if seen > finding.seen), default=inf)
-            factor = _squeezed(factor, ceiling / rank.score)
+            better_seen_scores = (score for seen, score in ceilings.items() if seen > finding.seen)
+            factor = _squeezed(factor, min(better_seen_scores, default=inf) / rank.score)
         ranks[place] = replace(rank, summary=factor)
     return ranks
+
+
+def _raise_to_all_words(rank: Rank, total_weight: float, ceiling: float) -> float:
+    """Return the factor that lifts a hit to just below a note with each word once, but not past `ceiling`."""
+    factor = max(1.0, 1 + JUST_BELOW * (total_weight / rank.text - 1))
+    return max(1.0, _squeezed(factor, ceiling / rank.score))
 
 
 def place_below_answers(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Ranks:
