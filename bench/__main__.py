@@ -43,7 +43,7 @@ BY_NAME = (
     "recognition",
     "large_team",
 )
-_MAX_SECONDS, _CLEANING_SECONDS = 600, 30
+_MAX_SECONDS, _CLEANING_SECONDS = 1200, 30
 """A benchmark of `make bench` that hangs is ended. One that was named may take any time."""
 _ROOT = Path(__file__).resolve().parent.parent
 

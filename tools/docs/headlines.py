@@ -71,6 +71,7 @@ TABLES = {
         Headline("Starting the daemon with 10,000 notes", "growth", "start, 10,000"),
         Headline("Its memory at rest", "growth", "idle memory, 10,000"),
         Headline("Its database", "growth", "database, 10,000"),
+        Headline("Home among 50,000 notes, just after a write", "growth", "Home after a write"),
     ),
 }
 """The rows of each table, by the name of its block in a page."""
