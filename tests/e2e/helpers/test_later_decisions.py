@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import shutil
+
 import pytest
 
 from pkn_protocol.records.ids import did_key
+from pknd.storage.repair import repair
 from pknd.storage.store.records.sync.only_here import ComparedSerials, count_items_only_here
 from tests.support.helpers import awake, marks, parcels_at, second_computer
+from tests.support.homes import damage
 from tests.support.inside_node import Background, settle
 from tests.support.named_readers import reads
 from tests.support.people import Person
@@ -202,3 +206,16 @@ def test_a_replayed_parcel_revives_nothing(friends):
     with awake(ben):
         assert server.asked_of_disk("SELECT 1 FROM parcel_receipt WHERE name = ?", row[1]), "he fetched it"
         assert not ben.query("sorrel", "--local") and not ben.files_with(b"sorrel")
+
+
+def test_a_repair_does_not_pass_a_left_note_for_delivered(friends):
+    server, anna, _ = friends
+    with awake(anna):
+        anna.publish(NOTE, "--to", "Ben")
+    server.stop()
+    shutil.rmtree(anna.home / "backups", ignore_errors=True)
+    damage(anna, "left_record")
+    repair(anna.home, now=anna.inside.now())
+    with awake(anna):
+        [mark] = marks(anna)
+        assert "this computer only" in mark

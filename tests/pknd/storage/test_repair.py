@@ -37,6 +37,7 @@ from tests.support.folders import imported
 from tests.support.homes import garbage
 from tests.support.inside import Inside
 from tests.support.people import NOW, Person
+from tests.support.recount import wrong_totals
 
 pytestmark = pytest.mark.slow
 
@@ -111,6 +112,7 @@ def first_page(path: Path) -> None:
 def items(home: Path) -> int:
     db = open_database(home / "pkn.db")
     try:
+        assert wrong_totals(db, NOW) == {}
         return store_counts(db).items
     finally:
         db.close()

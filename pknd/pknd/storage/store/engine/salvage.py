@@ -29,6 +29,7 @@ from pknd.storage.store.records.admission.former_members import former_members
 from pknd.storage.store.records.admission.ingest import IngestStatus
 from pknd.storage.store.records.deleting.kept_records import has_kept_tables
 from pknd.storage.store.records.deleting.removal import remove_records
+from pknd.storage.store.records.sync.deliveries import DeliveryStage
 from pknd.storage.store.settings import INDEX_CHANGES
 from pknd.storage.store.sources.source_files import forget_sources
 
@@ -109,14 +110,18 @@ def salvage(
 
 
 def _copy_delivery_stages(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
-    """Mark as undelivered only the records that were undelivered in the damaged database."""
+    """Mark as undelivered only the records that were undelivered in the damaged database.
+
+    A record that lay with a helper counts as only here, until the next meeting shows its parcel.
+    """
     target.execute("UPDATE undelivered SET stage = 0")
     with suppress(*_DAMAGE_ERRORS):
         target.executemany(
             "UPDATE undelivered SET stage = ? WHERE record = (SELECT rowid FROM record WHERE id = ?)",
             source.execute(
-                "SELECT stage, id FROM undelivered JOIN record ON record.rowid = undelivered.record"
-                " WHERE stage IN (1, 2, 3)"
+                "SELECT iif(stage = ?, ?, stage), id FROM undelivered"
+                " JOIN record ON record.rowid = undelivered.record WHERE stage",
+                (DeliveryStage.HELPER, DeliveryStage.LOCAL),
             ),
         )
 
