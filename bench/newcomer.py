@@ -1,7 +1,7 @@
 """A team's first day: the import, a newcomer beside Syncthing with the same files, and then new notes.
 
-A newcomer's times begin before the connection. The last ends when its CPU time stops growing.
-Syncthing only copies.
+A newcomer's times begin before the connection. The last ends when its CPU time stops growing, and so
+includes the passages, which it makes once all texts are searchable. Syncthing only copies.
 """
 
 from __future__ import annotations
