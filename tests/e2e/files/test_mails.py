@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text
+from pknd.storage.store.records.lookup import records_of_kind
 from tests.support.documents import zipped
 from tests.support.folders import write
 from tests.support.harness import running, trust_each_other
@@ -55,6 +57,11 @@ def received(reader: InsideNode) -> list[str]:
     return sorted(reader.pkn("show", ref)["title"] for ref in ids)
 
 
+def mentions_anybody(node: InsideNode) -> bool:
+    records = node.inside.env.store.read_blocking(lambda db: list(records_of_kind(db, "page")))
+    return any(body_of(stored.record).mentions for stored in records)
+
+
 def listed(node: InsideNode) -> list[tuple[str, str, str]]:
     return sorted(
         (item["title"], item["kind"], item["audience"])
@@ -89,7 +96,7 @@ def test_a_piped_mail_becomes_a_page_and_mentions_nobody(anna, bea) -> None:
     anna.publish(KILN.decode())
     anna.publish("From: a@example.org\nMessage-ID: <a@example.org>\nSubject: Für @Bea #kiln\n\n@Bea, grüß!")
     assert received(bea) == ["Für @Bea #kiln", "Kiln", "crack.jpg"]
-    assert "mentioned" not in bea.run("news").stdout and not bea.pkn("tags")["tags"]
+    assert not mentions_anybody(anna) and not bea.pkn("tags")["tags"]
 
 
 def test_a_moved_mail_leaves_its_private_original(anna, bea, tmp_path) -> None:
@@ -242,7 +249,7 @@ def test_a_sender_cannot_reach_the_publisher_s_notes(anna, bea, tmp_path, way: s
     anna.pkn("move", page, "--to", "public", "--yes")
     assert not {"Pay", "pay.jpg"} & set(received(bea))
     assert not bea.pkn("tags")["tags"] and not anna.pkn("show", "Pay")["backlinks"]
-    assert "mentioned" not in bea.run("news").stdout
+    assert not mentions_anybody(anna)
 
 
 @pytest.mark.parametrize("command", ["publish", "import"])

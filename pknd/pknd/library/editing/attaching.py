@@ -125,7 +125,8 @@ class AttachmentService:
             raise TypeError("a copy always begins its own history")
         _, signed_draft = prepared_publication
         parsed = signed_draft.draft.parsed
-        warnings = tuple(f'"{parsed.name}": {warning}' for warning in parsed.warnings if audience != PRIVATE)
+        name = parsed.title if parsed.is_from_mail else parsed.name
+        warnings = tuple(f'"{name}": {warning}' for warning in parsed.warnings if audience != PRIVATE)
         warnings += current_consent().take_warnings(warnings)
         return Upload(
             cid_text(signed_draft.record.id),

@@ -246,9 +246,11 @@ class Publisher:
         if is_reader_set(draft.audience) and not draft.is_attached:
             # Releases up to 0.10 put only a mention into the inbox. A missing name would announce a block.
             return replace(body, mentions=tuple(sorted(self.people.addressees(draft.audience))))
-        if content.is_from_mail:
-            return body  # Its subject may have a name with an `@`.
-        body = with_mentions(body, content, draft.audience, self.people)
+        if content.is_from_mail or draft.is_move_notice:
+            return body  # The title may be a mail's subject, with an `@` before a name.
+        title = "" if _has_idle_title(draft, body.title) else body.title
+        mentions = with_mentions(replace(body, title=title), content, draft.audience, self.people).mentions
+        body = replace(body, mentions=mentions)
         item = draft.item
         if not body.mentions or not item:
             return body
@@ -394,3 +396,11 @@ def _require_edit_preconditions(versions: Sequence[SignedDraft]) -> None:
 
 def _linked_ids(versions: Sequence[SignedDraft]) -> set[Cid]:
     return {cid for version in versions for cid in body_of(version.record).links}
+
+
+def _has_idle_title(draft: UnsignedVersion, title: str) -> bool:
+    """Tell whether a title was shared before and mentioned nobody, like the subject of a mail."""
+    earlier = draft.base or draft.words_from
+    if earlier is None or earlier.audience == PRIVATE or not isinstance(earlier.body, Item):
+        return False
+    return earlier.body.title == title and not earlier.body.mentions
