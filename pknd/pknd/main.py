@@ -198,14 +198,12 @@ def load_daemon() -> RunDaemon:
     """Import the daemon's modules, and return its main function."""
     # numpy would start a spinning thread for each core, for linear algebra that is too small to need them.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    # One collection after the imports is cheaper than many during them.
+    # Collecting during or after the imports would take a fifteenth of the start, and free only 2 MB.
     gc.disable()
     _load_aiohttp()
     # Here and not above: --help and wrong usage need none of what the daemon loads.
     from pknd.daemon import run
 
-    # Each dataclass with slots leaves its first class behind. With the rest, that is over 2 MB.
-    gc.collect()
     # The loaded objects stay for good. After many allocations the collector would scan them all, and block
     # everything else for 40 ms.
     gc.freeze()

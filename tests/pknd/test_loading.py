@@ -45,6 +45,11 @@ def test_the_daemon_starts_without_the_libraries_of_single_features() -> None:
     assert not ON_DEMAND & set(loaded.stdout.split())
 
 
+def test_numpy_is_not_loaded_before_its_threads_are_limited() -> None:
+    code = "import sys, pknd.main; sys.exit('numpy' in sys.modules)"
+    assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
+
+
 @pytest.mark.usefixtures("no_forks")
 def test_web_servers_are_verified_by_the_systems_authorities(tmp_path: Path) -> None:
     known, unknown = certificate(tmp_path / "known.pem"), certificate(tmp_path / "unknown.pem")

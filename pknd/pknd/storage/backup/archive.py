@@ -10,7 +10,6 @@ from typing import IO
 from pkn_protocol.records.ids import BadId, parse_cid
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.errors import DomainError
-from pknd.storage.backup.contents import LAST_COPIES_FOLDER
 from pknd.storage.backup.envelope import (
     BackupDamaged,
     DecryptingReader,
@@ -19,6 +18,7 @@ from pknd.storage.backup.envelope import (
     passphrase_key,
     read_header,
 )
+from pknd.storage.backup.home_files import LAST_COPIES_FOLDER
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import KEY_FILES, read_author_seed
 from pknd.storage.keys.words import RECOVERY_WORD_COUNT, WrongWords, seed_from_words

@@ -13,15 +13,10 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.base.disk import replace_file
 from pknd.storage.backup.contents import Lack, names_of
 from pknd.storage.backup.envelope import BackupDamaged, read_header
+from pknd.storage.backup.home_files import LACKS_FILE_NAME
 from pknd.storage.store.pause import Rollback
 
 INCOMPLETE_SUFFIX = ".incomplete"
-LACKS_FILE_NAME = "backup-lacks.json"
-"""Name of the file that lists what the last backup lacks.
-
-The list is not in the database, because backups run in another process and only the daemon writes to the
-database.
-"""
 _MAX_LISTED_NAMES = 3
 _MAX_LISTED_BLOCKS = 1000
 

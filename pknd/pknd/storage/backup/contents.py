@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Collection, Iterable
-from pathlib import Path
 from typing import NamedTuple
 
 from pkn_protocol.records.codec import BadEncoding, RecordError
@@ -27,7 +26,6 @@ Progress = Callable[[int, int, str], None]
 IN_DATABASE = 0
 IN_BLOCK_FILE = 1
 IN_USERS_FILE = 2
-LAST_COPIES_FOLDER = "last-copies"
 _OLDEST_FULLY_READ_SCHEMA = 90
 
 
@@ -100,12 +98,6 @@ def _rows_without_holder(db: sqlite3.Connection, me: AuthorId, now: int) -> list
         return (audience, me) in members and any((audience, holder) in members for holder in holders)
 
     return [version[0] for version in versions if not has_holder(*version)]
-
-
-def list_last_copies(home: Path) -> list[Path]:
-    """List the files that exports have moved into the home, because the store lacks their content."""
-    paths = sorted((home / LAST_COPIES_FOLDER).glob("[!.]*"))
-    return [path for path in paths if path.is_file() and not path.is_symlink()]
 
 
 def find_damage(db: sqlite3.Connection, progress: Progress) -> Damage:

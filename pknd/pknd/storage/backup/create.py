@@ -39,11 +39,11 @@ from pknd.storage.backup.contents import (
     find_damage,
     list_blocks_to_save,
     list_lacks,
-    list_last_copies,
     names_of,
     rows_using,
 )
 from pknd.storage.backup.envelope import MAGIC, BackupDamaged, DecryptingReader, EncryptingWriter, read_header
+from pknd.storage.backup.home_files import list_last_copies
 from pknd.storage.backup.last_backup import note_backup, read_last_backup, save_last_backup
 from pknd.storage.backup.places import FULL_DRIVE_ERRNOS, IN_HOME, explain_drive_error, place_of
 from pknd.storage.home import Home

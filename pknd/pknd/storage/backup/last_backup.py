@@ -14,9 +14,8 @@ from pkn_protocol.control.backups import SAME_DISK, CheckedBackup
 from pkn_protocol.values import value_class
 from pknd.base.disk import replace_file
 from pknd.storage.backup.contents import is_old_schema
+from pknd.storage.backup.home_files import LAST_BACKUP_FILE_NAME
 from pknd.storage.store.records.sync.marks import last_serial
-
-LAST_BACKUP_FILE_NAME = "last-backup.json"
 
 
 @value_class

@@ -14,9 +14,12 @@ from pathlib import Path
 
 from pkn_system import system
 from pknd.base.disk import set_aside
-from pknd.storage.backup.completeness import LACKS_FILE_NAME
-from pknd.storage.backup.contents import LAST_COPIES_FOLDER, list_last_copies
-from pknd.storage.backup.last_backup import LAST_BACKUP_FILE_NAME
+from pknd.storage.backup.home_files import (
+    LACKS_FILE_NAME,
+    LAST_BACKUP_FILE_NAME,
+    LAST_COPIES_FOLDER,
+    list_last_copies,
+)
 from pknd.storage.keys.words import WORDS_SHOWN_FILE
 from pknd.storage.store.engine.backups import snapshot_prefix
 from pknd.storage.store.engine.replacement import REPAIRED_DATABASE_NAME

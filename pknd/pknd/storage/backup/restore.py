@@ -18,9 +18,10 @@ from pknd.base.disk import set_aside
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.storage.backup.archive import read_archive, unlock_backup
-from pknd.storage.backup.contents import LAST_COPIES_FOLDER, Progress, list_last_copies
+from pknd.storage.backup.contents import Progress
 from pknd.storage.backup.envelope import DecryptingReader, Header
 from pknd.storage.backup.foreign_paths import convert_foreign_paths
+from pknd.storage.backup.home_files import LAST_COPIES_FOLDER, list_last_copies
 from pknd.storage.backup.last_backup import NO_BACKUP, note_backup, save_last_backup
 from pknd.storage.backup.neighbours import find_newer_backups
 from pknd.storage.backup.placement import UNPACKING_FOLDER, finish_restore, install_restored_home

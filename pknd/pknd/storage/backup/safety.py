@@ -20,7 +20,7 @@ from pkn_protocol.control.backups import (
 )
 from pkn_protocol.control.status import Alert
 from pknd.base.errors import DomainError
-from pknd.storage.backup.contents import list_last_copies
+from pknd.storage.backup.home_files import list_last_copies
 from pknd.storage.backup.last_backup import LastBackup, read_last_backup
 from pknd.storage.backup.nightly import DAY_MS, MAX_AGE_MS, NightlyBackups
 from pknd.storage.backup.places import check_drive, probe

@@ -30,7 +30,6 @@ from pknd.storage.backup.contents import (
     IN_BLOCK_FILE,
     IN_DATABASE,
     IN_USERS_FILE,
-    LAST_COPIES_FOLDER,
     Damage,
     Progress,
     count_own_items,
@@ -42,6 +41,7 @@ from pknd.storage.backup.contents import (
     rows_using,
 )
 from pknd.storage.backup.envelope import BackupDamaged, DecryptingReader, Header
+from pknd.storage.backup.home_files import LAST_COPIES_FOLDER
 from pknd.storage.backup.neighbours import find_newer_backups
 from pknd.storage.backup.placement import trial_prefix
 from pknd.storage.backup.restore import check_schema_version

@@ -30,6 +30,7 @@ from pknd.library.sources.exported_files import (
     lacks_exported_version,
 )
 from pknd.social.trust.view import PeopleView
+from pknd.storage.backup.home_files import LAST_COPIES_FOLDER
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import cids_of_lost_originals, lost_original_error
@@ -43,7 +44,6 @@ _FEED_ENTRY_ID_PATTERN = re.compile(rb"<(?:entry|item)\b[^>]*>\s*<(?:id|guid)\b[
 _PKN_FEED_MARKER = re.compile(rb"<id>did:key:|<generator>pkn</generator>")
 """Text that identifies an Atom feed or a podcast as written by pkn."""
 _HEAD_BYTES = 4096
-_LAST_COPIES_FOLDER = "last-copies"
 _MAX_STEM_CHARS = 56
 
 
@@ -72,7 +72,7 @@ class LastCopyChecker:
 
     def copy_into_home(self, path: Path) -> Path:
         """Keep a last copy of a file in the home, and return its path."""
-        folder = self._env.home / _LAST_COPIES_FOLDER
+        folder = self._env.home / LAST_COPIES_FOLDER
         folder.mkdir(mode=0o700, exist_ok=True)
         target = folder / path.name
         numbers = itertools.count(2)

@@ -18,7 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, form_field, redirect_to
 from pknd.faces.web.routing import WebRoute, post
 from pknd.storage.backup.completeness import incomplete_backup_path
-from pknd.storage.backup.last_backup import LAST_BACKUP_FILE_NAME
+from pknd.storage.backup.home_files import LAST_BACKUP_FILE_NAME
 from pknd.storage.backup.program import run_backup, scratch_folder
 
 _CHUNK_BYTES = 1024 * 1024

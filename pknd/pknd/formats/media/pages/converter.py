@@ -12,8 +12,6 @@ from pathlib import Path
 from sys import getsizeof
 from urllib.parse import quote
 
-from lxml import etree
-
 from pkn_protocol import amounts
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, WORD_PROCESSOR_SUFFIXES, suffix_of, text_format
 from pkn_protocol.text.encodings import decode_html
@@ -150,6 +148,8 @@ class PageConverter:
         if syntax == "mediawiki":
             title = title or file_stem(path).replace("_", " ")
         title = title or _leading_heading(root, may_come_late=syntax in MARKUP_SYNTAXES)
+        from lxml import etree
+
         text, unwritten_words = parse_once(
             etree.tostring(root), "to Markdown", lambda: _write_markdown(root), _size_of_text
         )

@@ -1,0 +1,20 @@
+"""The files of a home that backups write or carry along. Each start needs their names, and not the store."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+LAST_BACKUP_FILE_NAME = "last-backup.json"
+LACKS_FILE_NAME = "backup-lacks.json"
+"""Name of the file that lists what the last backup lacks.
+
+The list is not in the database, because backups run in another process and only the daemon writes to the
+database.
+"""
+LAST_COPIES_FOLDER = "last-copies"
+
+
+def list_last_copies(home: Path) -> list[Path]:
+    """List the files that exports have moved into the home, because the store lacks their content."""
+    paths = sorted((home / LAST_COPIES_FOLDER).glob("[!.]*"))
+    return [path for path in paths if path.is_file() and not path.is_symlink()]
