@@ -37,6 +37,7 @@ BOOK: Files = {
     "book/id_rsa": KEY,
     "book/scan.bin": b"\0\1\2" * 400_000,
 }
+NOTES = {f"notes/{name}.md": f"# {name}\n\nAll about {name}.\n" for name in ("Oven", "Resin", "Wax")}
 
 
 async def places(person: Inside, audience: str = "aero") -> dict[str, str]:
@@ -171,20 +172,25 @@ async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_cop
 
 
 @pytest.mark.slow
-async def test_a_zip_is_continued_and_bad_uploads_leave_nothing(
-    anna: Inside, browser: Browser, tmp_path: Path, monkeypatch
-) -> None:
+async def test_a_zip_is_continued_by_a_newer_copy(anna: Inside, browser: Browser, tmp_path: Path) -> None:
     await anna.daemon.social.circles.create("aero", CircleRequest())
-    notes = {f"notes/{name}.md": f"# {name}\n\nAll about {name}.\n" for name in ("Oven", "Resin", "Wax")}
     for more in ({}, {"notes/Wax.md": "# Wax\n\nAll about Wax, and polish.\n"}):
         await confirm(
-            browser, (await drop(browser, "circle=aero&path=/shop", {"a.zip": zipped(notes | more)}))[0]
+            browser, (await drop(browser, "circle=aero&path=/shop", {"a.zip": zipped(NOTES | more)}))[0]
         )
         found = await places(anna)
         assert len(found) == 3 and all(one.startswith("/shop/") for one in found)
     assert "polish" in ((await seen(anna.daemon, found[max(found)])).text or "")
+    await assert_nothing_is_left(anna, tmp_path)
 
-    # A page that was taken from the team does not come back with the next copy of its folder.
+
+@pytest.mark.slow
+async def test_a_page_taken_from_the_team_does_not_return_with_the_next_copy_of_its_folder(
+    anna: Inside, browser: Browser, tmp_path: Path
+) -> None:
+    await anna.daemon.social.circles.create("aero", CircleRequest())
+    # In an empty team, the folder's pages would land at the top.
+    await confirm(browser, (await drop(browser, "circle=aero&path=/shop", NOTES))[0])
     rules = {f"rules/{name}.md": f"# {name}\n\nOn {name}.\n" for name in ("Pay", "Keys", "Hours", "Leave")}
     await confirm(browser, (await drop(browser, "circle=aero", rules))[0])
     await anna.daemon.social.circles.create("board", CircleRequest())
@@ -194,16 +200,22 @@ async def test_a_zip_is_continued_and_bad_uploads_leave_nothing(
     found = await places(anna)
     account = await confirm(browser, (await drop(browser, "circle=aero", rules))[0])
     assert account.count("moved to other readers") == 2 and await places(anna) == found
+    await assert_nothing_is_left(anna, tmp_path)
 
+
+@pytest.mark.slow
+async def test_bad_and_forgotten_uploads_leave_nothing(
+    anna: Inside, browser: Browser, tmp_path: Path, monkeypatch
+) -> None:
     address, _ = await drop(browser, "", {"../../up.md": "# Up", "./up.md": "# Twin"})
     assert sorted(one.name for one in next(tmp_path.rglob("pkn-upload-*")).iterdir()) == ["up-2.md", "up.md"]
     await browser.send(address, do="cancel")
     assert (await browser.get(address))[0] == 404
-    assert "too old" in (await drop(browser, "", notes, token="stale"))[1]
+    assert "too old" in (await drop(browser, "", NOTES, token="stale"))[1]
     assert "No file was chosen" in (await drop(browser, "", {}))[1]
     assert "name of a file" in (await drop(browser, "", {"a": "x", "a/b": "y"}))[1]
     monkeypatch.setattr("pknd.faces.web.imports.uploads.MAX_BYTES", 40)
-    assert "at most" in (await drop(browser, "", notes))[1]
+    assert "at most" in (await drop(browser, "", NOTES))[1]
     await drop(browser, "", {"forgotten.md": "# Forgotten"})
     await anna.daemon.faces.browser.stop()
     await assert_nothing_is_left(anna, tmp_path)
