@@ -12,7 +12,7 @@ from pknd.library.contents.hidden_comments import insertions_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.deleting.retract import retraction_of
-from pknd.storage.store.records.items.owners import DROPS
+from pknd.storage.store.records.items.owners import PROVEN_DROPS
 from pknd.storage.store.records.lookup import get_record, time_of
 from pknd.storage.store.sources.web_pages import web_page_text
 
@@ -58,4 +58,5 @@ def is_stored_or_retracted(db: sqlite3.Connection, record: Cid) -> bool:
     """Tell whether a record is stored, or was deleted on purpose, with its item or from the history."""
     if time_of(db, record) is not None or retraction_of(db, record) is not None:
         return True
-    return db.execute(f"SELECT 1 FROM {DROPS} AND old = ? AND shown", (record,)).fetchone() is not None  # noqa: S608
+    drops = db.execute(f"SELECT 1 FROM {PROVEN_DROPS} WHERE dropped_id = ?", (record,))  # noqa: S608
+    return drops.fetchone() is not None

@@ -19,7 +19,7 @@ from pkn_protocol.records.payload import BLOCK_BYTES, SEALED_CHUNK_BYTES, build_
 from pkn_protocol.records.payload import ManifestEntry as BlockEntry
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.notes.export_manifest import MANIFEST_NAME, ManifestEntry
-from pknd.storage.store.records.items.owners import DROPS
+from pknd.storage.store.records.items.owners import PROVEN_DROPS
 from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import get_records
 from pknd.storage.store.store import Store
@@ -242,7 +242,7 @@ def _deleted_versions_by_stem(db: sqlite3.Connection, stems: Container[str]) -> 
     rows = db.execute(
         "SELECT id, item, author FROM retracted_record JOIN retracted USING (retraction)"  # noqa: S608
         " UNION SELECT item, item, author FROM retracted"
-        f" UNION SELECT old, item, author FROM {DROPS} AND shown"
+        f" UNION SELECT dropped_id, item, author FROM {PROVEN_DROPS}"
     )
     return {
         _stem_of(version): ManifestEntry(
