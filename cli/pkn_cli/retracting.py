@@ -206,8 +206,11 @@ def _print_single_result(app: App, result: Retracted, *, erase: bool, was_asked:
         app.note(f"its new item stays; to retract that too: {typed('retract {}', item_ref(result.moved_to))}")
     note_absent_holders(app, result.holders)
     print_former_readers(app, result.former_readers)
-    notes = () if was_asked else result.warnings if result.archived and not erase else result.notes
-    for line in (*map(sanitized, notes), *attachment_lines(result.attachments)):
+    if not was_asked:
+        is_only_trashed = result.archived and not erase
+        for note in result.warnings if is_only_trashed else result.notes:
+            app.note(sanitized(note))
+    for line in attachment_lines(result.attachments):
         app.note(line)
 
 
@@ -228,9 +231,10 @@ def _print_summary(app: App, summary: RetractSummary, *, erase: bool, was_asked:
     print_trashed_items(app, [item.id for item in summary.items if item.archived], is_erased=erase)
     note_absent_holders(app, summary.holders)
     print_former_readers(app, summary.former_readers)
-    for item in () if was_asked else summary.items if erase else deleted_items:
-        for note in item.notes:
-            app.note(f"{item_ref(item.id)} {title_of(item.title)!r}: {sanitized(note)}".lstrip())
+    if not was_asked:
+        for item in summary.items if erase else deleted_items:
+            for note in item.notes:
+                app.note(f"{item_ref(item.id)} {title_of(item.title)!r}: {sanitized(note)}".lstrip())
     for line in (*attachment_lines(summary.attachments), *map(sanitized, summary.warnings)):
         app.note(line)
 

@@ -79,7 +79,11 @@ class Caller(Transport):
         """Yield each line of a streamed reply as raw JSON. `ready` has the same meaning as in `events`."""
         if not hasattr(route, "events"):
             raise TypeError(f"{route} is no stream; use call()")
-        seconds = _SLOW_ROUTE_TIMEOUT_SECONDS if route.slow else STREAM_SECONDS if route.last else None
+        seconds: float | None = None
+        if route.slow:
+            seconds = _SLOW_ROUTE_TIMEOUT_SECONDS
+        elif route.last:
+            seconds = STREAM_SECONDS
         with self._convert_errors():
             line: JsonObject = {}
             for line in self.stream(*_encode_request(route, request), seconds=seconds, ready=ready):

@@ -111,7 +111,8 @@ def comment(
     elif solved:
         write_solution(app, item, text, reply_to=reply_to, onward=onward, keep=keep)
     elif given_flag_names and quote is None:
-        mark = RESOLVED if resolve else REOPENED if reopen else given_flag_names[0]
+        [flag_name] = given_flag_names
+        mark = {"resolve": RESOLVED, "reopen": REOPENED}.get(flag_name, flag_name)
         write_mark(app, item, text, mark, reply_to=reply_to, onward=False, tell_author=tell_author)
     else:
         write_comment(

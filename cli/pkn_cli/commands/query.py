@@ -124,9 +124,7 @@ def query(
     they connect, but no strangers. Good results come to pkn news, and pkn watch list NAME has all.
     """
     check_query_words(app, words)
-    if local and everyone:
-        raise click.UsageError("--local and --everyone cannot be used together")
-    scope = Scope.LOCAL if local else Scope.EVERYONE if everyone else Scope.HORIZON
+    scope = _choose_scope(local=local, everyone=everyone)
     text = join_query_words(words)
     typed_query = read_query(text)
     for line in advice_lines(typed_query):
@@ -170,6 +168,14 @@ def query(
         note_missing_trust(app)
     if result.offered_teams and can_ask() and not is_piped():
         _ask_to_search_teams(app, result.offered_teams)
+
+
+def _choose_scope(*, local: bool, everyone: bool) -> Scope:
+    if local and everyone:
+        raise click.UsageError("--local and --everyone cannot be used together")
+    if local:
+        return Scope.LOCAL
+    return Scope.EVERYONE if everyone else Scope.HORIZON
 
 
 def _take_model_offer(app: App) -> str:

@@ -80,7 +80,12 @@ def sign_off_lines(item: ItemDetail) -> Iterator[str]:
             )
     if any(request.waits for request in sign_offs.requests) and item.id in item.heads:
         # The reference names this very version, in case somebody edits meanwhile.
-        exact_ref = ref if len(item.shown) > 1 else f"{ref}@1" if item.id == item.item else item_ref(item.id)
+        if len(item.shown) > 1:
+            exact_ref = ref
+        elif item.id == item.item:
+            exact_ref = f"{ref}@1"
+        else:
+            exact_ref = item_ref(item.id)
         yield f"when you have read it: {typed('signoff sign {}', exact_ref)}"
 
 
@@ -151,6 +156,11 @@ def _signer_row(signer: Signer) -> list[str]:
     name = _person_name(signer.person) + (" (has left)" if signer.has_left else "")
     if signer.signature is not None:
         return [name, "signed", format_time(signer.signature.time), signer.signature.text.words]
-    state = "cannot open it" if signer.state == SHUT_OUT else "reminded" if signer.reminded else "not signed"
+    if signer.state == SHUT_OUT:
+        state = "cannot open it"
+    elif signer.reminded:
+        state = "reminded"
+    else:
+        state = "not signed"
     when = format_time(signer.reminded) if signer.reminded else ""
     return [name, state, when, f"earlier: {signer.earlier.text.words}" if signer.earlier else ""]

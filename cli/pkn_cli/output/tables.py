@@ -120,10 +120,16 @@ def _print_rows(cells: Sequence[Sequence[str]], widths: Sequence[int], *, number
 
 def _format_row(row: Sequence[str], widths: Sequence[int], *, header: bool) -> str:
     return "".join(
-        (bold(text) if header else accent(text) if column == 0 else text)
+        _style_cell(text, column, header=header)
         + " " * (max(widths[column] - display_width(text), 0) + _COLUMN_GAP)
         for column, text in enumerate(row)
     )
+
+
+def _style_cell(text: str, column: int, *, header: bool) -> str:
+    if header:
+        return bold(text)
+    return accent(text) if column == 0 else text
 
 
 def _print_wrapped_rows(cells: Sequence[Sequence[str]], total_width: int, label: str) -> None:

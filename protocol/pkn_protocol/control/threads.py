@@ -114,7 +114,9 @@ def is_by_stranger(comment: Comment) -> bool:
 
 def _sort_distance(comment: Comment) -> int:
     """Return the distance of a comment's author for sorting. The user counts as a trusted person."""
-    return 1 if comment.own else _STRANGER_DISTANCE if comment.distance is None else comment.distance
+    if comment.own:
+        return 1
+    return _STRANGER_DISTANCE if comment.distance is None else comment.distance
 
 
 def without_decisions(comments: Sequence[Comment]) -> list[Comment]:

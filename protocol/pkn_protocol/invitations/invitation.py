@@ -305,13 +305,12 @@ def _decode_entries(entries: bytes) -> Iterator[tuple[int, bytes]]:
 
 def _decode_addresses(entries: Iterable[tuple[int, bytes]]) -> Iterator[Address]:
     for kind, content in entries:
-        address = (
-            _decode_ip_address(content)
-            if kind == _IP_ENTRY_TYPE
-            else _decode_named_address(content)
-            if kind == _HOST_NAME_ENTRY_TYPE
-            else None
-        )
+        if kind == _IP_ENTRY_TYPE:
+            address = _decode_ip_address(content)
+        elif kind == _HOST_NAME_ENTRY_TYPE:
+            address = _decode_named_address(content)
+        else:
+            continue
         if address is not None:
             yield address
 

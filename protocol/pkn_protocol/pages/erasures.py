@@ -94,7 +94,11 @@ def plan_drops(
         record.id for record in records if about is None or record.id in state.late_versions
     )
     linked = [record for record in records if record.id not in unlinked_ids]
-    erasure_fields: dict[str, Value] = {"ended": ended} if ended else {"cleaned": cleaned} if cleaned else {}
+    erasure_fields: dict[str, Value] = {}
+    if ended:
+        erasure_fields["ended"] = ended
+    elif cleaned:
+        erasure_fields["cleaned"] = cleaned
     drops = (
         [(ids, fields | erasure_fields) for ids, fields in drop_fields(linked, about, owner)] if about else []
     )

@@ -20,6 +20,7 @@ from pkn_protocol.reconciliation.pace import MAX_REQUESTS_PER_SET, first_symbols
 from pkn_protocol.reconciliation.rateless import Encoder
 from pkn_protocol.reconciliation.rows import Key
 from pkn_protocol.reconciliation.short_ids import DIGEST_BYTES, PRINT_BYTES, are_distinct, print_of, shorts_of
+from pkn_protocol.reconciliation.siphash import Words
 from pkn_protocol.reconciliation.symbols import SYMBOL_BYTES
 from pkn_protocol.records.ids import SHORT_BYTES, Cid, cid_digest
 
@@ -105,10 +106,7 @@ class GroupSource:
         )
         if rows_there == 0:
             max_listed = max(map(len, short_id_sets), default=0)
-        self._encoding_per_group = [
-            Form.WHOLE if not are_distinct(group) else Form.SHORT if len(group) <= max_listed else Form.CODE
-            for group in short_id_sets
-        ]
+        self._encoding_per_group = [_choose_form(group, max_listed) for group in short_id_sets]
         self._coded_group_numbers = [
             number for number, form in enumerate(self._encoding_per_group) if form is Form.CODE
         ]
@@ -203,3 +201,9 @@ class GroupSource:
 def _max_plain_list_ids(symbol_count: int) -> int:
     """Return the most ids for which a group is sent as a list, instead of as `symbol_count` symbols."""
     return min(LISTED_AT_ONCE, symbol_count * SYMBOL_BYTES // SHORT_BYTES)
+
+
+def _choose_form(short_ids: Words, max_listed: int) -> Form:
+    if not are_distinct(short_ids):
+        return Form.WHOLE
+    return Form.SHORT if len(short_ids) <= max_listed else Form.CODE

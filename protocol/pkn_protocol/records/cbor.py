@@ -231,7 +231,13 @@ def _check_and_measure_values(values: Iterable[Any], levels_left: int) -> int:
             if kind is str and "\0" in value:
                 raise BadEncoding("text with a NUL character")
             length = len(value) if kind is bytes or value.isascii() else len(value.encode("utf-8"))
-            size += length + (1 if length < 24 else 2 if length < 256 else _cbor_header_size(length))
+            # Most strings are short, and save the call.
+            if length < 24:
+                size += length + 1
+            elif length < 256:
+                size += length + 2
+            else:
+                size += length + _cbor_header_size(length)
         elif kind is int:
             if not -LARGEST_INTEGER <= value <= LARGEST_INTEGER:
                 raise BadEncoding("an integer beyond 2^53")

@@ -139,14 +139,14 @@ def check_signatures(record: Record, valid: Sequence[bool]) -> None:
 
 
 def _check_body_public_key(body: Body) -> None:
-    key = (
-        body.person
-        if isinstance(body, Vouch)
-        else body.device
-        if isinstance(body, DeviceRetraction)
-        else None
-    )
-    if key is not None and not is_valid_public_key(key):
+    key: bytes
+    if isinstance(body, Vouch):
+        key = body.person
+    elif isinstance(body, DeviceRetraction):
+        key = body.device
+    else:
+        return
+    if not is_valid_public_key(key):
         raise InvalidKey("it names a key that is not a valid Ed25519 key")
 
 

@@ -146,4 +146,6 @@ def audience_kind_of(audience: str | None) -> str:
         return "public"
     if is_reader_set(audience):
         return "named"
-    return "asker" if only_member(audience) else "circle" if name_in(audience) else "trusted"
+    if only_member(audience):
+        return "asker"
+    return "circle" if name_in(audience) else "trusted"

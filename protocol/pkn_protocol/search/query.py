@@ -317,12 +317,13 @@ def excluded_parts(text: str) -> tuple[str, ...]:
 
 def without_phrases(text: str) -> str:
     """Remove the quotes around a query's phrases, except around excluded phrases."""
-    return " ".join(
-        (f'-"{part}"' if is_quoted else f"-{part}")
-        if is_excluded
-        else " ".join(word.lstrip("-") for word in part.split())
-        for part, is_quoted, is_excluded in _split_query(text)
-    )
+    parts = []
+    for part, is_quoted, is_excluded in _split_query(text):
+        if is_excluded:
+            parts.append(f'-"{part}"' if is_quoted else f"-{part}")
+        else:
+            parts.append(" ".join(word.lstrip("-") for word in part.split()))
+    return " ".join(parts)
 
 
 def wanted_text(text: str) -> str:

@@ -118,6 +118,8 @@ def parse_sign_off(record: Record) -> SignOff | None:
         return None
     asker = fields.added("asker", Fields.bytes, KEY_BYTES) if request else None
     reminded_people = fields.added("reminds", Fields.authors, limits.MENTIONS)
+    if record.extra.get("reminds") is True:
+        reminded_people = ()
     return SignOff(
         record,
         body.mark,
@@ -127,7 +129,7 @@ def parse_sign_off(record: Record) -> SignOff | None:
         body.mentions,
         valid_date_or_none(fields.added("due", Fields.text, _DATE_BYTES) or ""),
         body.text.partition("\n\n")[2].strip(),
-        None if request is None else () if record.extra.get("reminds") is True else reminded_people,
+        None if request is None else reminded_people,
         fields.added("answers", Fields.records, MAX_ANSWERED_REQUESTS) or (),
         fields.added("signer", Fields.text, MAX_SIGNER_NAME_BYTES) or "",
     )

@@ -218,7 +218,9 @@ class Team:
 
     def role_of(self, person: AuthorId) -> str:
         """Return a member's role: admin, writer or reader."""
-        return ADMIN if person in self.admins else READER if person in self.readers else WRITER
+        if person in self.admins:
+            return ADMIN
+        return READER if person in self.readers else WRITER
 
     def last_role(self, person: AuthorId) -> str | None:
         """Return the `role` that a former member gets if they are added again."""

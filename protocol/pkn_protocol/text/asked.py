@@ -119,9 +119,11 @@ def _parse_query_token(token: str) -> Iterator[AskedWord]:
         else:
             plain = without_points(word)
             forms = (*compound_forms, *umlauts(word), *(() if plain == word else (plain,)))
-            names = (
-                (ALIASES[word],) if word in ALIASES else (word.upper(),) if word in named_stop_words else ()
-            )
+            names: tuple[str, ...] = ()
+            if word in ALIASES:
+                names = (ALIASES[word],)
+            elif word in named_stop_words:
+                names = (word.upper(),)
             yield AskedWord(
                 word, word, forms, names, tuple(name for name in capitalised_names if name.lower() == word)
             )

@@ -82,7 +82,10 @@ def headings_in_lines(text: str, numbers: Collection[int]) -> Iterator[tuple[int
 def _find_code_end(opening: re.Match[str], margin: int) -> int:
     """Find the end of fenced code: its closing fence, or the end of the list item indented by `margin`."""
     indent = len(opening["margin"])
-    margin = indent if opening["margin"].strip() else margin if margin <= indent else 0
+    if opening["margin"].strip():
+        margin = indent  # The fence's own line begins a list item.
+    elif indent < margin:
+        margin = 0  # The fence is outside the list item.
     for line in (_CLOSING_FENCE_OR_LINE if margin else _CLOSING_FENCE).finditer(
         opening.string, opening.end()
     ):

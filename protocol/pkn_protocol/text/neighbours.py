@@ -57,7 +57,9 @@ def _join_insertions(left: list[str], right: list[str]) -> list[str]:
     right_entries = _split_entries(right)
     if not left_entries or not right_entries:
         left_text, right_text = ("\n".join(["", *lines, ""]) for lines in (left, right))
-        return left if right_text in left_text else right if left_text in right_text else left + right
+        if right_text in left_text:
+            return left
+        return right if left_text in right_text else left + right
     left_entry_texts = {entry.strip("\n") for entry in left_entries}
     return "\n".join(
         left_entries + [entry for entry in right_entries if entry.strip("\n") not in left_entry_texts]

@@ -180,13 +180,12 @@ class Notifications:
         arrival_wakeup = self._env.store.changes.wakeup(Topic.ARRIVALS, Topic.NEWS, Topic.REMARKS)
         while True:
             has_more = await arrival_wakeup.wait(0, debounce=QUIET_SECONDS)
-            limit = (
-                _MAX_SYNC_DELAY_SECONDS
-                if self._is_sync_catching_up()
-                else _MAX_BURST_DELAY_SECONDS
-                if has_more
-                else 0
-            )
+            if self._is_sync_catching_up():
+                limit = _MAX_SYNC_DELAY_SECONDS
+            elif has_more:
+                limit = _MAX_BURST_DELAY_SECONDS
+            else:
+                return
             if self._env.monotonic() - started_at >= limit:
                 return
 

@@ -122,7 +122,9 @@ def strip_markup(source: str) -> str:
     def replace_tag(tag: re.Match[str]) -> str:
         name = tag[1].lower()
         is_markup = name in closed_tags or name == "br" or "=" in (tag[2] or "")
-        return tag[0] if not is_markup else " " if name in ("br", "p", "div") else ""
+        if not is_markup:
+            return tag[0]
+        return " " if name in ("br", "p", "div") else ""
 
     return " ".join(unescape(_TAG.sub(replace_tag, source)).split())
 

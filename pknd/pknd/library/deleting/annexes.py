@@ -222,7 +222,12 @@ def _draft_signers_and_comments(
         for remark in remarks
         if isinstance(remark.body, Comment) and not parse_sign_off(remark)
     ]
-    heading = "Signers and comments" if signers and comments else "Signers" if signers else "Comments"
+    if signers and comments:
+        heading = "Signers and comments"
+    elif signers:
+        heading = "Signers"
+    else:
+        heading = "Comments"
     title = truncate_utf8(f"{heading} of {title}", TITLE_BYTES)
     text = "".join(
         (f"{_UNSIGNED_COPY_WARNING}\n" if signers else "This copy is not signed.\n", *signers, *comments)

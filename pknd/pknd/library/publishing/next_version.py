@@ -38,11 +38,13 @@ def with_inherited_fields(body: Item, state: ItemState, time: int) -> Item:
     own_names = name_hashes_of(body)
     path = body.path or position.path
     rank = body.rank or (position.rank if path == position.path else None)
+    is_in_same_place = (path, rank) == (position.path, position.rank)
+    placed_at = position.time if is_in_same_place else time
     return replace(
         body,
         path=path,
         rank=rank if path else None,
-        placed=None if path is None else position.time if (path, rank) == position[2:] else time,
+        placed=None if path is None else placed_at,
         was=body.was or state.earlier_items,
         editors=body.editors or state.editors,
         owner=state.owner if state.circle else None,

@@ -193,7 +193,12 @@ def _describe_batch(
         return None
     record = stored.record
     state = state_of(db, stored.record.item_id)
-    action = IMPORTED if record.is_item else TRASHED if state.is_trashed else RESTORED
+    if record.is_item:
+        action = IMPORTED
+    elif state.is_trashed:
+        action = TRASHED
+    else:
+        action = RESTORED
     blank_front_page_count, file_count, listed_file_count = db.execute(
         "SELECT sum(items * is_blank), sum(items * is_file), sum(items * (is_file AND NOT attached))"
         " FROM item_total WHERE circle = ? AND batch = (SELECT batch FROM item_state WHERE item = ?)",

@@ -18,6 +18,7 @@ from pkn_protocol.control.sign_offs import (
     Exported,
     Signature,
     SignedText,
+    Signer,
     SignOffRecord,
     tally,
 )
@@ -81,16 +82,23 @@ def export_table(record: SignOffRecord, ledger: SignOffLedger) -> Exported:
     table = csv.writer(buffer, quoting=csv.QUOTE_ALL)
     table.writerow(_CSV_COLUMN_HEADINGS)
     for signer in record.signers:
-        state = (
-            "signed" if signer.signature else "cannot open it" if signer.state == SHUT_OUT else "not signed"
-        )
-        table.writerow(row(signer.person.author, state + " (has left)" * signer.has_left, signer.signature))
+        table.writerow(row(signer.person.author, _describe_state(signer), signer.signature))
     table.writerows(row(approval.by.author, "approved", approval) for approval in record.approvals)
     signature_count = sum(signer.signature is not None for signer in record.signers)
     name = export_file_name(record.title, "read by.csv")
     return Exported(
         name, "\ufeff" + buffer.getvalue(), TABLE_REVEALS, signature_count, approvals=len(record.approvals)
     )
+
+
+def _describe_state(signer: Signer) -> str:
+    if signer.signature:
+        state = "signed"
+    elif signer.state == SHUT_OUT:
+        state = "cannot open it"
+    else:
+        state = "not signed"
+    return f"{state} (has left)" if signer.has_left else state
 
 
 def _escape_cell(cell: str) -> str:

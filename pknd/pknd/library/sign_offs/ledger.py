@@ -345,11 +345,17 @@ class SignOffLedger:
         signed = latest_reads if request is None else self.answers_to(request)
         missing = set() if request is None else self.asked_members(request) - signed.keys()
         shut_out = self.members_shut_out(request, missing) if request and request.ended_by is None else set()
+
+        def signer_state(author: AuthorId) -> str:
+            if author in signed:
+                return SIGNED
+            return SHUT_OUT if author in shut_out else WAITING
+
         signers = [
             Signer(
                 self.describe_person(author),
                 self.public_name(author),
-                SIGNED if author in signed else SHUT_OUT if author in shut_out else WAITING,
+                signer_state(author),
                 self.describe_signature(signed[author].record) if author in signed else None,
                 self.describe_signature(latest_reads[author].record)
                 if author in latest_reads and author not in signed

@@ -237,6 +237,8 @@ def plan_file(
         owner = people.label(state.creator or people.me)
         caution = f"only {owner} and admins can edit its {state.kind}, so the file is published beside it"
         return make_plan(file, audience, reason, is_erased=is_erased, caution=caution)
+    if not is_file_unchanged:
+        trash_warning = LEAVES_TRASH_WARNING
     return make_plan(
         file,
         audience,
@@ -246,7 +248,7 @@ def plan_file(
         is_same=is_file_unchanged,
         is_fixed=is_item_unchangeable,
         is_erased=is_erased,
-        caution=(trash_warning if is_file_unchanged else LEAVES_TRASH_WARNING) if state.is_trashed else None,
+        caution=trash_warning if state.is_trashed else None,
     )
 
 

@@ -70,18 +70,16 @@ def describe_version(stored: StoredRecord, number: int, state: ItemState, view: 
         # The first version's id is also the item's id, which as a reference means the newest version.
         ref=cid if state.heads == (record.id,) or record.item is not None else cid + FIRST_VERSION,
         number=number,
-        hidden=None
-        if stored.shown
-        else "late"
-        if record.id in state.late_versions
-        else _why_hidden(record, view),
+        hidden=None if stored.shown else _why_hidden(record, state, view),
         writers=tuple(
             Contributor(*identify_person(view, writer), own=writer == view.me) for writer in item.writers
         ),
     )
 
 
-def _why_hidden(record: Record, view: PeopleView) -> str:
+def _why_hidden(record: Record, state: ItemState, view: PeopleView) -> str:
+    if record.id in state.late_versions:
+        return "late"
     if not record.understood:
         return "newer"
     is_author_known = record.author in view.distances or record.author in view.members(record.audience or "")

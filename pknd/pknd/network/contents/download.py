@@ -240,9 +240,12 @@ class ContentDownload:
             return False
         if self._stuck_since is None:
             self._stuck_since = now
-        chunk_timeout = SHORT_STALL_TIMEOUT_S if self.is_missing_at_author else STALL_TIMEOUT_S
-        timeout = chunk_timeout if self._has_chunks else SHORT_STALL_TIMEOUT_S if self._fetched_bytes else 0.0
-        return now - self._stuck_since >= timeout
+        return now - self._stuck_since >= self._choose_stall_timeout()
+
+    def _choose_stall_timeout(self) -> float:
+        if self._has_chunks:
+            return SHORT_STALL_TIMEOUT_S if self.is_missing_at_author else STALL_TIMEOUT_S
+        return SHORT_STALL_TIMEOUT_S if self._fetched_bytes else 0.0
 
     def _update_sources(self) -> None:
         allowed_authors = self.allowed_sources

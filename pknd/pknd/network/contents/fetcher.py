@@ -550,7 +550,12 @@ class Fetcher:
                 and content.id not in self._skipped_records
             ]
 
-        rows = [] if not peers else await read(missing_content_rows) if round_.peer else round_.rows
+        if not peers:
+            rows = []
+        elif round_.peer:
+            rows = await read(missing_content_rows)
+        else:
+            rows = round_.rows
         if round_.peer or not round_.is_first:
             # Most of these contents are still unavailable, and one request can ask about many.
             candidate_rows = rows

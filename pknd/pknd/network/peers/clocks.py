@@ -207,16 +207,17 @@ def _majority_offset(offsets: Collection[int], threshold: int) -> int | None:
     ordered = sorted(offsets) or [0]
     low = ordered[(len(ordered) - 1) // 2]
     high = ordered[len(ordered) // 2]
-    return low if low > threshold else high if high < -threshold else None
+    if low > threshold:
+        return low
+    return high if high < -threshold else None
 
 
 def _describe_offset(offset_ms: int) -> str:
     hours, minutes = divmod(round(abs(offset_ms) / 60_000), 60)
-    span = (
-        f"{round(hours / 24)} days"
-        if hours >= 48
-        else f"{hours} h {minutes} min"
-        if hours
-        else f"{minutes} min"
-    )
+    if hours >= 48:
+        span = f"{round(hours / 24)} days"
+    elif hours:
+        span = f"{hours} h {minutes} min"
+    else:
+        span = f"{minutes} min"
     return f"{span} {'ahead of' if offset_ms > 0 else 'behind'}"

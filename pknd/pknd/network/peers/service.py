@@ -108,7 +108,9 @@ class PeerDirectory:
     def listen_addresses(self) -> tuple[str, ...]:
         """List the addresses at which others can dial this device."""
         host = self._config.config.listen.host
-        hosts = interface_addresses() if host is None else [] if self._network.pending_address else [host]
+        if host is not None and self._network.pending_address:
+            return ()
+        hosts = interface_addresses() if host is None else [host]
         return tuple(join_address(host, self._network.port) for host in hosts)
 
     async def list_peers(self) -> Peers:
@@ -436,10 +438,15 @@ class PeerDirectory:
         for device in {**rows, **connections}:
             connection = connections.get(device)
             row = rows.get(device)
-            author = (
-                connection.peer.author if connection is not None else row.author if row is not None else None
-            )
-            peer = self._describe_peer(device, author, connection, row, view, note_counts)
+            stored_author = None if row is None else row.author
+            author = stored_author if connection is None else connection.peer.author
+            peer = self._describe_device(device, row)
+            if author is not None:
+                peer = _with_owner(peer, author, view, note_counts)
+            if connection is None:
+                peer = replace(peer, problem=self._explain_absence(device, peer.address_book))
+            else:
+                peer = _with_connection(peer, connection, view)
             if author == view.me:
                 peer = replace(peer, petname=names.get(device))
             step = steps.get(device, StepState())
@@ -459,59 +466,32 @@ class PeerDirectory:
             )
         )
 
-    def _describe_peer(
-        self,
-        device: DeviceId,
-        author: AuthorId | None,
-        connection: Connection | None,
-        row: PeerRow | None,
-        view: PeopleView,
-        note_counts: dict[AuthorId, int],
-    ) -> Peer:
-        trust = Trust.NONE if author is None else view.trust(author)
-        addresses = row.addresses if row is not None else ()
-        if connection is not None and not connection.is_relayed and not addresses:
-            addresses = (join_address(*connection.remote),)
-        found_by = self._dialer.discovery_method(device) or (
-            row.found_via if row is not None else Found.INBOUND.value
-        )
-        book = _to_peer_addresses(self._dialer.address_book(device))
+    def _describe_device(self, device: DeviceId, row: PeerRow | None) -> Peer:
+        """Describe a device as it was last seen, without its owner or a present connection."""
+        first_found_by = Found.INBOUND.value if row is None else row.found_via
         return Peer(
             device=device.hex(),
-            author=None if author is None else did_key(author),
-            name=None if author is None else view.names.get(author),
-            petname=None if author is None else view.petname(author),
-            trust=trust,
-            distance=None if author is None else view.distances.get(author),
-            circles=view.circles_with(author),
-            member_name=None if author is None else view.member_names.display_names.get(author),
-            former_circles=view.circles_left_by(author),
-            met_in=() if author is None else view.past_shared_circles.get(author, ()),
-            state=PeerState.ONLINE if connection is not None else PeerState.OFFLINE,
-            found=Found(found_by),
-            addresses=addresses,
-            last_seen=connection.last_heard
-            if connection is not None
-            else row.last_seen
-            if row is not None
-            else None,
-            rtt_ms=connection.rtt_ms if connection is not None else row.rtt_ms if row is not None else None,
-            version=connection.peer.agent
-            if connection is not None
-            else row.version
-            if row is not None
-            else None,
-            items=0 if author is None else note_counts.get(author, 0),
-            bytes_in=connection.bytes_in if connection is not None else 0,
-            bytes_out=connection.bytes_out if connection is not None else 0,
-            problem=None
-            if connection is not None
-            else self._get_introduction_problem(device)
-            or next((entry.error for entry in book if entry.failing), None),
-            address_book=book,
-            way=None if connection is None else "relayed" if connection.is_relayed else "direct",
-            through=None if connection is None else _name_relay(connection, view),
+            author=None,
+            name=None,
+            petname=None,
+            trust=Trust.NONE,
+            distance=None,
+            state=PeerState.OFFLINE,
+            found=Found(self._dialer.discovery_method(device) or first_found_by),
+            addresses=() if row is None else row.addresses,
+            last_seen=None if row is None else row.last_seen,
+            rtt_ms=None if row is None else row.rtt_ms,
+            version=None if row is None else row.version,
+            items=0,
+            bytes_in=0,
+            bytes_out=0,
+            address_book=_to_peer_addresses(self._dialer.address_book(device)),
         )
+
+    def _explain_absence(self, device: DeviceId, book: Iterable[PeerAddress]) -> str | None:
+        """Say why a device is not connected, if the reason is known."""
+        errors = (entry.error for entry in book if entry.failing)
+        return self._get_introduction_problem(device) or next(errors, None)
 
     def _no_peers_hint(self) -> str:
         addresses = self.listen_addresses()
@@ -534,6 +514,40 @@ class PeerDirectory:
                 connect_step,
             )
         return Notice("this network may block multicast", connect_step)
+
+
+def _with_owner(peer: Peer, author: AuthorId, view: PeopleView, note_counts: Mapping[AuthorId, int]) -> Peer:
+    return replace(
+        peer,
+        author=did_key(author),
+        name=view.names.get(author),
+        petname=view.petname(author),
+        trust=view.trust(author),
+        distance=view.distances.get(author),
+        circles=view.circles_with(author),
+        member_name=view.member_names.display_names.get(author),
+        former_circles=view.circles_left_by(author),
+        met_in=view.past_shared_circles.get(author, ()),
+        items=note_counts.get(author, 0),
+    )
+
+
+def _with_connection(peer: Peer, connection: Connection, view: PeopleView) -> Peer:
+    addresses = peer.addresses
+    if not addresses and not connection.is_relayed:
+        addresses = (join_address(*connection.remote),)
+    return replace(
+        peer,
+        state=PeerState.ONLINE,
+        addresses=addresses,
+        last_seen=connection.last_heard,
+        rtt_ms=connection.rtt_ms,
+        version=connection.peer.agent,
+        bytes_in=connection.bytes_in,
+        bytes_out=connection.bytes_out,
+        way="relayed" if connection.is_relayed else "direct",
+        through=_name_relay(connection, view),
+    )
 
 
 def _name_relay(connection: Connection, view: PeopleView) -> str | None:

@@ -79,7 +79,9 @@ class ListenAddress:
     """The port number. 0 means any free port."""
 
     def __str__(self) -> str:
-        host = "*" if self.host is None else f"[{self.host}]" if ":" in self.host else self.host
+        if self.host is None:
+            return f"*:{self.port}"
+        host = f"[{self.host}]" if ":" in self.host else self.host
         return f"{host}:{self.port}"
 
 

@@ -165,14 +165,19 @@ def format_relative_time(time_ms: int, now_ms: int) -> str:
         minutes = age.seconds // 60
         return "a minute ago" if minutes == 1 else f"{minutes} minutes ago"
     if then.date() == now.date():
-        part_of_day = "morning" if then.hour < 12 else "afternoon" if then.hour < 18 else "evening"
-        return f"this {part_of_day}"
+        return f"this {_name_part_of_day(then.hour)}"
     if then.date() == (now - timedelta(days=1)).date():
         return "last night" if then.hour >= 18 else "yesterday"
     if timedelta(0) <= age < timedelta(days=6):
         return _WEEKDAYS[then.weekday()]
     day_and_month = f"{then.day} {_MONTHS[then.month - 1]}"
     return day_and_month if then.year == now.year else f"{day_and_month} {then.year}"
+
+
+def _name_part_of_day(hour: int) -> str:
+    if hour < 12:
+        return "morning"
+    return "afternoon" if hour < 18 else "evening"
 
 
 def format_utc_date(time_ms: int) -> str:

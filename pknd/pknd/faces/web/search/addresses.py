@@ -11,7 +11,7 @@ from urllib.parse import parse_qs, urlencode
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import Watch
-from pkn_protocol.control.query import Suggestion
+from pkn_protocol.control.query import Scope, Suggestion
 from pkn_protocol.search.typed_query import TypedQuery, as_text, read_query
 from pkn_protocol.values import dataclass
 from pknd.library.reading.periods import checked_moment, format_moment
@@ -45,6 +45,12 @@ class SearchParams:
     @cached_property
     def typed(self) -> TypedQuery:
         return read_query(self.words)
+
+    @property
+    def scope(self) -> Scope:
+        if self.everyone:
+            return Scope.EVERYONE
+        return Scope.LOCAL if self.local_only else Scope.HORIZON
 
     @property
     def team(self) -> str | None:

@@ -81,8 +81,9 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
     known_people = await face.known_people(max_age_ms=_PEOPLE_CACHE_MS if is_live or is_for_script else 0)
     result = None
     listing = None
+    items: Sequence[ItemSummary]
     has_more = False
-    scope = Scope.EVERYONE if params.everyone else Scope.LOCAL if params.local_only else Scope.HORIZON
+    scope = params.scope
     is_local = is_live or not params.words
     peer_names = (
         ()
@@ -110,6 +111,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         run_query = partial(_run_query, face, stage)
         search = partial(_search_with_prefix, face, run_query, typed=request.query["q"], is_live=is_live)
         result, has_more = await _find_hits(search, filters.applied_to(query_request), params)
+        items = result.hits
     else:
         list_filter = ListFilter(
             limit=_MAX_LISTED_ITEMS,
@@ -118,9 +120,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
             attachments=filters.kind == Kind.FILE,
         )
         listing = await face.library.items.list_items(filters.applied_to(list_filter))
-    items: Sequence[ItemSummary] = (
-        result.hits if result is not None else () if listing is None else listing.items
-    )
+        items = listing.items
     items = await _drop_duplicate_podcast_files(face, items)
     if is_live:
         unmarked_audience = usual_audience(face, items, filters.circle, is_live=True)

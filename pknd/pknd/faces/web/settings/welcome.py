@@ -122,7 +122,12 @@ async def _submit_form(request: web.Request) -> web.StreamResponse:
         with upload.file as file:
             form_values["link"] = decode_file(await asyncio.to_thread(file.read, MAX_FILE_BYTES))
     link = form_values.get("link", "")
-    choice = "join" if link or request.path == "/join" else "team" if "team" in form_values else "notes"
+    if link or request.path == "/join":
+        choice = "join"
+    elif "team" in form_values:
+        choice = "team"
+    else:
+        choice = "notes"
     preview_page = (
         await preview_readable_items(request, "/connect", {"address": link})
         if is_friend_invitation(link)

@@ -148,7 +148,12 @@ class _MenuReader:
         for line in without_comments(read_front_matter(read_site_file(file)).body).expandtabs(4).split("\n"):
             start = _SIDEBAR_LINE_PREFIX.match(line)
             margin, heading_marks, bullet = start.groups() if start else ("", "", "")
-            depth = len(heading_marks) - 8 if heading_marks else len(margin) if bullet else -1
+            if heading_marks:
+                depth = len(heading_marks) - 8  # Negative, so that a heading is above every other line.
+            elif bullet:
+                depth = len(margin)
+            else:
+                depth = -1
             links = list(_SIDEBAR_LINK.finditer(line))
             label = plain_title(line[start.end() if start else 0 :]).rstrip(":") if may_quote_labels else ""
             if not links and re.search(r"\w", label) and len(label) <= _MAX_LABEL_CHARS:

@@ -295,7 +295,9 @@ class _BlockReader:
                 else None
             )
         if name == "callout" and self._is_callout_mark(content):
-            self._open_callouts += 0 if content[0] == "{" else 1 if content.strip(":") else -1
+            if content[0] != "{":
+                is_opening = bool(content.strip(":"))
+                self._open_callouts += 1 if is_opening else -1
         elif name == "admonition" and len(self._open_container_marks) < _MAX_DEPTH:
             self._push_container(_ADMONITION_MARK, 3 + len(opening[name]))
         elif name == "tab" and len(self._open_container_marks) < _MAX_DEPTH:

@@ -307,12 +307,9 @@ class MarkdownConverter:
                 else alt_text
             )
         if name == "input":
-            is_checkbox = element.get("type") == "checkbox"
-            return (
-                (_UNCHECKED_BOX_PREFIX if element.get("checked") is None else _CHECKED_BOX_PREFIX)
-                if is_checkbox
-                else ""
-            )
+            if element.get("type") != "checkbox":
+                return ""
+            return _UNCHECKED_BOX_PREFIX if element.get("checked") is None else _CHECKED_BOX_PREFIX
         if name in ("code", "tt", "kbd", "samp"):
             text = " ".join("".join(element.itertext()).split())
             return f"`{text}`" if text and "`" not in text else self._escape(text)

@@ -113,8 +113,12 @@ def _choose_section(value: float, sections: tuple[_Tokens, ...]) -> tuple[_Token
         next(filter(None, map(_SECTION_CONDITION.fullmatch, section[:3])), None) for section in numeric
     ]
     if not any(conditions):
-        index = 1 if value < 0 else 2 if value == 0 else 0
-        return (numeric[index], False) if 0 < index < len(numeric) else (numeric[0], value < 0)
+        # The second section is for negative numbers, and the third for zero.
+        if value < 0 and len(numeric) > 1:
+            return numeric[1], False
+        if value == 0 and len(numeric) > 2:
+            return numeric[2], False
+        return numeric[0], value < 0
     for index, (tokens, condition) in enumerate(zip(numeric, conditions, strict=True)):
         needs_minus = value < 0 and not {"-", "\\-", "(", "\\(", "[<0]"} & set(tokens)
         if condition is None:

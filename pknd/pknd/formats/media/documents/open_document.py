@@ -277,7 +277,12 @@ class _BlockConverter:
         is_slide_title = any(
             get_attribute(frame, "class") == "title" for frame in source.iterancestors("{*}frame")
         )
-        level = 1 if is_title else 2 if is_slide_title else 0
+        if is_title:
+            level = 1
+        elif is_slide_title:
+            level = 2
+        else:
+            level = 0
         if local_name(source) == "h":
             level = parse_int(get_attribute(source, "outline-level"))
             if (

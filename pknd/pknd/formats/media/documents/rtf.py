@@ -162,7 +162,8 @@ def _insert_marks(source: str) -> Iterator[str]:
         yield source[position : token.start()]
         position = token.end()
         if word in ("par", "cell", "sect") or token[0] in ("\\\n", "\\\r"):
-            end = "cell" if word == "cell" else "inner" if state.is_in_table else "par"
+            paragraph_end = "inner" if state.is_in_table else "par"
+            end = "cell" if word == "cell" else paragraph_end
             yield (
                 " " if state.is_footnote else _make_structure_mark(end, state.heading_level, state.list_depth)
             )

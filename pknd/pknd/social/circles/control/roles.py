@@ -116,9 +116,9 @@ def _check_role_change(view: PeopleView, circle: AnyCircle, person: AuthorId, ro
 
 
 def _role_in(circle: AnyCircle, person: AuthorId) -> str:
-    return (
-        circle.role_of(person) if isinstance(circle, Team) else ADMIN if person in circle.admins else WRITER
-    )
+    if isinstance(circle, Team):
+        return circle.role_of(person)
+    return ADMIN if person in circle.admins else WRITER
 
 
 def _prefix_indefinite_article(role: str) -> str:

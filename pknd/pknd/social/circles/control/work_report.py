@@ -256,7 +256,12 @@ def _describe_contribution(db: sqlite3.Connection, view: PeopleView, record: Rec
         else get_record(db, record.item_id)
     )
     body = (record if stored_item is None else stored_item.record).body
-    title = body.title if isinstance(body, Item) else body.text if isinstance(body, Comment) else ""
+    if isinstance(body, Item):
+        title = body.title
+    elif isinstance(body, Comment):
+        title = body.text
+    else:
+        title = ""
     return Contribution(
         cid_text(record.item_id), record.kind, title, did_key(record.author), *view.name(record.author)
     )

@@ -100,7 +100,12 @@ def answer_pull(
         return m.Changes()
     changes = team.log.between(pull.ids, team.log.heads if is_own_device else team.log.heads_for(peer.author))
     may_give_keys = with_keys and env.keys.author in team.people
-    tags = set(team.epochs if is_own_device else team.readable_by(peer.author) if may_give_keys else ())
+    if is_own_device:
+        tags = set(team.epochs)
+    elif may_give_keys:
+        tags = set(team.readable_by(peer.author))
+    else:
+        tags = set()
     return m.Changes(
         (*device_blocks(db, changes), *(change.block for change in changes)),
         tuple(

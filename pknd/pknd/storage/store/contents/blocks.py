@@ -283,7 +283,10 @@ def read_unchecked_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) ->
     row = db.execute(
         "SELECT place, data FROM block WHERE cid = ? AND place <> ?", (cid, _STORED_IN_USERS_FILE)
     ).fetchone()
-    return None if row is None else bytes(row[1]) if row[0] == _STORED_IN_DATABASE_ROW else files.read(cid)
+    if row is None:
+        return None
+    place, data = row
+    return bytes(data) if place == _STORED_IN_DATABASE_ROW else files.read(cid)
 
 
 def get_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:

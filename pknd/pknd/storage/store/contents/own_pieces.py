@@ -24,10 +24,16 @@ def encode_pieces(pieces: Sequence[Piece]) -> str | None:
 def decode_pieces(text: str | None) -> tuple[Piece, ...]:
     if text is None:
         return ()
-    return tuple(
-        bytes.fromhex(piece) if isinstance(piece, str) else piece if isinstance(piece, int) else tuple(piece)
-        for piece in json.loads(text)
-    )
+    return tuple(map(_decode_piece, json.loads(text)))
+
+
+def _decode_piece(stored: str | int | list[int]) -> Piece:
+    if isinstance(stored, str):
+        return bytes.fromhex(stored)
+    if isinstance(stored, int):
+        return stored
+    start, end = stored
+    return start, end
 
 
 def content_length(pieces: Sequence[Piece], size: int) -> int:

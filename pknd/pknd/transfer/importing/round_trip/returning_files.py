@@ -82,11 +82,9 @@ class ReimportedFile:
         state = state_of(db, item) if item else None
         if state is None or state.circle != self.team or state.ended or not state.heads:
             is_separate_item = self.again or (stored_source is not None and stored_source.item != item)
-            return (
-                None
-                if is_separate_item
-                else ExportMatch(skip_reason=ENDED_NOTICE if state and state.ended else _PAGE_MISSING_REASON)
-            )
+            if is_separate_item:
+                return None
+            return ExportMatch(skip_reason=ENDED_NOTICE if state and state.ended else _PAGE_MISSING_REASON)
         stored_source = stored_source if stored_source and stored_source.item == item else None
         matched_source = link_to_existing_item(db, state, file, parsed)
         if is_unchanged_since_export(self.path, self.origin, parsed) or (
@@ -103,13 +101,12 @@ class ReimportedFile:
             if version.shown
         }
         if (base := records_by_id.get((self.origin and self.origin.version) or "")) is None:
-            skip_reason = (
-                _NO_BASE_VERSION_REASON
-                if not self.origin
-                else ERASED_NOTICE
-                if state.max_level
-                else _PAGE_MISSING_REASON
-            )
+            if not self.origin:
+                skip_reason = _NO_BASE_VERSION_REASON
+            elif state.max_level:
+                skip_reason = ERASED_NOTICE
+            else:
+                skip_reason = _PAGE_MISSING_REASON
             return ExportMatch(matched_source, "" if self.again else skip_reason)
         merged = find_merged_versions(self.origin, records_by_id.values())
         return match_edit(

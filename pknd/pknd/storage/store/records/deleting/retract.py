@@ -170,15 +170,8 @@ def accept_claimed_owner(db: sqlite3.Connection, record: Record) -> None:
 
     `record` is a version or a `drop` record in a circle.
     """
-    body = record.body
     item = record.item_id
-    claimed_owner = (
-        body.owner
-        if isinstance(body, Item)
-        else read_drop(record).claimed_owner
-        if record.kind == DROP
-        else None
-    )
+    claimed_owner = _read_claimed_owner(record)
     if claimed_owner is None or not record.understood or name_in(record.audience or "") is None:
         return
     pending_retraction = db.execute(
@@ -192,6 +185,12 @@ def accept_claimed_owner(db: sqlite3.Connection, record: Record) -> None:
             not state.heads or state.circle == record.audience
         ):
             extend_to_all_versions(db, item, claimed_owner)
+
+
+def _read_claimed_owner(record: Record) -> AuthorId | None:
+    if isinstance(record.body, Item):
+        return record.body.owner
+    return read_drop(record).claimed_owner if record.kind == DROP else None
 
 
 def _delete_retracted(

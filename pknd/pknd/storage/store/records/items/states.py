@@ -31,7 +31,10 @@ def state_of(db: sqlite3.Connection, item: Cid) -> ItemState:
 
 def owner_of(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
     row = db.execute("SELECT owner, state FROM item_state WHERE item = ?", (item,)).fetchone()
-    return None if row is None else row[0] if row[1] is None else _decode_state(row[1]).owner
+    if row is None:
+        return None
+    owner, encoded_state = row
+    return owner if encoded_state is None else _decode_state(encoded_state).owner
 
 
 def current_version(db: sqlite3.Connection, item: Cid) -> StoredRecord | None:
