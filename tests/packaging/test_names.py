@@ -1,4 +1,4 @@
-"""The check of the source's names notices what it promises to."""
+"""The check of the source's names and conditional expressions notices what it promises to."""
 
 from __future__ import annotations
 
@@ -34,3 +34,16 @@ def test_a_released_name_is_exempt_but_no_local_variable_beside_it():
 def test_prose_and_longer_names_pass():
     code = "'Take one.'\nMAX_PAGES = ALMOST_FULL = 1\nfor phone in 'one': pass"
     assert not list(find_problems(Source("pknd/pknd/a.py", code), set()))
+
+
+@pytest.mark.parametrize(
+    "expression", ["a if b else c if d else e", "(a if b else c) if d else e", "a if (b if c else d) else e"]
+)
+def test_a_nested_conditional_expression_is_refused(expression):
+    [problem] = find_problems(Source("cli/pkn_cli/a.py", f"def f():\n return {expression}"), set())
+    assert problem.startswith("cli/pkn_cli/a.py:2: conditional expressions are nested")
+
+
+def test_conditional_expressions_side_by_side_or_in_an_if_statement_pass():
+    code = "if a:\n f(b if c else d, e if g else h)"
+    assert not list(find_problems(Source("cli/pkn_cli/a.py", code), set()))

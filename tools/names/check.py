@@ -1,4 +1,7 @@
-"""Refuse names that say nothing: `python -m tools.names.check`. Released names are exempt."""
+"""Refuse names that say nothing, and nested conditional expressions: `python -m tools.names.check`.
+
+Released names are exempt.
+"""
 
 from __future__ import annotations
 
@@ -30,12 +33,24 @@ def released_names() -> dict[str, set[str]]:
 
 
 def find_problems(source: Source, released: set[str]) -> Iterator[str]:
-    """Yield a line for each place where a file defines a refused name."""
-    for node, name, is_local in _definitions(ast.parse(source.text)):
+    """Yield a line for each place where a file defines a refused name or nests conditional expressions."""
+    tree = ast.parse(source.text)
+    for node, name, is_local in _definitions(tree):
         advice = _advice_for(name, is_local=is_local)
         is_released = name in released and not is_local
         if advice and not is_released:
             yield f'{source.path}:{getattr(node, "lineno", 1)}: "{name}" {advice}'
+    for line in _find_nested_conditionals(tree):
+        yield f"{source.path}:{line}: conditional expressions are nested: use if statements, or name a step"
+
+
+def _find_nested_conditionals(tree: ast.Module) -> Iterator[int]:
+    """Yield the line of each conditional expression that has another as its condition or as a branch."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.IfExp):
+            parts = (node.body, node.test, node.orelse)
+            if any(isinstance(part, ast.IfExp) for part in parts):
+                yield node.lineno
 
 
 def _definitions(tree: ast.Module) -> Iterator[tuple[ast.AST, str, bool]]:
