@@ -17,7 +17,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescap
 from multidict import MultiMapping
 
 from pkn_protocol import amounts
-from pkn_protocol.control.backups import describe_backup, describe_only_here, describe_words
+from pkn_protocol.control.backups import Safety, describe_backup, describe_only_here, describe_words
 from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle, CircleMember
 from pkn_protocol.control.deliveries import stage_mark, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
@@ -84,6 +84,8 @@ COOKIE = web.RequestKey("cookie", str)
 UNREAD_COUNT = web.RequestKey("unread", int)
 OWN_TURN_COUNT = web.RequestKey("own_turns", int)
 """The number of questions that wait for the user."""
+SAFETY = web.RequestKey("safety", Safety)
+"""The state of backups, if the view has read it already, for the sidebar."""
 RENDERED_TEMPLATE = web.RequestKey("shown", tuple[str, Mapping[str, Any]])
 """The name and the context of the template that answered the request, for the sidebar."""
 TREE_STAMP = web.RequestKey("stamp", int)

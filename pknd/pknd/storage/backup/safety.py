@@ -90,15 +90,16 @@ class SafetyReport:
         await unlock_author_key(self._env, request.words)
         return await self.state()
 
-    async def due_notice(self) -> Safety | None:
-        """Return the state if Home should warn of it, which it does not while the user has put that off."""
-        if self._env.store.is_damaged:
-            return None
+    async def is_notice_due(self, safety: Safety) -> bool:
+        """Tell whether Home should warn of a state, which it does not while the user has put that off."""
+        if not safety.is_at_risk:
+            return False
         put_off_at = await self._env.store.read(SAFETY_NOTICE_PUT_OFF.get)
-        if put_off_at is not None and abs(self._env.now() - put_off_at) < PUT_OFF_DAYS * DAY_MS:
-            return None
-        safety = await self.state()
-        return safety if safety.is_at_risk else None
+        return put_off_at is None or abs(self._env.now() - put_off_at) >= PUT_OFF_DAYS * DAY_MS
+
+    @property
+    def is_readable(self) -> bool:
+        return not self._env.store.is_damaged
 
     async def put_off_notice(self) -> None:
         await self._env.store.write(lambda db: SAFETY_NOTICE_PUT_OFF.put(db, self._env.now()))

@@ -23,7 +23,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.control.replies import explain_error
 from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.common.trees import SIDEBAR_ROWS, TreeRoot, TreeView
-from pknd.faces.web.face import COOKIE, FACE, RENDERED_TEMPLATE, REVISION, TREE_STAMP, Face
+from pknd.faces.web.face import COOKIE, FACE, RENDERED_TEMPLATE, REVISION, SAFETY, TREE_STAMP, Face
 from pknd.faces.web.news.inbox import is_seen_by_user
 from pknd.faces.web.routing import WebRoute, get
 from pknd.library.reading.collections import FolderListing
@@ -259,7 +259,7 @@ async def _render_sidebar(
     try:
         if any(face.social.people.view.colleagues.values()):
             delivery_stage = await face.network.deliveries.stage_in_teams()
-        safety = await face.services.safety.state()
+        safety = request.get(SAFETY) or await face.services.safety.state()
         lists_in_use = await face.library.collections.used_lists()
         favourites = await face.library.shelf.favourites()
         levels |= await _load_folder_listings(

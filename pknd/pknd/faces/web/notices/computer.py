@@ -50,7 +50,7 @@ async def start_page_notices(request: web.Request) -> list[PageNotice]:
     if (parcels := face.network.courier.state()).needs_answer:
         notices.append(_parcels_notice(parcels))
     # It comes last, since it may stand for weeks, and would hide the questions above.
-    notices += await safety_notices(face, {alert.code for alert in alerts})
+    notices += await safety_notices(request, {alert.code for alert in alerts})
     return notices
 
 

@@ -4,20 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from aiohttp import web
+
 from pkn_protocol.alerts import AlertKind, Urgency
 from pkn_protocol.control.backups import WORDS_UNKNOWN, WORDS_UNSEEN, describe_only_here
 from pknd.faces.web.common.advice import StepLink
-from pknd.faces.web.face import Face
+from pknd.faces.web.face import FACE, SAFETY
 from pknd.faces.web.notices.board import Answer, PageNotice
 from pknd.storage.backup.safety import PUT_OFF_DAYS
 
 
-async def safety_notices(face: Face, alert_codes: Collection[str]) -> list[PageNotice]:
+async def safety_notices(request: web.Request, alert_codes: Collection[str]) -> list[PageNotice]:
     """Return the one notice, unless it is put off, or an alert about the words stands in its place."""
-    if (
-        AlertKind.BACKUP_WORDS.code in alert_codes
-        or (safety := await face.services.safety.due_notice()) is None
-    ):
+    face = request.app[FACE]
+    if AlertKind.BACKUP_WORDS.code in alert_codes or not face.services.safety.is_readable:
+        return []
+    request[SAFETY] = safety = await face.services.safety.state()
+    if not await face.services.safety.is_notice_due(safety):
         return []
     losses = []
     if safety.only_here.total and face.services.safety.nightly.folder is None:
