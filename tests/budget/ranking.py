@@ -21,6 +21,7 @@ _ALWAYS = (
     "tests/e2e/recovery/test_old_state.py",  # It restores the backups of releases.
     # These check the whole repository, so no changed file is nearer to them than another.
     "tests/test_layout.py",
+    "tests/pknd/storage/test_screen_costs.py",
     "tests/packaging/test_imports.py",
     "tests/docs/test_reference.py",
     "tests/docs/test_site.py",
