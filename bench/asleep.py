@@ -1,5 +1,7 @@
 """The share of a central index's results that a search finds while most people sleep, in simulation.
 
+For people with fixed hours, it also shows what helpers add to searches and to the answers to questions.
+
 `PKN_BENCH_GRAPH` names an edge list of friendships: two names a line, perhaps gzipped.
 """
 
@@ -11,10 +13,11 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 from pathlib import Path
 from random import Random
+from statistics import fmean
 
 from bench.report import Figure, Skipped
 from bench.sizes import sized
-from tests.sim.graph import read_graph
+from tests.sim.graph import Friends, find_groups, read_graph
 from tests.sim.reach import draw_material, measure
 
 _PEOPLE = sized(20, 500, 1000)
@@ -24,6 +27,17 @@ _AWAKE = 0.3
 """The part of a day that a person is awake."""
 _DAYS = 3
 """The days before the searches, and the days for which they keep looking."""
+_ANSWERED = "friends whose answer has arrived after three days"
+_HELPER_ROWS = {
+    "found at once": "central first ten found",
+    "found after one day of looking": "looking, day 1",
+    "found after three days of looking": f"looking, day {_DAYS}",
+    "friends who have a question after three days": f"questions, day {_DAYS}",
+    "friends whose answer has arrived after one day": "answers, day 1",
+    _ANSWERED: f"answers, day {_DAYS}",
+    "the same among friends within a group": f"answers within a group, day {_DAYS}",
+}
+"""The names of the rows, and those of their shares in the simulation."""
 
 
 def run() -> Iterator[Figure]:
@@ -43,10 +57,26 @@ def run() -> Iterator[Figure]:
     for name, share in without_leads.items():
         yield Figure(name, 100 * shares[name], "%", beside=("friends' summaries only", 100 * share))
     yield from _looking_figures(shares, "")
+    yield Figure(_ANSWERED, 100 * shares[f"answers, day {_DAYS}"], "%")
     gc.collect()
     shares = run_world(leads=True, looking_days=_DAYS, fixed_hours=True)
     yield Figure("fixed hours: found at once", 100 * shares["central first ten found"], "%")
     yield from _looking_figures(shares, "fixed hours: ")
+    gc.collect()
+    yield from _group_figures(friends)
+    with_helpers = run_world(leads=True, looking_days=_DAYS, fixed_hours=True, helpers=True)
+    for name, key in _HELPER_ROWS.items():
+        without = ("without helpers", 100 * shares[key])
+        yield Figure(f"fixed hours, with helpers: {name}", 100 * with_helpers[key], "%", beside=without)
+
+
+def _group_figures(friends: Friends) -> Iterator[Figure]:
+    groups = find_groups(friends)
+    yield Figure("groups of friends, each with a helper", len(groups), "")
+    yield Figure("people in a group, in the mean", fmean(map(len, groups)), "")
+    pairs = [{person, friend} for person, others in enumerate(friends) for friend in others]
+    within = sum(any(pair <= group for group in groups) for pair in pairs)
+    yield Figure("friendships within a group", 100 * within / len(pairs), "%")
 
 
 def _looking_figures(shares: Mapping[str, float], prefix: str) -> Iterator[Figure]:

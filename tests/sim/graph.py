@@ -2,6 +2,7 @@
 
 Each person is awake for one stretch of each day, at a time of chance or always at the same. A day has ten
 turns. Only the first minutes of a turn are simulated, since all that can travel has arrived by then.
+A helper is a further node that never sleeps and writes no notes. It and its group trust each other.
 """
 
 from __future__ import annotations
@@ -71,6 +72,29 @@ def _largest_part(edges: Mapping[str, set[str]]) -> set[str]:
     return largest
 
 
+def find_groups(friends: Friends) -> list[frozenset[int]]:
+    """Choose groups until everybody is in one. Each is a person with her friends, so they may overlap.
+
+    The next group is the one with the most people who have none yet.
+    """
+    candidates = [others | {person} for person, others in enumerate(friends)]
+    ungrouped = set(range(len(friends)))
+    groups = []
+    while ungrouped:
+        groups.append(max(candidates, key=lambda group: len(group & ungrouped)))
+        ungrouped -= groups[-1]
+    return groups
+
+
+def _trust_with_helpers(friends: Friends, groups: Sequence[frozenset[int]]) -> Friends:
+    """List whom each node trusts. The groups' helpers are numbered after the people."""
+    trusted = [*friends, *groups]
+    for helper, group in enumerate(groups, start=len(friends)):
+        for person in group:
+            trusted[person] |= {helper}
+    return trusted
+
+
 class _Partner(Node):
     """A node that gives and takes leads. Their quota is left out: it holds some 50,000 summaries."""
 
@@ -105,12 +129,24 @@ class _Partner(Node):
 
 
 class FriendGraph(Simulation):
-    """All `texts` are public from the start, and only their authors have them. Nobody vouches."""
+    """All `texts` are public from the start, and only their authors have them. Nobody vouches.
+
+    `friends` and `people` leave the helpers out, while `trusted` and `nodes` have them too.
+    """
 
     def __init__(
-        self, friends: Friends, texts: Sequence[str], *, leads: bool, fixed_hours: bool = False, seed: int = 1
+        self,
+        friends: Friends,
+        texts: Sequence[str],
+        *,
+        leads: bool,
+        fixed_hours: bool = False,
+        helpers: bool = False,
+        seed: int = 1,
     ) -> None:
-        count = len(friends)
+        self._groups = find_groups(friends)
+        self.trusted = _trust_with_helpers(friends, self._groups) if helpers else friends
+        count = len(self.trusted)
         settings = Settings(
             count,
             seed,
@@ -122,24 +158,28 @@ class FriendGraph(Simulation):
             max_disk=2**40,
             decode=False,
         )
-        super().__init__(settings, Ties(friends, [frozenset()] * count, [()] * count, frozenset()))
+        super().__init__(settings, Ties(self.trusted, [frozenset()] * count, [()] * count, frozenset()))
         self.friends = friends
         self._has_fixed_hours = fixed_hours
         self._wakes: list[int] = []
         self.nodes = [(_Partner if leads else Node)(self, number) for number in range(count)]
+        self.people = self.nodes[: len(friends)]
+        self.helpers = range(len(friends), count)
         self.overlay = Overlay(self, ViewLimits())
-        # Both kinds of run draw the same authors and hours.
+        # All kinds of run draw the same authors and hours.
         self._chance = Random(seed)
         shares = [self._chance.weibullvariate(1, _INEQUALITY) for _ in friends]
-        writers = self._chance.choices(range(count), shares, k=len(texts))
+        writers = self._chance.choices(range(len(friends)), shares, k=len(texts))
         self.notes = [self._note(number, text) for number, text in zip(writers, texts, strict=True)]
+        for helper in self.helpers:
+            self._begin(helper)
 
     def live_a_day(self, awake: float, after_turn: Callable[[], None] = lambda: None) -> None:
         """Let each person be awake for that part of a day. Those of the last turn stay so."""
         if not (self._has_fixed_hours and self._wakes):
-            self._wakes = [self._chance.randrange(TURNS_A_DAY) for _ in self.nodes]
+            self._wakes = [self._chance.randrange(TURNS_A_DAY) for _ in self.people]
         for turn in range(TURNS_A_DAY):
-            for node, wake in zip(self.nodes, self._wakes, strict=True):
+            for node, wake in zip(self.people, self._wakes, strict=True):
                 is_awake = (turn - wake) % TURNS_A_DAY < round(awake * TURNS_A_DAY)
                 if is_awake and not node.up:
                     self.events.after(self.random.uniform(0, _WAKING_MS), self._begin, node.number)
@@ -156,10 +196,13 @@ class FriendGraph(Simulation):
             people = people.union(*(self.friends[other] for other in people))
         return people
 
+    def share_a_group(self, person: int, other: int) -> bool:
+        return any(person in group and other in group for group in self._groups)
+
     def arrived(self, steps: int) -> float:
         """Return the share of the notes of that very step which their readers hold."""
         due = held = 0
-        for node in self.nodes:
+        for node in self.people:
             people = self.within(node.number, steps) - self.within(node.number, steps - 1)
             for note in (note for note in self.notes if self.number_of[note.author] in people):
                 due += 1

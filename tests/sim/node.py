@@ -105,7 +105,8 @@ class Node:
     def take_keys(self, circles: Circles) -> None:
         """Hold these epochs from now on."""
         self.circles = circles
-        self.colleagues = frozenset[AuthorId]().union(*{one.members or () for one in circles.values()})
+        teams = {circle.members or () for circle in circles.values() if circle.open}
+        self.colleagues = frozenset[AuthorId]().union(*teams)
         if self.up:
             self._do(self.sync.circles_changed(circles, self.now()))
             self.world.overlay.people_changed(self.number)
@@ -160,6 +161,11 @@ class Node:
         self.store.ingest(record, self.now())
         self._committed()
         self._do(self.sync.published((self.world.library.facts(record),), self.now()))
+
+    def store_parcel(self, records: Iterable[Record]) -> None:
+        """These have come from a helper, and not by sync."""
+        self.fill(records)
+        self._committed()
 
     # Effects
 

@@ -3,7 +3,8 @@
 Summaries travel for some days by the real sync.
 Then people who are awake ask by its matcher, fan-out and budget, over the connections that they have.
 A result opens at once if its text is on the asker's disk, or a chain of connected go-betweens has it.
-Each search may then keep looking for some days, with the budget of the daemon.
+Each search may then keep looking for some days, with the budget of the daemon. Its asker also puts a
+question to her friends.
 The central index has all notes within three steps of the asker.
 """
 
@@ -40,6 +41,7 @@ from pknd.storage.store.records.lookup import ItemFilter
 from tests.sim.graph import FriendGraph, Friends
 from tests.sim.node import Node
 from tests.sim.plan import WALL_START_MS
+from tests.sim.questions import Questions
 from tests.support.empty_store import new_database
 
 TOP = 10
@@ -83,7 +85,7 @@ class Searches:
     def ask(self, asker: Node, words: str) -> Search:
         """Run the fan-out in virtual time."""
         world = self._world
-        awaited = set(world.friends[asker.number])
+        awaited = set(world.trusted[asker.number])
         self._suppliers.clear()
         local = self._ranked(asker, self._answer(asker, words, leads=True))
         promise = defaultdict[AuthorId, float](float)
@@ -135,7 +137,7 @@ class Searches:
             if budget is None:
                 return
             peer = world.nodes[number]
-            answered = world.friends[asker.number] - search.awaited
+            answered = world.trusted[asker.number] - search.awaited
             others = _forwarded_to(world, peer, {asker.number, *connected, *answered}, budget)
             search.awaited.remove(number)
             search.nodes_left -= 1 + len(others)
@@ -256,19 +258,19 @@ def measure(
     days: int,
     looking_days: int = 0,
     fixed_hours: bool = False,
+    helpers: bool = False,
 ) -> dict[str, float]:
     """Return shares by name: of the summaries that have arrived after each day, and of the hits found.
 
     With `looking_days`, there are the figures of `_keep_looking` too.
     """
-    world, figures = FriendGraph(friends, notes, leads=leads, fixed_hours=fixed_hours), {}
+    world = FriendGraph(friends, notes, leads=leads, fixed_hours=fixed_hours, helpers=helpers)
+    figures = {}
     for day in range(1, days + 1):
         world.live_a_day(awake)
         for steps in 1, 2:
             figures[f"summaries of step {steps} held after day {day}"] = world.arrived(steps)
-    if world.meter.closed:
-        raise AssertionError(f"connections were closed for faults: {world.meter.closed}")
-    chance, askers = Random(2), [node for node in world.nodes if node.up]
+    chance, askers = Random(2), [node for node in world.people if node.up]
     due, found = Counter[str](), Counter[str]()
     with TemporaryDirectory() as folder, closing(new_database(Path(folder) / "pkn.db")) as db:
         searches = Searches(world, db)
@@ -293,17 +295,30 @@ def measure(
                     due[name] += 1
                     found[name] += cid in shown
         figures |= {name: found[name] / due[name] for name in sorted(due)}
-        return figures | _keep_looking(world, searches, begun, awake, looking_days)
+        if looking_days:
+            figures |= _keep_looking(world, searches, begun, awake, looking_days)
+    if world.meter.closed:
+        raise AssertionError(f"connections were closed for faults: {world.meter.closed}")
+    return figures
 
 
 def _keep_looking(
     world: FriendGraph, searches: Searches, begun: Sequence[tuple[Search, list[Cid]]], awake: float, days: int
 ) -> dict[str, float]:
-    """Return the share found after each day, with and without late queries, and their cost."""
+    """Return the share found after each day, with and without late queries, and their cost.
 
-    def ask_late() -> None:
+    There are also the shares of friends who have each search's question, and whose answers have arrived.
+    """
+    asked = Questions(world)
+    for search, _ in begun:
+        asked.ask(search.asker)
+    asked.settle()
+    asked.end_turn()
+
+    def end_turn() -> None:
         for search, _ in begun:
             searches.ask_late(search)
+        asked.end_turn()
 
     def share_found(*, with_late_hits: bool) -> float:
         found = sum(
@@ -314,10 +329,13 @@ def _keep_looking(
 
     figures = {}
     for day in range(1, days + 1):
-        world.live_a_day(awake, ask_late)
+        world.live_a_day(awake, end_turn)
         figures[f"looking, day {day}"] = share_found(with_late_hits=True)
         figures[f"sync alone, day {day}"] = share_found(with_late_hits=False)
         figures[f"computers, day {day}"] = fmean(LATE_NODES - search.nodes_left for search, _ in begun)
+        figures[f"questions, day {day}"] = asked.share_read()
+        figures[f"answers, day {day}"] = asked.share_answered()
+        figures[f"answers within a group, day {day}"] = asked.share_answered(within_group=True)
     return figures
 
 

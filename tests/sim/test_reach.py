@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from tests.sim.graph import FriendGraph, read_graph
+from tests.sim.graph import FriendGraph, find_groups, read_graph
 from tests.sim.reach import draw_material, measure
 
 RING = "".join(f"{person} {(person + 1) % 12}\n" for person in range(12))
@@ -46,3 +46,22 @@ def test_a_search_that_keeps_looking_finds_more_than_sync_brings(tmp_path):
     world = read_graph(file, 12, chance), *draw_material(100, 10, chance)
     shares = measure(*world, leads=True, awake=0.3, days=3, looking_days=3)
     assert shares["looking, day 3"] > shares["sync alone, day 3"] >= shares["central first ten found"]
+
+
+def test_everybody_is_in_a_group_with_a_friend():
+    star_with_a_tail = [frozenset(others) for others in ({1, 2, 3}, {0}, {0}, {0, 4}, {3})]
+    assert find_groups(star_with_a_tail) == [{0, 1, 2, 3}, {0, 3, 4}]
+
+
+@pytest.mark.slow
+def test_with_fixed_hours_helpers_bring_the_answers_and_more_results(tmp_path):
+    (file := tmp_path / "graph.txt").write_text(RING)
+    chance = Random(1)
+    world = read_graph(file, 12, chance), *draw_material(100, 10, chance)
+    without, with_helpers = (
+        measure(*world, leads=True, awake=0.3, days=2, looking_days=2, fixed_hours=True, helpers=helpers)
+        for helpers in (False, True)
+    )
+    answers = "answers within a group, day 2"
+    assert with_helpers[answers] == 1 > without[answers] > 0
+    assert with_helpers["central first ten found"] > without["central first ten found"]
