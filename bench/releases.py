@@ -1,74 +1,111 @@
-"""Start, import, a query and idle memory, beside the two newest releases from git's history.
+"""Start, a query, idle memory and import, beside the newest release from git's history.
 
-The programs take turns, each with a home of its own. Times are CPU times of the daemon and its children.
+The two programs take turns at each act, so that both meet the same speed of the machine. A round gives one
+pair of values for each figure. It begins with new processes, since one process may be faster than another all
+its life. Times are CPU times of the daemon and its children.
 """
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
+from functools import partial
+from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from bench import cpu
-from bench.daemons import ask, client_of, import_folder, pid_of, resident_mib, wait_until_idle
+from bench.daemons import ask, client_of, import_folder, pid_of, resident_mib
 from bench.documents import notes, questions, write_folder
-from bench.report import Figure, Skipped, median_of
+from bench.report import Figure, Skipped, paired_median_of
 from bench.sizes import sized
 from tests.support.harness import Node, running
-from tests.support.released import RELEASES, ReleasedNode, why_no_release
+from tests.support.released import NEWEST_RELEASE, ReleasedNode, why_no_release
 
-_NOTES = sized(50, 3000, 10_000)
-_QUERIES = sized(5, 100, 200)
-_ROUNDS = sized(1, 6, 9)
-"""The programs differ by less than single rounds do. Each goes first equally often."""
-_VERSIONS = list(RELEASES)[-2:]
+_ROUNDS = sized(2, 30, 100)
+"""Each program goes first equally often."""
+_FIRST_NOTES = sized(20, 1000, 1000)
+_NOTES_A_ROUND = sized(10, 200, 200)
+_QUERIES_A_ROUND = sized(2, 15, 15)
+_REST_SECONDS = 0.7
+"""Longer than the half second for which the daemon puts off work after a write."""
+_REST_AFTER_QUERY_SECONDS = 0.02
 
-Costs = dict[tuple[str, str], float]
-"""Values by name and unit."""
+_START = "start, until the first answer", "s"
+_QUERY = "a query", "ms"
+_MEMORY = "idle memory", "MiB"
+_IMPORT = f"importing {_NOTES_A_ROUND:,} notes", "s"
+Samples = dict[tuple[str, str], list[float]]
+"""The values of each round, by name and unit."""
 
 
 def run() -> Iterator[Figure]:
     if reason := why_no_release():
         raise Skipped(reason)
-    documents = notes(_NOTES)
-    asked = questions(documents, _QUERIES)
-    own: list[Costs] = []
-    released: dict[str, list[Costs]] = {version: [] for version in _VERSIONS}
-    for number in range(_ROUNDS):
-        with TemporaryDirectory(prefix="pkn-bench-") as temporary:
-            folder = Path(temporary)
-            write_folder(folder / "notes", documents)
-            turns = deque([(Node("Anna", folder), own)])
-            for version, rounds in released.items():
-                turns.append((ReleasedNode("Anna", folder / version, version), rounds))
-            turns.rotate(number)
-            for node, rounds in turns:
-                rounds.append(_measure(node, folder / "notes", asked))
-    for name, unit in own[0]:
-        samples = [costs[name, unit] for costs in own]
-        for version, rounds in released.items():
-            yield median_of(name, samples, unit, version, [costs[name, unit] for costs in rounds])
+    documents = iter(notes(_FIRST_NOTES + _ROUNDS * _NOTES_A_ROUND).items())
+    first_notes = dict(islice(documents, _FIRST_NOTES))
+    asked = questions(first_notes, _ROUNDS * (1 + _QUERIES_A_ROUND))
+    with TemporaryDirectory(prefix="pkn-bench-") as temporary:
+        folder = Path(temporary)
+        own = Node("Anna", folder / "new")
+        released = ReleasedNode("Anna", folder / "old", NEWEST_RELEASE)
+        samples: dict[Node, Samples] = {own: defaultdict(list), released: defaultdict(list)}
+        write_folder(folder / "first", first_notes)
+        for node in samples:
+            _fill_home(node, folder / "first")
+        turns = [own, released]
+        for number in range(_ROUNDS):
+            new_notes = folder / f"round-{number}"
+            write_folder(new_notes, dict(islice(documents, _NOTES_A_ROUND)))
+            for node, figure, value in _measure_round(turns, asked[number::_ROUNDS], new_notes):
+                samples[node][figure].append(value)
+            turns.reverse()
+    for (name, unit), values in samples[own].items():
+        yield paired_median_of(name, values, unit, NEWEST_RELEASE, samples[released][name, unit])
 
 
-def _measure(node: Node, folder: Path, asked: Sequence[str]) -> Costs:
-    costs: Costs = {}
+def _fill_home(node: Node, folder: Path) -> None:
     with running(node):
-        before = _cpu_at_rest(node)
         import_folder(node, folder)
-        costs[f"importing {_NOTES:,} notes", "s"] = _cpu_at_rest(node) - before
-    with running(node):
-        client = client_of(node)
-        ask(client, asked[0])
-        costs["start, until the first answer", "s"] = cpu.seconds_of(pid_of(node))
-        before = _cpu_at_rest(node)
-        for words in asked:
-            ask(client, words)
-        costs["a query", "ms"] = 1000 * (_cpu_at_rest(node) - before) / len(asked)
-        costs["idle memory", "MiB"] = resident_mib(node)
-    return costs
+        cpu.wait_for_rest(pid_of(node), pause=_REST_SECONDS)
+        node.stop()
 
 
-def _cpu_at_rest(node: Node) -> float:
-    wait_until_idle(node)
-    return cpu.seconds_of(pid_of(node))
+def _measure_round(
+    turns: Sequence[Node], asked: Sequence[str], new_notes: Path
+) -> Iterator[tuple[Node, tuple[str, str], float]]:
+    with ExitStack() as daemons:
+        for node in turns:
+            daemons.enter_context(running(node))
+            _ask(asked[0], node)
+            yield node, _START, cpu.seconds_of(pid_of(node))
+            cpu.wait_for_rest(pid_of(node), pause=_REST_SECONDS)
+        seconds = dict.fromkeys(turns, 0.0)
+        for words in asked[1:]:
+            for node in turns:
+                seconds[node] += _cpu_seconds(partial(_ask, words), node, _REST_AFTER_QUERY_SECONDS)
+        for node in turns:
+            yield node, _QUERY, 1000 * seconds[node] / _QUERIES_A_ROUND
+            yield node, _MEMORY, resident_mib(node)
+        for node in turns:
+            yield (
+                node,
+                _IMPORT,
+                _cpu_seconds(partial(import_folder, documents=new_notes), node, _REST_SECONDS),
+            )
+        for node in turns:
+            node.stop()
+
+
+def _ask(words: str, node: Node) -> None:
+    ask(client_of(node), words)
+
+
+def _cpu_seconds(act: Callable[[Node], object], node: Node, rest_seconds: float) -> float:
+    """Return what an act costs a daemon, until that has been idle for `rest_seconds`."""
+    pid = pid_of(node)
+    before = cpu.seconds_of(pid)
+    act(node)
+    cpu.wait_for_rest(pid, pause=rest_seconds)
+    return cpu.seconds_of(pid) - before

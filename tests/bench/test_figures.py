@@ -6,13 +6,14 @@ import json
 import re
 from importlib import import_module
 from pathlib import Path
+from random import Random
 
 import pytest
 
 from bench import documents
 from bench.__main__ import BY_NAME, DEFAULT, main
 from bench.relevance import ndcg
-from bench.report import Figure, despite_failures, median_of
+from bench.report import Figure, Run, despite_failures, median_interval, median_of, paired_median_of
 from bench.runner import measure
 
 
@@ -27,6 +28,35 @@ from bench.runner import measure
 )
 def test_a_row_has_the_figure_beside_its_comparison(figure: Figure, row: str) -> None:
     assert figure.row() == row
+
+
+@pytest.mark.parametrize(
+    ("count", "ranks"), [(5, None), (6, (1, 6)), (10, (2, 9)), (30, (10, 21)), (100, (40, 61))]
+)
+def test_the_interval_of_a_median_has_the_ranks_of_the_sign_test(count, ranks) -> None:
+    assert median_interval(range(count, 0, -1)) == ranks
+
+
+def test_pairs_show_three_percent_on_a_machine_whose_speed_varies_twofold() -> None:
+    chance = Random(1)
+    covered = above_one = 0
+    for _ in range(200):
+        speeds = [chance.uniform(1, 2) for _ in range(30)]
+        new, old = ([cost * speed * chance.gauss(1, 0.02) for speed in speeds] for cost in (1.03, 1))
+        interval = paired_median_of("start", new, "s", "0.12.0", old).interval
+        assert interval is not None
+        low, high = interval
+        covered += low <= 1.03 <= high
+        above_one += low > 1
+    assert 180 <= covered < 200
+    assert above_one >= 190
+
+
+def test_the_manual_gets_the_ratio_of_the_pairs_with_its_interval(tmp_path: Path) -> None:
+    figure = paired_median_of("start", [1, 1, 2, 4, 6, 9], "s", "0.12.0", [1, 2, 2, 2, 6, 9])
+    Run("0.13.0", {}, [figure]).write(tmp_path / "run.json")
+    (read,) = Run.read(tmp_path / "run.json").figures
+    assert read.row() == "| start | 3 s | 0.12.0: 2 s | 1.00 (0.50 to 2.00) |"
 
 
 def test_a_part_that_fails_loses_no_other_figure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
