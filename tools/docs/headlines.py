@@ -43,6 +43,16 @@ TABLES = {
         _ASLEEP,
         _LOOKING,
         Headline(
+            "Best notes found at once, if they keep fixed hours and have helpers",
+            "asleep",
+            "fixed hours, with helpers: found at once",
+        ),
+        Headline(
+            "Their friends' answers to a question that arrive within three days",
+            "asleep",
+            "fixed hours, with helpers: friends whose answer has arrived after three days",
+        ),
+        Headline(
             "Questions in other words that search by meaning answers within three results",
             "meaning",
             "handbook, answered up to rank 3",
