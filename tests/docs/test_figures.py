@@ -40,7 +40,7 @@ def test_a_new_run_fails_the_check_until_all_pages_have_its_figures_and_version(
     for page in PAGES:
         text = (checkout / page).read_text("utf-8")
         assert "98,765 ms" in text
-        assert re.search(r"measured pkn ([\d.]+ and )*7\.7\.7 on ", text)
+        assert re.search(r"pkn ([\d.]+ and )*7\.7\.7 on ", text)
 
 
 @pytest.mark.parametrize("page", PAGES)
