@@ -1,11 +1,14 @@
-"""The one test that tells from a file's content whether it holds no mail, one, or several."""
+"""The one test that tells whether a file holds no mail, one, or several, and the signs of a mail's page."""
 
 from __future__ import annotations
 
 import re
 
-from pkn_protocol.file_formats import MAIL, OUTLOOK_MAIL, suffix_of
+from pkn_protocol.file_formats import MAIL, MAIL_TYPES, OUTLOOK_MAIL, suffix_of
+from pkn_protocol.patterns import lazy_pattern
 
+SENDER_LABEL = "Mail from"
+"""The words with which a mail's page begins."""
 _HEAD_BYTES = 64 * 1024
 _COMPOUND_FILE = b"\xd0\xcf\x11\xe0"
 _OUTLOOK_STREAM = "__substg1.0_".encode("utf-16-le")
@@ -16,13 +19,14 @@ _APPLE_LENGTH = re.compile(rb"(\d{1,10}) *\r?\n")
 _ENVELOPE = rb"From (?!:)[^\r\n]*+\r?\n"
 _LEADING_ENVELOPE = re.compile(rb">?" + _ENVELOPE)
 _DATED_ENVELOPE = re.compile(rb"From \S++ ++\w{3} \w{3} [ \d]?\d \d\d:\d\d")
+_OTHER_ENVELOPE = re.compile(rb">?From (?:[^\s@]*+@\S++|-|MAILER-DAEMON)? *+\r?\n|>?From [^\n]*:\d\d:\d\d")
 _LATER_HEAD = re.compile(rb"\n(" + _ENVELOPE + rb"[\w-]++:[^\n]*+(?>\n(?!From )[^\r\n][^\n]*+)*+)")
 _GIT_ENVELOPE = re.compile(rb"From [0-9a-f]{40,64} Mon Sep 17 00:00:00 2001")
 _DIFF = re.compile(rb"\n(?:diff --git |--- [^\n]*+\n\+\+\+ )")
 _FIELD = re.compile(rb"([!-9;-~]{1,200}+)[ \t]{0,9}+:([^\n]*+(?>\n[ \t][^\n]*+)*+)\n?")
 _BOUNDARY = re.compile(rb"""(?i)boundary\s?=\s?(?:"([^"]{1,200})"|([^\s;]{1,200}))""")
 _PEOPLE_FIELDS = frozenset({b"from", b"sender", b"to", b"cc", b"bcc"})
-_ROUTE = re.compile(rb"(?is)\b(?:from|by|qmail) \S.{0,2000}?;.{0,60}?\d\d:\d\d")
+_ROUTE = re.compile(rb"(?is)(?>.*?\b(?:from|by|qmail) \S).*?;[^;]{0,60}?\d\d:\d\d")
 _TRANSPORT_MARKS = {
     b"return-path": b"<",
     b"delivered-to": b"@",
@@ -33,6 +37,10 @@ _TRANSPORT_MARKS = {
 """Fields that only a delivered or stored mail has, each with a sign that its value contains."""
 _COMPOSER_FIELDS = frozenset({b"mime-version", b"content-transfer-encoding", b"x-mailer", b"user-agent"})
 _MAIL_BODY = re.compile(rb"(?i)\s*+multipart/(?:mixed|alternative|signed|encrypted|report|digest)")
+_SENDER_ON_PAGE = lazy_pattern(rf"{SENDER_LABEL} (.+?)(?: \([^\s@]++@\S+\)| (?:To|Cc|Date) (?!\())")
+_SENDER_IN_FILE = lazy_pattern(r"From: (.+?)(?: <[^<>]*+>| (?:To|Cc): )")
+_MAX_SENDER_CHARS = 60
+_NAME_DIGEST = lazy_pattern(r"-[0-9a-f]{10}(?=(?:\.\w+){0,2}$)")
 
 
 def mail_type(head: bytes, name: str = "") -> str | None:
@@ -73,6 +81,21 @@ def bare_mail(data: bytes) -> bytes:
     return data if envelope is None else data[envelope.end() :]
 
 
+def sender_in(excerpt: str, media_type: str | None) -> str | None:
+    """Return the sender whom the excerpt of a mail, or of its page, names. Nothing vouches for that name."""
+    pattern = _SENDER_IN_FILE if media_type in MAIL_TYPES else _SENDER_ON_PAGE
+    sender = pattern.match(excerpt)
+    if sender is None or len(sender[1]) > _MAX_SENDER_CHARS:
+        return None
+    # Screens set the name in quotation marks, which it must not close.
+    return re.sub('["“”]', "", sender[1])
+
+
+def name_in_mail(name: str) -> str:
+    """Return the name that a file of a mail's page had in its mail, without the digest that pkn adds."""
+    return _NAME_DIGEST.sub("", name)
+
+
 def _without_prefix(data: bytes) -> bytes:
     length = _APPLE_LENGTH.match(data)
     return data.removeprefix(b"\xef\xbb\xbf").lstrip() if length is None else data[length.end() :]
@@ -94,15 +117,18 @@ def _begins_with_mail(head: bytes, suffix: str) -> bool:
         return True
     people = [value for name, value in fields.items() if name in _PEOPLE_FIELDS]
     content_type = fields.get(b"content-type", b"")
-    if _ROUTE.search(fields.get(b"received", b"")[:3000]) or (
-        b"mime-version" in fields and _MAIL_BODY.match(content_type)
-    ):
+    if _ROUTE.match(fields.get(b"received", b"")):
+        return True
+    if b"mime-version" in fields and _MAIL_BODY.match(content_type):
         return True
     if any(name in fields and mark in fields[name] for name, mark in _TRANSPORT_MARKS.items()):
         return bool(people) or b"subject" in fields
     # A note quotes only the fields that a mail program shows, and a saved web page is from nobody.
     is_from_program = b"/" in content_type or not _COMPOSER_FIELDS.isdisjoint(fields)
-    return any(envelope is not None or (is_from_program and b"@" in value) for value in people)
+    if is_from_program and any(b"@" in value for value in people):
+        return True
+    # A note may begin with "From my inbox:".
+    return bool(people) and _OTHER_ENVELOPE.match(head) is not None
 
 
 def _is_patch(head: bytes, fields: dict[bytes, bytes], suffix: str) -> bool:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pkn_protocol.mails import bare_mail, has_several_mails, mail_type
+from pkn_protocol.mails import bare_mail, has_several_mails, mail_type, sender_in
 from pkn_protocol.text.encodings import decode_html
 from tests.support.mails import BODY, ENVELOPE, emlx, mail, msg
 
@@ -35,6 +35,9 @@ CONTENTS = {
     ),
     "quoted fields": (b"From: dora@example.org\nTo: Anna\nDate: 3 March\nSubject: Kiln\n\nShe is right.", 0),
     "a quoted source": (b"Why does this bounce?\n\n" + MAIL, 0),
+    "quoted below a line": (b"From my inbox:\nFrom: dora@example.org\nTo: Anna\n\nShe is right.", 0),
+    "a journey": (b"From Berlin, 10:15\nTo: Paris\n", 0),
+    "with an undated envelope": (b"From dora@example.org\nTo: Anna\n\nHello", 1),
     "a receipt": (b"Received: 3 March\nFrom: Acme\nAmount: 12\n", 0),
     "prose": (b"From here on\nNote: it cools.\n", 0),
     "nothing": (b"", 0),
@@ -68,3 +71,17 @@ def test_a_program_s_wrapping_is_no_part_of_the_mail() -> None:
 )
 def test_labels_are_the_web_s_and_a_bad_character_costs_one(label: str, data: bytes, text: str) -> None:
     assert decode_html(data, label) == text
+
+
+@pytest.mark.parametrize(
+    ("excerpt", "media_type", "sender"),
+    [
+        ("Mail from Le Van To (to@example.org) To Anna Date 3 March", "text/markdown", "Le Van To"),
+        ("Mail from dora@example.org Date 3 March Ask Ben (ben@example.org)", None, "dora@example.org"),
+        ('From: "Kim, Dora" <dora@example.org> To: Anna', "message/rfc822", "Kim, Dora"),
+        ("From: Berlin To: Paris", "text/markdown", None),
+        ("Mail from the bank comes on Mondays.", "text/markdown", None),
+    ],
+)
+def test_an_excerpt_names_the_sender(excerpt: str, media_type: str | None, sender: str | None) -> None:
+    assert sender_in(excerpt, media_type) == sender

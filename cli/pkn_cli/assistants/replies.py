@@ -79,6 +79,7 @@ class ReplyBuilder:
             "comments": [self._found_comment(hit, comment) for comment in hit.remarks],
             "by_meaning": hit.by_meaning,
             "weak": hit.weak,
+            "mail_from": hit.mail_from,
         }
         return self.summary(hit) | present_fields(details)
 

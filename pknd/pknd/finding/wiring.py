@@ -142,6 +142,7 @@ class FindingWing:
             items,
             remarks,
             enclosures,
+            publisher.media,
             lambda: network.channel.connected_authors() | network.mailboxes.parcel_readers(),
         )
         self.kept_notes = KeptNotes(env, publisher, remarks, enclosures)

@@ -70,6 +70,7 @@ from pknd.library.publishing.attachments import is_note_name
 from pknd.library.publishing.consent import current_consent, publishing_consent
 from pknd.library.publishing.drafts import content_warnings, warn_of_unshown
 from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.publishing.mails import convert_addition
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
@@ -338,7 +339,15 @@ class Items:
             # Two lines that are added at once would conflict.
             async with self._append_lock:
                 detail = await self.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, hidden=True)
-                return await self.edit(detail.id, expand_append(detail.for_editor(), request), origin=origin)
+                addition = request.append
+                warnings: tuple[str, ...] = ()
+                if detail.audience != PRIVATE:
+                    addition, warnings = await asyncio.to_thread(
+                        convert_addition, self._publisher.media, addition
+                    )
+                whole_text = expand_append(detail.for_editor(), replace(request, append=addition))
+                reply = await self.edit(detail.id, whole_text, origin=origin)
+                return replace(reply, warnings=(*warnings, *reply.warnings))
         change = EditWithFiles(request)
         if request.files_in and await self.attaching.may_embed_files(request):
             target = await self._env.store.read(lambda db: find_record(db, ref))

@@ -201,6 +201,8 @@ class Hit(ItemSummary):
     """The position of the passage's best sentence or line in the item's text, without its hidden comments."""
     further_passages: tuple[FurtherPassage, ...] = ()
     """Up to two more passages, if the hit is among the first three and nearly as good as the best."""
+    mail_from: str | None = None
+    """For a mail or its page, the sender whom its text names. Unlike `author`, that person signed nothing."""
 
 
 @dataclass(frozen=True, slots=True)

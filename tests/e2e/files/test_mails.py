@@ -15,7 +15,7 @@ from tests.support.folders import write
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.mails import BODY, ENVELOPE, SUBJECT, UNSEEN, emlx, mail, msg
-from tests.support.page import browser_of
+from tests.support.page import browser_of, read_view
 from tests.support.photos import MAKER, photo
 from tests.support.released import ReleasedNode
 from tests.support.uploads import confirm, drop
@@ -159,6 +159,36 @@ def test_a_mail_that_answers_a_question_is_not_sent_as_its_file(anna, bea, tmp_p
     settle()
     anna.pkn("answer", question, "--with", original, "--yes")
     assert received(bea) == ["Kiln"]
+    text = bea.pkn("show", "Kiln")["text"]
+    assert "**To** Lang, Anna, ben" in text and "Close the valve." in text and "anna@" not in text
+
+
+def test_an_appended_mail_is_converted_for_readers(anna, bea) -> None:
+    source = mail("@Bea #kiln", "Close the valve.", files={"log.txt": b"migraine"})
+    note = anna.publish("# Plan\n")
+    assert '"log.txt" is not attached' in anna.run("edit", note, "--append", "-", text=str(source)).stderr
+    assert received(bea) == ["Plan", "Plan"]
+    text = bea.pkn("show", note)["text"]
+    assert "## \\@Bea \\#kiln\n\n**Mail from** Dora Kim" in text and "Close the valve." in text
+
+
+def test_a_result_names_the_sender_and_keeps_a_correction(anna, bea) -> None:
+    source = mail("Kiln", html="Press the <s>green</s> red button", files={"a.html": b"<p>Plan"})
+    anna.publish(str(source))
+    settle()
+    result = bea.run("query", "button").stdout
+    assert 'Anna · distance 1 · mail from "Dora Kim"' in result and "~~green~~ red" in result
+    assert "mail from “Dora Kim”" in read_view(bea, "/search?q=button").text_content()
+    assert "~~green~~ red" in bea.pkn("query", '"green red"')["hits"][0]["passage"]
+    news = bea.run("news").stdout
+    assert "Kiln" in news and "a.html" not in news
+
+
+def test_a_private_page_s_subject_mentions_nobody_after_a_move(anna, bea, tmp_path) -> None:
+    path = write(tmp_path / "notes", {"a.eml": bytes(mail("For @Bea", "Hello"))}) / "a.eml"
+    page = anna.pkn("publish", str(path), "--kind", "page", "--to", "private")["item"]
+    anna.pkn("move", page, "--to", "trusted", "--yes")
+    assert received(bea) == ["For @Bea"] and not mentions_anybody(anna)
 
 
 def test_a_dropped_mail_becomes_a_page(anna, bea) -> None:

@@ -44,10 +44,14 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.capture.traces.removal import is_cleanable
+from pknd.formats.media.pages.mails import mail_as_section
+from pknd.formats.media.reader import MediaReader
 from pknd.library.contents.payloads import retains_location
+from pknd.library.editing.copies import load_mail
 from pknd.library.items import Items
 from pknd.library.links.mentions import without_petnames
 from pknd.library.links.targets import item_id_in_link
+from pknd.library.publishing.mails import is_stored_mail
 from pknd.library.remarks.answer_notes import KEPT_NOTE_AUDIENCES
 from pknd.library.remarks.onward import OtherSide, read_other_side
 from pknd.library.remarks.service import RemarkService, SignedEnclosure
@@ -136,6 +140,7 @@ class NoteAnswers:
         items: Items,
         remarks: RemarkService,
         enclosures: Enclosures,
+        media: MediaReader,
         reachable_people: Callable[[], Collection[AuthorId]],
     ) -> None:
         self._store = env.store
@@ -143,6 +148,7 @@ class NoteAnswers:
         self._items = items
         self._remarks = remarks
         self._enclosures = enclosures
+        self._media = media
         self._reachable_people = reachable_people
         self._previewed_sources = LRUCache[bytes, Cid](_MAX_REMEMBERED_PREVIEWS)
         """The note behind each recent preview, by `_preview_key`. Clients up to 0.8 do not name it again."""
@@ -264,6 +270,9 @@ class NoteAnswers:
             raise DomainError(ErrorCode.NOT_YOURS, problem, "answer in your own words")
         if not note.have_payload:
             note = await self._items.show(ref, fetch=True, timeout_s=FETCH_TIMEOUT_SECONDS)
+        if mail := await asyncio.to_thread(self._convert_mail, parse_cid(note.item)):
+            markdown = await asyncio.to_thread(snapshot_markdown, mail, MARKDOWN, note.title, section)
+            return parse_cid(note.item), markdown, {}
         text = note.document_text or "\n\n".join(part for part in (note.text, note.url) if part)
         if not text.strip() or note.text_state is TextState.UNREACHABLE:
             raise DomainError(
@@ -274,6 +283,15 @@ class NoteAnswers:
         )
         markdown = await asyncio.to_thread(snapshot_markdown, text, media_type, note.title, section)
         return parse_cid(note.item), markdown, note.targets
+
+    def _convert_mail(self, item: Cid) -> str | None:
+        """Return the text of an item's page if the item is a mail in its original form. Blocking."""
+        store = self._store
+        version = store.read_blocking(lambda db: current_version(db, item))
+        if version is None or not store.read_blocking(lambda db: is_stored_mail(db, store.files, version)):
+            return None
+        mail = load_mail(store, version, self._people.view)
+        return None if mail is None else mail_as_section(self._media, mail, level=1).text
 
     async def _clean_note(self, text: str, targets: Mapping[str, str]) -> _CleanedNote:
         """Remove hidden comments, petnames and local links from a text, and choose the pictures to send."""

@@ -7,11 +7,10 @@ from dataclasses import replace
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.records.model import Item
-from pknd.formats.capture.files.reading import capture_stored
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.formats.media.pages.mails import MailPage, UnreadableMail, convert_mail, is_mail_file
 from pknd.library.audience_changes.plan import AudienceChangePlan, OriginalFate, ReplacedItem
-from pknd.library.editing.copies import draft_copy
+from pknd.library.editing.copies import load_mail
 from pknd.library.publishing.mails import is_stored_mail
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
@@ -32,10 +31,8 @@ def convert_mails(
         whole = replace(replaced, stays_whole=True)
         if request.kind is Kind.FILE and replaced is plan.item:
             return whole
-        stored = draft_copy(store, replaced.version, plan.audience, publisher.people).parsed
-        mail = stored if stored.data is None else capture_stored(stored.name or "", "", stored.data)
-        if not is_mail_file(mail):
-            return whole  # It is a mailbox.
+        if (mail := load_mail(store, replaced.version, publisher.people)) is None:
+            return whole
         try:
             page = convert_mail(publisher.media, mail)
         except UnreadableMail:

@@ -19,10 +19,11 @@ from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.targets import link_key, unpack_targets
 from pkn_protocol.search.bookmarks import has_page
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.files.reading import capture_file, capture_stored
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
+from pknd.formats.media.pages.mails import is_mail_file
 from pknd.library.editing.edit import apply_edit
 from pknd.library.links.tables import handle_of
 from pknd.library.links.targets import hrefs_of
@@ -110,6 +111,13 @@ def draft_copy(store: Store, version: StoredRecord, audience: str, people: Peopl
             episode=body.episode,
         )
     )
+
+
+def load_mail(store: Store, version: StoredRecord, people: PeopleView) -> ParsedContent | None:
+    """Load a version for which `is_stored_mail` holds. Return None if it is a mailbox. Blocking."""
+    stored = draft_copy(store, version, version.record.audience or PUBLIC, people).parsed
+    mail = stored if stored.data is None else capture_stored(stored.name or "", "", stored.data)
+    return mail if is_mail_file(mail) else None
 
 
 def _awaits_saved_article(db: sqlite3.Connection, version: StoredRecord, people: PeopleView) -> bool:

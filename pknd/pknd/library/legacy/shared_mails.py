@@ -49,10 +49,12 @@ class SharedMailsAlert:
             return
         items = await store.read(self._list_shared_items)
         folders = ExportFolders()
+        found: list[tuple[str, str]] = []
         for start in range(0, len(items), _BATCH_SIZE):
             scan = partial(self._scan, folders=folders, items=items[start : start + _BATCH_SIZE])
-            self._found += await asyncio.to_thread(store.read_blocking, scan)
-        await store.write(partial(SHARED_STORE_MAILS.put, value=self._found))
+            found += await asyncio.to_thread(store.read_blocking, scan)
+        await store.write(partial(SHARED_STORE_MAILS.put, value=found))
+        self._found = found
 
     async def alerts(self) -> list[Alert]:
         return await self._env.store.read(self._build_alerts) if self._found else []
@@ -86,6 +88,8 @@ class SharedMailsAlert:
     def _build_alerts(self, db: sqlite3.Connection) -> list[Alert]:
         states = [(state_of(db, parse_cid(item)), folder) for item, folder in self._found]
         shared = [(state, folder) for state, folder in states if state.heads and not state.ended]
+        # A store may have thousands of mails, and `status` need not read those that were taken back again.
+        self._found = [(cid_text(state.item), folder) for state, folder in shared]
         if not shared:
             return []
         titles = ", ".join(repr(state.text_merge.title) for state, _ in shared[:_MAX_NAMED_MAILS])

@@ -13,11 +13,11 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.search.believed import document_of
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.media_types import HEAD_BYTES
-from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.formats.media.pages.mails import MailPage, capture_attachment, is_mail_file
+from pknd.formats.capture.files.reading import capture_stored
+from pknd.formats.media.pages.mails import MailPage, capture_attachment, is_mail_file, mail_as_section
+from pknd.formats.media.reader import MediaReader
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.version_drafts import UnsignedVersion
-from pknd.library.sources.existing_items import has_content
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
@@ -57,12 +57,13 @@ def is_stored_mail(db: sqlite3.Connection, files: BlockFiles, version: StoredRec
     return mail_type(head.encode(errors="replace"), body_of(version.record).name or "") is not None
 
 
-def is_another_mail(version: StoredRecord | None, mail: ParsedContent) -> bool:
-    """Tell whether a file has changed since it was stored as this mail. Blocking."""
-    if version is None or (payload := body_of(version.record).payload) is None:
-        return False
-    # An earlier release may have stored it as a note, in another encoding.
-    return payload.type == mail.media_type and not has_content(version.record, mail)
+def convert_addition(media: MediaReader, text: str) -> tuple[str, tuple[str, ...]]:
+    """Convert a text that is added to a shared note, if it is a mail. Also return any warnings. Blocking."""
+    data = text.encode(errors="replace")
+    if mail_type(data) is None:
+        return text, ()
+    section = mail_as_section(media, capture_stored("", "", data), level=2)
+    return section.text or "", section.warnings
 
 
 def with_mail_files(draft: UnsignedVersion, page: MailPage) -> UnsignedVersion:

@@ -21,6 +21,7 @@ from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from weakref import WeakValueDictionary
 
+from pkn_protocol.mails import SENDER_LABEL
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record
@@ -248,7 +249,7 @@ class Publisher:
             return replace(body, mentions=tuple(sorted(self.people.addressees(draft.audience))))
         if content.is_from_mail or draft.is_move_notice:
             return body  # The title may be a mail's subject, with an `@` before a name.
-        title = "" if _has_idle_title(draft, body.title) else body.title
+        title = "" if _is_subject_of_mail(draft, body.title) else body.title
         mentions = with_mentions(replace(body, title=title), content, draft.audience, self.people).mentions
         body = replace(body, mentions=mentions)
         item = draft.item
@@ -398,9 +399,9 @@ def _linked_ids(versions: Sequence[SignedDraft]) -> set[Cid]:
     return {cid for version in versions for cid in body_of(version.record).links}
 
 
-def _has_idle_title(draft: UnsignedVersion, title: str) -> bool:
-    """Tell whether a title was shared before and mentioned nobody, like the subject of a mail."""
+def _is_subject_of_mail(draft: UnsignedVersion, title: str) -> bool:
+    """Tell whether a draft continues a mail's page, and keeps the title that the mail's sender wrote."""
     earlier = draft.base or draft.words_from
-    if earlier is None or earlier.audience == PRIVATE or not isinstance(earlier.body, Item):
+    if earlier is None or not isinstance(earlier.body, Item):
         return False
-    return earlier.body.title == title and not earlier.body.mentions
+    return earlier.body.title == title and earlier.body.excerpt.startswith(SENDER_LABEL)

@@ -17,7 +17,7 @@ from pknd.library.contents.payloads import is_content_of, possible_sizes
 from pknd.library.sources.files import merges_edits
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import get_by_rowid, stored_versions
+from pknd.storage.store.records.lookup import StoredRecord, get_by_rowid, stored_versions
 from pknd.storage.store.social.own_settings import has_met_other_device
 from pknd.storage.store.social.recovery import recovery_progress
 from pknd.storage.store.sources.source_files import Source, SourceFile
@@ -176,3 +176,11 @@ def has_content(record: Record, parsed: ParsedContent) -> bool:
     if not isinstance(item, Item) or (payload := item.payload) is None:
         return False
     return any(is_content_of(parsed, payload, verbatim=keeps_metadata) for keeps_metadata in (False, True))
+
+
+def is_another_mail(version: StoredRecord | None, mail: ParsedContent) -> bool:
+    """Tell whether a file has changed since it was stored as this mail. Blocking."""
+    if version is None or (payload := body_of(version.record).payload) is None:
+        return False
+    # An earlier release may have stored it as a note, in another encoding.
+    return payload.type == mail.media_type and not has_content(version.record, mail)

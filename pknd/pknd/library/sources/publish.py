@@ -44,7 +44,7 @@ from pknd.library.publishing.bookmarks import (
 )
 from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.guessed_lines import read_as_prose, settle_guess, warn_of_narrowing
-from pknd.library.publishing.mails import is_another_mail, is_stored_mail, with_mail_files
+from pknd.library.publishing.mails import is_stored_mail, with_mail_files
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.page_checks import reason_to_refuse_page
 from pknd.library.publishing.publisher import Publisher
@@ -56,7 +56,7 @@ from pknd.library.publishing.web_pages import WebPage
 from pknd.library.references import parse_item_id
 from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
-from pknd.library.sources.existing_items import ExistingItemMatcher
+from pknd.library.sources.existing_items import ExistingItemMatcher, is_another_mail
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.files import find_source, snapshot_file
 from pknd.library.sources.planning import (

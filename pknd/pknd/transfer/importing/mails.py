@@ -10,8 +10,8 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pknd.formats.capture.exports.archive_privacy import is_kept_private
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.publishing.mails import is_another_mail, is_stored_mail
-from pknd.library.sources.existing_items import has_content
+from pknd.library.publishing.mails import is_stored_mail
+from pknd.library.sources.existing_items import has_content, is_another_mail
 from pknd.social.trust.audiences import widens_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.records.items.states import current_version

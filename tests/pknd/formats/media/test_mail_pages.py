@@ -140,6 +140,13 @@ def test_only_pictures_that_are_shown_come_along(reader: MediaReader) -> None:
     assert "unseen" not in (page.parsed.text or "")
 
 
+@pytest.mark.parametrize("text", ["", "See <cid:a>"])
+def test_a_file_that_no_picture_shows_is_an_attachment(reader: MediaReader, text: str) -> None:
+    source = mail("Kiln", text, "" if text else 'See <object data="cid:a"></object>')
+    source.add_attachment(b"%PDF-1.4", "application", "pdf", filename="plan.pdf", cid="<a>")
+    assert list(page_of(reader, source).files.values()) == [b"%PDF-1.4"]
+
+
 def test_attached_mails_keep_their_sender_and_date(reader: MediaReader) -> None:
     inner = mail("Earlier", "It cracked.")
     outer = mail("Fwd", "See below.", files={"saved": bytes(inner), "a.msg": msg({BODY: "From Outlook."})})

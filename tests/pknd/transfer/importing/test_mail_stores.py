@@ -21,6 +21,7 @@ STORES = {
         {"a/tmp/1772525702.M1P4.laptop": LATER[:20], "a/new/1772525701.M1P3.laptop": LATER},
     ),
     "a Maildir's first delivery": ({}, {"a/tmp/1772525702.M1P4.laptop": FIRST}),
+    "an encrypted Maildir": ({"a/cur/1772525700.M1P2.laptop": b"CRYPTED", "a/new/1772525701.M1.a": b"?"}, {}),
     "MH": (
         {"inbox/1": FIRST},
         {"inbox/2": LATER, "inbox/.mh_sequences": "unseen: 2", "inbox/,3": LATER + b"."},
@@ -49,6 +50,17 @@ async def test_a_store_stays_private_while_mails_arrive(tmp_path: Path, store, a
         await garden.rests()
         assert await garden.shared() == {"Plan", "Kiln"}
         assert (await garden.items())["Kiln"].kind == "page"
+
+
+async def test_folders_that_are_only_named_like_a_store_are_shared(tmp_path: Path) -> None:
+    files = {
+        "cur/a.md": "# A\n",
+        "new/b.md": "# B\n",
+        "tmp/c.md": "# C\n",
+        "2026/d.md": "# D\n",
+    }
+    async with following(tmp_path, files, "trusted") as garden:
+        assert await garden.shared() == {"A", "B", "C", "D"}
 
 
 async def test_a_mail_with_an_unreadable_attachment_waits_for_a_yes(tmp_path: Path) -> None:

@@ -32,8 +32,12 @@ def passage(
         ('see [the drag](drag.md) of ![a wing](wing.png "Wing")', "see the drag of a wing"),
         ("a [[drag|kind of drag]] and [[wing]]", "a kind of drag and wing"),
         (
-            "**drag** and *lift*, __drag__ and _lift_, ~~wing~~ `drag`",
-            "drag and lift, drag and lift, wing drag",
+            "**drag** and *lift*, __drag__ and _lift_, `drag`",
+            "drag and lift, drag and lift, drag",
+        ),
+        (
+            "less ~~**lift**~~ drag, no<del>(wing)</del> tail",
+            "less ~~lift~~ drag, no~~(wing)~~ tail",
         ),
         ("# Drag\n\n> quoted\n> > twice\n\n- one\n- [x] two", "Drag quoted twice • one • two"),
         ("Drag\n====\n\n```c\ndrag = 1\n```", "Drag   drag = 1 "),

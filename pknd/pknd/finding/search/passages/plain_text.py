@@ -12,7 +12,11 @@ from pkn_protocol.records.model import Item
 from pknd.finding.search.passages.listings import Listings
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Syntax
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
-from pknd.formats.capture.syntax.markdown_stripping import plain_markdown, without_conflict_marks
+from pknd.formats.capture.syntax.markdown_stripping import (
+    plain_markdown,
+    plain_passage_text,
+    without_conflict_marks,
+)
 from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.formats.table_marks import ROW_MARK
 
@@ -44,7 +48,7 @@ class Source(dict[Piece, str]):
     def strip_markup(self, source: str) -> str:
         if self.syntax is Syntax.MARKDOWN:
             line = _UNMARKED_LINE.fullmatch(source)
-            text = line[1].replace("\\", "") if line else plain_markdown(source)
+            text = line[1].replace("\\", "") if line else plain_passage_text(source)
         elif _media_type(self.item) == MARKDOWN and self.text == self.item.excerpt:
             # Its code has lost the backticks that would protect it.
             text = plain_excerpt(source, MARKDOWN)

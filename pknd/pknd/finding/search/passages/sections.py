@@ -22,7 +22,7 @@ from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.formats.capture.syntax.transcripts import Transcript
 from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 
-_BLOCK_BOUNDARY_PATTERN = re.compile(r"[\n|\[\]*`$<>•…](?:(?<=\n)[ \t]*(?:\d{1,9}[.)] )?)?")
+_BLOCK_BOUNDARY_PATTERN = re.compile(r"[\n|\[\]*~`$<>•…](?:(?<=\n)[ \t]*(?:\d{1,9}[.)] )?)?")
 """Regex for a boundary between blocks of text, such as paragraphs or table cells.
 
 A browser can scroll to a run of words only if the run lies within one block. Characters that may be leftover

@@ -170,15 +170,15 @@ _ADDRESS_FIELD = "(?:url|href|link)"
 _PRIVACY_FIELD = "(?:(?:is_?)?(?:[Pp]rivate|[Pp]ublic|[Ss]hared))"
 _TELEGRAM_CHAT = r'"type"\s*:\s*"(?:personal_chat|saved_messages|private_(?:group|supergroup|channel))"'
 
-_MAILDIR_FILES = (
-    r"cur|new|tmp|maildir(?:folder|size)|subscriptions|(?:dovecot|courier).*"
-    r"|\.(?:uidvalidity|mbsync.*|notmuch)"
-)
+_MAILDIR_INDEX = r"maildir(?:folder|size)|(?:dovecot|courier).*|\.(?:uidvalidity|mbsync.*|notmuch)"
+_MAILDIR_FILES = rf"cur|new|tmp|subscriptions|{_MAILDIR_INDEX}"
 _MH_FILES = r"[,#]?\d+|\.(?:mh_sequences|xmhcache|(?:claws|sylpheed)_\w+)"
 
 MAIL_PROGRAM = SourceProgram(
     "a mail program",
-    _mail_store(("cur", ""), ("new", ""), ("tmp", ""), members=_MAILDIR_FILES),
+    _mail_store(("cur", ""), ("new", ""), (_MAILDIR_INDEX, ""), members=_MAILDIR_FILES),
+    # A server may compress or encrypt its mails.
+    _mail_store(("cur", ""), ("new", ""), (r"(?:cur|new|tmp)/\d{9,}[._].*", ""), members=_MAILDIR_FILES),
     # Uploads and archives lack the empty folders.
     _mail_store(("cur/.*", mail_type), members=_MAILDIR_FILES),
     _mail_store((r"(?:new|tmp)/\d{9,}[._].*", mail_type), members=_MAILDIR_FILES),

@@ -78,7 +78,7 @@ def escape_document_text(text: str | None) -> str:
     return _MARKDOWN_EXTENSION_SYNTAX.sub(r"\\\g<0>", escape_markdown(CONTROL_CHARS.sub(" ", text)))
 
 
-def _escape_inert_text(text: str | None) -> str:
+def escape_inert_text(text: str | None) -> str:
     return _STRANGERS_SYNTAX.sub(r"\\\g<0>", escape_markdown(CONTROL_CHARS.sub(" ", text or "")))
 
 
@@ -98,7 +98,7 @@ class _DocumentConverter(MarkdownConverter):
 
     def __init__(self, root: Element, replace: ReplaceHook, *, is_inert: bool) -> None:
         super().__init__(replace, is_foreign=True)
-        self._escape = _escape_inert_text if is_inert else escape_document_text
+        self._escape = escape_inert_text if is_inert else escape_document_text
         self._cell_depth = 0  # Markdown has no blocks within a cell.
         hrefs = (link.get("href") or "" for link in root.iter("a"))
         self._linked_ids = {unquote(href[1:]) for href in hrefs if href.startswith("#")}

@@ -27,6 +27,7 @@ _SEPARATING_TAGS = (
 )
 _INLINE_TAG_PATTERN = lazy_pattern(rf"</?(?:{_INLINE_TAGS})(?:\s[^<>]*)?/?>")
 _LINK_DEFINITION = lazy_pattern(r"""^ *\[[^\[\]^\n]+\]: *\S+(?: +["'(].*)?\r?$""", re.MULTILINE)
+_STRUCK_TEXT = lazy_pattern(r"~~(?=\S)([^~\n]+)(?<=\S)~~")
 _BLOCK_RULES: Sequence[_RewriteRule] = (
     # A passage begins inside of a link.
     ("](", lazy_pattern(r"\A([^\[\]\n]*)\]\([^()\s]*\)"), r"\1"),
@@ -59,7 +60,7 @@ _INLINE_RULES: Sequence[_RewriteRule] = (
     ("__", lazy_pattern(r"(?<!\w)__(?=\S)(.{1,500}?)(?<=\S)__(?!\w|\.\w|\()"), r"\1"),
     ("*", lazy_pattern(r"\*(?<![\w*]\*)(?=\S)([^*]+)(?<=\S)\*(?![\w*])"), r"\1"),
     ("_", lazy_pattern(r"_(?<!\w_)(?=\S)([^_]+)(?<=\S)_(?!\w)"), r"\1"),
-    ("~~", lazy_pattern(r"~~(?=\S)([^~\n]+)(?<=\S)~~"), r"\1"),
+    ("~~", _STRUCK_TEXT, r"\1"),
     ("==", lazy_pattern(r"(?<![\w=])==(?=\S)([^=\n]+)(?<=\S)=="), r"\1"),
 )
 _AMBIGUOUS_SYNTAX_RULES: Sequence[_RewriteRule] = (
@@ -83,6 +84,11 @@ _SEARCH_TEXT_REWRITE_RULES: Sequence[_RewriteRule] = (
     ("](", lazy_pattern(rf"\]{_LINK_TARGET}"), ""),
     ("<", _INLINE_TAG_PATTERN, ""),
     ("", lazy_pattern(r"[\[\]*]"), ""),
+)
+_PASSAGE_RULES: Sequence[_RewriteRule] = (
+    *_BLOCK_RULES,
+    ("</", lazy_pattern(r"</?(?:s|del)>"), "~~"),
+    *(rule for rule in _INLINE_RULES if rule[1] is not _STRUCK_TEXT),
 )
 _FENCE_WITH_LANGUAGE = lazy_pattern(r"```\w[^`\n]*+$", re.MULTILINE)
 _WORD_CHANGING_MARKUP = lazy_pattern(
@@ -135,6 +141,11 @@ def plain_markdown(text: str) -> str:
     """Convert Markdown to plain text."""
     # Pictures' alt text stays, since searches match it.
     return _strip_syntax(text, (*_BLOCK_RULES, *_INLINE_RULES))
+
+
+def plain_passage_text(text: str) -> str:
+    """Convert Markdown to plain text, but keep the marks around struck-out words, which change the sense."""
+    return _strip_syntax(text, _PASSAGE_RULES)
 
 
 def plain_prose(text: str) -> str:

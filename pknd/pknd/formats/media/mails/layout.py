@@ -16,6 +16,7 @@ from urllib.parse import unquote
 from lxml import etree
 
 from pkn_protocol.file_formats import MAIL, FileFormat, suffix_of
+from pkn_protocol.mails import SENDER_LABEL
 from pkn_protocol.media_types import suffix_for
 from pknd.base.worker import MAX_REPLY_BYTES
 from pknd.formats.capture.fields.dates import parse_date
@@ -89,14 +90,15 @@ class _Layout:
         self.left_out: list[str] = []
         self.lost_pictures = 0
         self._addresses: dict[bytes, str] = {}
+        self._added_parts: set[Message] = set()
 
     def add_mail(self, mail: Message) -> None:
         self._add_head(mail)
         parts = list(visible_parts(mail))
         texts = {part: text_of(part) for part in parts if is_body(part)}
         by_id = {_content_id(part): part for part in parts if part not in texts and _content_id(part)}
-        # A part that only a hidden element refers to is no attachment.
-        mentioned_ids = re.findall(r"(?i)cid:([^\s\"'<>)]++)", " ".join(texts.values()))
+        html = " ".join(text for part, text in texts.items() if part.get_content_type() == "text/html")
+        mentioned_ids = re.findall(r"(?i)cid:([^\s\"'<>)]++)", html)
         related = {by_id.get(unquote(content_id)) for content_id in mentioned_ids}
         for part in parts:
             if part in texts and part.get_content_type() == "text/html":
@@ -104,19 +106,28 @@ class _Layout:
                 self._resolve_addresses(body, by_id)
             elif part in texts:
                 add_plain_text(self.root, texts[part])
-            elif part not in related and (address := self._add_part(part)):
-                add_element(add_element(self.root, "p"), "object", data=address)
+            elif part not in related:
+                self._add_attachment(part)
+        for part in parts:
+            # A picture that only a hidden element refers to is no attachment.
+            is_file = part.get_content_disposition() == "attachment" or part.get_content_maintype() != "image"
+            if part in related and part not in self._added_parts and is_file:
+                self._add_attachment(part)
+
+    def _add_attachment(self, part: Message) -> None:
+        if address := self._add_part(part):
+            add_element(add_element(self.root, "p"), "object", data=address)
 
     def _add_head(self, mail: Message) -> None:
         head = add_element(self.root, "p")
         lines = {
-            "Mail from": ", ".join(map(str, people_in(mail, "From"))),
+            SENDER_LABEL: ", ".join(map(str, people_in(mail, "From"))),
             "To": ", ".join(person.name_alone for person in people_in(mail, "To")),
             "Cc": ", ".join(person.name_alone for person in people_in(mail, "Cc")),
             "Date": date_text(mail),
         }
-        if any(lines.values()) and not lines["Mail from"]:
-            lines["Mail from"] = "an unknown sender"
+        if any(lines.values()) and not lines[SENDER_LABEL]:
+            lines[SENDER_LABEL] = "an unknown sender"
         for label, value in lines.items():
             if value:
                 add_element(head, "b", label).tail = f" {value}"
@@ -161,6 +172,7 @@ class _Layout:
             self.lost_pictures += 1
 
     def _add_part(self, part: Message) -> str:
+        self._added_parts.add(part)
         content_type = part.get_content_type()
         name = file_name_of(part)
         if content_type in _SOURCE_TYPES or name.lower() == "winmail.dat":

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from hashlib import blake2b
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -10,7 +11,7 @@ from urllib.parse import quote
 
 from pkn_protocol.amounts import count
 from pkn_protocol.file_formats import MAIL_TYPES, NOTE_SUFFIXES, suffix_of
-from pkn_protocol.mails import has_several_mails, mail_type
+from pkn_protocol.mails import has_several_mails, mail_type, name_in_mail
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
 from pknd.formats.capture.exports.archive_privacy import is_archive_or_export
@@ -18,7 +19,7 @@ from pknd.formats.capture.files.reading import capture_stored, stem_of_name
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, CaptureError, ItemKind, ParsedContent
 from pknd.formats.capture.secrets.credentials import credentials_in_document
 from pknd.formats.capture.secrets.files import find_secret_in_data
-from pknd.formats.capture.syntax.html_documents import markdown_of_document
+from pknd.formats.capture.syntax.html_documents import escape_inert_text, markdown_of_document
 from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, Element, parsed_html
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.capture.traces.changes import reader_of
@@ -41,7 +42,6 @@ _SAFE_SCHEME = lazy_pattern(r"(?i)https?://|mailto:")
 _BARE_ADDRESS = lazy_pattern(r"(?i)\bhttps?://(?>[^\s<>\"()]|\([^\s<>\"()]*+\))*+")
 _STRAY_PERCENT = lazy_pattern(r"%(?![0-9a-fA-F]{2})")
 _UNSAFE_NAME_CHARS = lazy_pattern(r"[^\w .,()+-]+")
-_NAME_DIGEST = lazy_pattern(r"-[0-9a-f]{10}(?=(?:\.\w+){0,2}$)")
 
 
 @value_class
@@ -56,7 +56,7 @@ class UnreadableMail(CaptureError):
     """Error for a mail that no computer can turn into a page, such as an encrypted one."""
 
 
-def convert_mail(media: MediaReader, mail: ParsedContent) -> MailPage:
+def convert_mail(media: MediaReader, mail: ParsedContent, *, with_files: bool = True) -> MailPage:
     """Convert a mail's file to a page, which keeps the file's limit on readers. Blocking.
 
     Raises:
@@ -70,7 +70,7 @@ def convert_mail(media: MediaReader, mail: ParsedContent) -> MailPage:
     if mail.size > _MAX_MAIL_BYTES:
         raise _unreadable(ExtractionProblem.TOO_LARGE)
     data = mail.path.read_bytes() if mail.data is None and mail.path else mail.data or b""
-    converter = _MailConverter(media)
+    converter = _MailConverter(media, with_files=with_files)
     facts, root = converter.read(mail.media_type, data, depth=0)
     text = markdown_of_document(root, is_inert=True) + "\n"
     content = text.encode("utf-8", "replace")
@@ -105,12 +105,18 @@ def convert_mail(media: MediaReader, mail: ParsedContent) -> MailPage:
     return MailPage(page, files)
 
 
+def mail_as_section(media: MediaReader, mail: ParsedContent, level: int) -> ParsedContent:
+    """Convert a mail to Markdown without files, below its subject as a heading of this level. Blocking."""
+    page = convert_mail(media, mail, with_files=False).parsed
+    return replace(page, text=f"{'#' * level} {escape_inert_text(page.title)}\n\n{page.text}")
+
+
 def capture_attachment(name: str, data: bytes) -> ParsedContent:
     """Parse one of a page's `files`. If it is a text, its fields, tags and links do nothing. Blocking."""
     parsed = capture_stored(name, "", data)
     return ParsedContent(
         ItemKind.FILE,
-        shown_name(name),
+        name_in_mail(name),
         parsed.media_type,
         parsed.text,
         data=parsed.data,
@@ -126,9 +132,10 @@ def capture_attachment(name: str, data: bytes) -> ParsedContent:
 class _MailConverter:
     """Converter of one mail, and of the mails that are attached to it. It does not trust their HTML."""
 
-    def __init__(self, media: MediaReader) -> None:
+    def __init__(self, media: MediaReader, *, with_files: bool) -> None:
         self.files: dict[str, bytes] = {}
         self._media = media
+        self._with_files = with_files
         self._left_out: dict[str, None] = {}
         self._lost_pictures = 0
         self._mail_count = 0
@@ -162,7 +169,7 @@ class _MailConverter:
         """Tell the publisher what the readers get, and what stays back."""
         notes = ["readers get the mail as a page, without the original"]
         if files:
-            notes.append("they also get " + ", ".join(f'"{shown_name(name)}"' for name in files))
+            notes.append("they also get " + ", ".join(f'"{name_in_mail(name)}"' for name in files))
         if self._lost_pictures:
             notes.append(f"it lacks {count(self._lost_pictures, 'picture')} that may track the reader")
         return (*notes, *self._left_out)
@@ -202,6 +209,8 @@ class _MailConverter:
         return None
 
     def _find_reason_to_stay(self, name: str, data: bytes) -> str | None:
+        if not self._with_files:
+            return "only the mail's text goes along"
         if secret := find_secret_in_data(name, data):
             return f"it holds {secret}"
         if may_reveal_location(reader_of(data), len(data)):
@@ -285,8 +294,3 @@ def _unique_name(name: str, data: bytes) -> str:
     if suffix in NOTE_SUFFIXES and suffix not in (".txt", ".html", ".htm"):
         suffix += ".txt"  # A note would not move or go with its page.
     return f"{stem}-{blake2b(data, digest_size=5).hexdigest()}{suffix}"
-
-
-def shown_name(name: str) -> str:
-    """Return the name that one of a page's `files` had in its mail."""
-    return _NAME_DIGEST.sub("", name)

@@ -12,10 +12,10 @@ from pathlib import Path
 
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.control.work import UnshownFile
+from pkn_protocol.mails import name_in_mail
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES
 from pknd.formats.hidden_content import SEARCHED_KINDS
-from pknd.formats.media.pages.mails import shown_name
 from pknd.library.contents.findings import Concern, Finding, consent_token, describe_findings
 from pknd.library.contents.stored_findings import agreed_keys
 from pknd.social.trust.audiences import widens_audience
@@ -61,7 +61,7 @@ class ContentCheck:
                 continue
             attached = [by_path[file] for file in attached_paths if file in by_path]
             findings = [
-                replace(finding, words=f'{finding.words} in "{shown_name(scan.path(file.number).name)}"')
+                replace(finding, words=f'{finding.words} in "{name_in_mail(scan.path(file.number).name)}"')
                 for file in attached
                 for finding in self._select_unshown(file.findings)
             ]

@@ -19,6 +19,7 @@ from functools import cache, partial
 from pathlib import Path
 
 from pkn_protocol.control.work import Progress
+from pkn_protocol.mails import name_in_mail
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.base.threads import wait_for_thread
@@ -41,7 +42,7 @@ from pknd.formats.media.pages.converter import (
     stays_source,
 )
 from pknd.formats.media.pages.dokuwiki import AccessControlList, find_data_folder, is_internal_file
-from pknd.formats.media.pages.mails import UnreadableMail, capture_attachment, convert_mail, shown_name
+from pknd.formats.media.pages.mails import UnreadableMail, capture_attachment, convert_mail
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.pandoc import NoPandoc
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
@@ -256,7 +257,7 @@ class PageConversions:
     def shown_path(self, path: Path) -> Path:
         """Return the path by which messages name an attachment. A mail's file lies within its mail."""
         if path in self._mail_files:
-            return self._attachments[path][0] / shown_name(path.name)
+            return self._attachments[path][0] / name_in_mail(path.name)
         return path.with_name(self.item_name(path))
 
     def path_on_disk(self, path: Path) -> Path:

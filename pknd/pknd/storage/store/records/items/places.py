@@ -11,6 +11,7 @@ import unicodedata
 from collections.abc import Sequence
 
 from pkn_protocol.file_formats import TRANSCRIPT_SUFFIXES, suffix_of
+from pkn_protocol.mails import name_in_mail
 from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.batches import BATCH_BYTES, batch_of
@@ -280,8 +281,7 @@ def _state_columns(rowid: int, state: ItemState, lead: Record, received: int) ->
         item.name,
         path is not None,
         _has_media_type(item, "image/"),
-        # The web pages of an imported site all link to each other.
-        state.is_attached and not _has_media_type(item, "text/html"),
+        state.is_attached and not _is_page_of_site(item),
         state.trash.time if state.is_trashed and not state.ended else None,
         state.ended,
         lead.author,
@@ -290,6 +290,12 @@ def _state_columns(rowid: int, state: ItemState, lead: Record, received: int) ->
         lead.kind == "file",
         item.name == BLANK_FRONT_NAME and folder not in (None, TOP) and is_empty,
     )
+
+
+def _is_page_of_site(item: Item) -> bool:
+    """Tell whether an attached file may be a page of an imported site. These all link to each other."""
+    name = item.name or ""
+    return _has_media_type(item, "text/html") and name_in_mail(name) == name
 
 
 def _is_feed_entry_download(state: ItemState, item: Item) -> bool:
