@@ -21,6 +21,8 @@ _LEADING_ENVELOPE = re.compile(rb">?" + _ENVELOPE)
 _DATED_ENVELOPE = re.compile(rb"From \S++ ++\w{3} \w{3} [ \d]?\d \d\d:\d\d")
 _OTHER_ENVELOPE = re.compile(rb">?From (?:[^\s@]*+@\S++|-|MAILER-DAEMON)? *+\r?\n|>?From [^\n]*:\d\d:\d\d")
 _LATER_HEAD = re.compile(rb"\n(" + _ENVELOPE + rb"[\w-]++:[^\n]*+(?>\n(?!From )[^\r\n][^\n]*+)*+)")
+_HEAD_END = re.compile(rb"\n\r?\n")
+_FIELD_RUN = re.compile(rb"(?m)^(?>[\w-]++:[^\n]*+(?>\n[ \t][^\n]*+)*+\n){4,}+")
 _GIT_ENVELOPE = re.compile(rb"From [0-9a-f]{40,64} Mon Sep 17 00:00:00 2001")
 _DIFF = re.compile(rb"\n(?:diff --git |--- [^\n]*+\n\+\+\+ )")
 _FIELD = re.compile(rb"([!-9;-~]{1,200}+)[ \t]{0,9}+:([^\n]*+(?>\n[ \t][^\n]*+)*+)\n?")
@@ -58,10 +60,19 @@ def has_several_mails(data: bytes) -> bool:
     if data.startswith(_COMPOUND_FILE):
         return False
     # An attached mail may have an envelope line too.
-    boundary = _BOUNDARY.search(_read_fields(bare_mail(data[:_HEAD_BYTES])).get(b"content-type", b""))
-    start = 0 if boundary is None else data.find(b"\n--" + (boundary[1] or boundary[2]) + b"--")
-    offset = max(start, len(data) - len(_without_prefix(data)))
+    end = _find_end_of_parts(data)
+    if end and _begins_with_mail(data[end : end + _HEAD_BYTES].lstrip(), ""):
+        return True
+    offset = max(end, len(data) - len(_without_prefix(data)))
     return any(_begins_with_mail(head[1], "") for head in _LATER_HEAD.finditer(data, offset))
+
+
+def has_source_in_text(data: bytes) -> bool:
+    """Tell whether a mail's only text has another's whole header, which was pasted or merely appended."""
+    if data.startswith(_COMPOUND_FILE) or _find_end_of_parts(data):
+        return False
+    runs = _FIELD_RUN.finditer(_HEAD_END.split(bare_mail(data), maxsplit=1)[-1])
+    return any(_begins_with_mail(run[0], "") for run in runs)
 
 
 def has_envelope(head: bytes) -> bool:
@@ -94,6 +105,16 @@ def sender_in(excerpt: str, media_type: str | None) -> str | None:
 def name_in_mail(name: str) -> str:
     """Return the name that a file of a mail's page had in its mail, without the digest that pkn adds."""
     return _NAME_DIGEST.sub("", name)
+
+
+def _find_end_of_parts(data: bytes) -> int:
+    """Return the offset behind the last part of a mail, or 0 if it has no parts or is cut short."""
+    boundary = _BOUNDARY.search(_read_fields(bare_mail(data[:_HEAD_BYTES])).get(b"content-type", b""))
+    if boundary is None:
+        return 0
+    last_line = b"\n--" + (boundary[1] or boundary[2]) + b"--"
+    start = data.find(last_line)
+    return 0 if start < 0 else start + len(last_line)
 
 
 def _without_prefix(data: bytes) -> bytes:

@@ -27,6 +27,7 @@ CONTENTS = {
     "an mbox": ((ENVELOPE + MAIL + b"\n") * 2, 2),
     "Thunderbird's": ((b"From \n" + MAIL + b"\n").replace(b"\n", b"\r\n") * 2, 2),
     "appended to a mail with parts": (FORWARDED + b"\n" + ENVELOPE + MAIL, 2),
+    "appended without an envelope": (FORWARDED + MAIL, 2),
     "a patch of git": (GIT_ENVELOPE + PATCH, 0),
     "a patch of quilt": (PATCH, 0),
     "a saved web page": (

@@ -152,6 +152,12 @@ def test_a_mail_that_is_piped_into_a_comment_counts_as_hidden_content(anna) -> N
     assert "a mail's source" in done.stderr
 
 
+def test_another_mail_s_header_in_the_text_counts_as_hidden_content(anna) -> None:
+    assert "a mail's source" in anna.run("publish", "-", text=PRIVATE.decode() * 2).stderr
+    reply = mail("Re", "Yes.\n\nFrom: dora@example.org\nSent: Monday\nTo: Anna\nSubject: Kiln\n\nIs it?")
+    assert "a mail's source" not in anna.run("publish", "-", text=str(reply)).stderr
+
+
 def test_a_mail_that_answers_a_question_is_not_sent_as_its_file(anna, bea, tmp_path) -> None:
     path = write(tmp_path / "notes", {"kiln.eml": KILN}) / "kiln.eml"
     original = anna.pkn("publish", str(path), "--to", "private")["item"]
