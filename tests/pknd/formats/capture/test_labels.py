@@ -303,6 +303,24 @@ def test_a_weak_label_needs_a_random_value(value: str) -> None:
     assert not find_credentials(f"mailer_key: {value}")
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"APP_KEY=base64:{letters(43)}=",
+        f"OBJECT_STORAGE_KEY={letters(32)}",
+        f"HOST_ADMIN_KEY={letters(32)}",
+        f"NEXT_STRIPE_KEY={letters(32)}",
+        "password: rsa4711Kx!",
+        "password ^Tiger7lily!",
+        "UID=sa PWD=/x8Kq2mZr7Lp",
+        "DOMINOPASSWD: Tiger7lily",
+        "  to bea identified by 'Tiger7lily';",
+    ],
+)
+def test_a_secret_that_resembles_an_exemption_is_found(text: str) -> None:
+    assert len(find_credentials(text)) == 1
+
+
 def test_no_mix_of_labels_and_signs_raises() -> None:
     chance = random.Random(1)
     pieces = ("password", " is ", ":", "=", " to ", "\n", "\xa0", "\u3000", " ", "word", *"_*`'\"(.,|-\t")

@@ -13,6 +13,7 @@ from pknd.formats.capture.secrets.values import (
     is_phrase,
     is_real,
     is_unlike_prose,
+    looks_random,
     trim,
 )
 
@@ -87,7 +88,9 @@ _COMMANDS = lazy_pattern(
     r"|(?:^\W*+machine +\S++|\bmachine +(?:\S++ +(?:login|port|account) +\S++|\w++[.:\d-]\S++))"
     r"(?> +(?:login|port|account) +\S++){0,2}+ +password +"
     r"|\b(?:htpasswd -\w*b\w* \S+ \S+|wpa_passphrase \S+|^\s*requirepass|-pass(?:in|out) pass:) *"
-    r"|(?i:(?:(?<!(?-i:[a-z]) )\b|\b(?:user|grant|role)\b.{0,200}? |(?=(?-i:IDENT)))"
+    r"|(?i:(?:(?<!(?-i:[a-z]) )\b|\b(?:user|grant|role)\b.{0,200}? |(?=(?-i:IDENT))"
+    # Prose names a thing by which something is identified, and seldom has a digit in that name.
+    r"|\b(?=identified by '[^'\d]{0,200}+\d))"
     r"identified (?:with \w+ )?by "
     r"""|(?:\bwith|\bencrypted|\blogin) password |-SecureString )(?=["'])"""
     rf"""|(?i:{_LABEL}["'] *(?:value=|, *(?=["'][^"']*+["']\);))))"""
@@ -100,7 +103,7 @@ _ENCLOSED = (
     lazy_pattern(r"WIFI:.{0,200}?(?<=[:;])P:(?P<value>[^;]{1,200}+);"),
 )
 _BESIDE = (
-    lazy_pattern(rf"(?i)(?<![\w/=-])(?!passwd){_LABEL}[*_]{{0,2}} +\(?(?!\^)(?P<value>\S{{1,200}}+)"),
+    lazy_pattern(rf"(?i)(?<![\w/=-])(?!passwd){_LABEL}[*_]{{0,2}} +\(?(?!\^[(\[])(?P<value>\S{{1,200}}+)"),
     lazy_pattern(
         rf"(?i)(?<!\S)(?P<value>\S{{1,200}}+) (?:as|is|als|ist) "
         rf"(?:the |das |my |our )?(?:[\w-]+ )?{_LABEL}\b"
@@ -212,7 +215,9 @@ def _is_list_of_fields(label: re.Match[str], before: str, word: str) -> bool:
 def _is_shell_setting(label: re.Match[str], before: str, word: str) -> bool:
     """Tell whether this is the shell's current folder, a container's volume, or a rule of sudo."""
     is_folder = label[0] in ("pwd`:", "PWD=") and word.startswith("/") and not before.endswith(("_", ";"))
-    return is_folder or (before.endswith("NO") and label[0].startswith("PASSWD:"))
+    is_sudo_rule = label[0].startswith("PASSWD:") and before.endswith("NO") and not before[-3:-2].isalpha()
+    is_generated = word.count("/") == 1 and looks_random(word)
+    return is_sudo_rule or (is_folder and not is_generated)
 
 
 def _is_setting(label: re.Match[str], before: str, rest: str, words: str) -> bool:

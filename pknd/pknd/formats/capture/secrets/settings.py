@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import NamedTuple
 
 from pkn_protocol.patterns import lazy_pattern
@@ -20,7 +21,8 @@ _SETTING = lazy_pattern(
     r"""|>|</key>\s{0,40}+<string>|["']?,?\s{1,40}+["']?[Vv]alue["']? ?[=:]"""
     r"""|["'], ?(?=["'][^"']{1,500}+["']\))"""
     r"|(?P<space>[ \t])"
-    r""")(?:\*\*|__)?[ \t\xa0]{0,40}+(?:[a-z]?\\?["'`“„])?(?P<value>[^\s"'`“”;,<>|]{8,500}+))"""
+    r""")(?:\*\*|__)?[ \t\xa0]{0,40}+(?:[a-z]?\\?["'`“„])?(?:base64:)?"""
+    r"""(?P<value>[^\s"'`“”;,<>|]{8,500}+))"""
 )
 _NEXT_PARAMETER = lazy_pattern(r"&[A-Za-z_]++=")
 _MAX_ADDRESS_CHARS = 1000
@@ -36,11 +38,14 @@ _NAME_PART = lazy_pattern(r"[A-Z]?[a-z]++|[A-Z]++(?![a-z])|[A-Z]+(?=[A-Z][a-z])"
 _PASSWORD_PARTS = frozenset({"pass", "password", "passwd", "passphrase"})
 _KEY_PARTS = frozenset({"key", "keys", "secret", "secrets", "token", "tokens"})
 _HARMLESS_PARTS = frozenset(
-    """public pub publishable site host ssh gpg pgp recv authorized
-    cursor next page pagination continuation starting marker idempotency csrf xsrf authenticity postman socket
-    foreign partition sort row cache object block routing""".split()  # noqa: SIM905
+    """public pub publishable ssh gpg pgp recv authorized
+    cursor pagination continuation starting marker idempotency csrf xsrf authenticity postman""".split()  # noqa: SIM905
 )
-"""Parts of the names of public keys, cursors, and keys that only find something."""
+"""Parts of the names of public keys and cursors."""
+_HARMLESS_QUALIFIERS = frozenset(
+    "site host next page socket foreign partition sort row cache object block routing".split()  # noqa: SIM905
+)
+"""Parts that make a name harmless only beside "key" or "token": `objectKey`, but not `OBJECT_STORE_KEY`."""
 _HARMLESS_LAST_PARTS = frozenset(
     """id ids uuid guid identifier name arn ref version fingerprint thumbprint hash digest checksum sha md
     file path dir url uri address type algorithm""".split()  # noqa: SIM905
@@ -48,7 +53,7 @@ _HARMLESS_LAST_PARTS = frozenset(
 """Last parts of the names of facts about a secret, such as `token_id`."""
 _HARMLESS_NAMES = ("_key", "proxy_pass", "fastcgi_pass", "uwsgi_pass", "grpc_pass")
 """A record's id in document databases, and the servers behind nginx."""
-_CURSOR_PARTS = frozenset({"client", "request", "change", "task", "sync"})
+_CURSOR_PARTS = frozenset({"client", "request", "change", "task", "sync", "next"})
 """Parts that make a token harmless, but not a key."""
 _PUBLIC_VALUE = lazy_pattern(
     r"ssh-|ecdsa-|AAAA[BCE]|MII\w{3}ANBgkq|MFkwEw|pk_|pk\.|age1|npub1|did:|(?i:sha\d*+[:-])|0x[0-9a-fA-F]{40}$"
@@ -109,5 +114,7 @@ def _is_harmless(name: str, parts: list[str]) -> bool:
         return True
     is_cursor = "token" in parts and not _CURSOR_PARTS.isdisjoint(parts)
     is_private = "private" in parts or "secret" in parts or not _PASSWORD_PARTS.isdisjoint(parts)
-    is_public = not is_private and not _HARMLESS_PARTS.isdisjoint(parts)
+    neighbours = {part for pair in pairwise(parts) if not _KEY_PARTS.isdisjoint(pair) for part in pair}
+    harmless_parts = _HARMLESS_PARTS.intersection(parts) | (_HARMLESS_QUALIFIERS & neighbours)
+    is_public = bool(harmless_parts) and not is_private
     return is_cursor or is_public or parts[-1] in _HARMLESS_LAST_PARTS

@@ -54,7 +54,7 @@ _ORDINARY_VALUES = frozenset(
 _ACCOUNT_PREFIX = lazy_pattern(r"^(?:pi|ubnt|admin|root|user|guest)/")
 """The first half of a well-known default such as `pi/raspberry`."""
 _MEASURE = lazy_pattern(
-    r"(?i)\d+[+-]?(?:bit|byte|char|digit|day)\w*|(?:sha|aes|rsa|base|utf|argon)-?\d.*"
+    r"(?i)\d+[+-]?(?:bit|byte|char|digit|day)\w*|(?:sha|aes|base|utf|argon)-?\d.*|rsa-?\d{4}"
     r"|\d{4}-\d\d-\d\d(?:T\d\d:[\d:.+-]++Z?)?|\d?\d(?::[0-5]\d){1,2}"
 )
 _CALL = lazy_pattern(
