@@ -127,9 +127,31 @@ def test_missing_text_has_a_reason(reader: MediaReader) -> None:
 def test_a_document_beyond_the_limits_gives_its_beginning(reader: MediaReader) -> None:
     found = read(reader, ".docx", docx("word " * 2**20))
     assert (len(found.text), found.problem) == (4 * 2**20, ExtractionProblem.TOO_LARGE)
-    again = xml('<item id="a" href="part%201.html"/>' + '<itemref idref="a"/>' * 300)
-    found = read(reader, ".epub", epub(f"word<style>{'x' * 2**20}</style>", {"book/book.opf": again}))
+    chapters = '<item id="a" href="part%201.html"/><item id="b" href="huge"/>'
+    spine = xml(chapters + '<itemref idref="a"/><itemref idref="b"/>')
+    found = read(reader, ".epub", epub("word", {"book/book.opf": spine, "book/huge": bytes(2**28)}))
     assert found.text.startswith("word") and found.problem is ExtractionProblem.TOO_LARGE
+
+
+def test_a_chapter_or_slide_that_is_listed_often_is_read_once(reader: MediaReader) -> None:
+    spine = xml('<item id="a" href="part%201.html"/>' + '<itemref idref="a"/>' * 5000)
+    assert read(reader, ".epub", epub("word", {"book/book.opf": spine})).text == "word"
+    slides = {
+        "ppt/presentation.xml": xml('<sldId id="1" r:id="a.xml"/>' * 5000),
+        "ppt/_rels/presentation.xml.rels": related("slide", "a.xml"),
+        "ppt/a.xml": xml(paragraph("word")),
+    }
+    assert read(reader, ".pptx", zipped(slides)).text == "word"
+
+
+def test_a_tiny_pdf_with_a_million_pages_is_damaged(reader: MediaReader) -> None:
+    branches = [
+        f"/Pages/Kids[{f'{number + 1} 0 R ' * 10}]/Count {10 ** (8 - number)}" for number in range(2, 8)
+    ]
+    objects = ["/Catalog/Pages 2 0 R", *branches, "/Page/MediaBox[0 0 99 99]"]
+    body = "".join(f"{number} 0 obj <</Type{text}>> endobj\n" for number, text in enumerate(objects, 1))
+    data = f"%PDF-1.4\n{body}trailer <</Root 1 0 R>>\n%%EOF".encode()
+    assert read(reader, ".pdf", data).problem is ExtractionProblem.DAMAGED
 
 
 def test_entities_bring_no_file_into_the_text(reader: MediaReader, tmp_path: Path) -> None:

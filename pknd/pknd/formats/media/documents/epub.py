@@ -27,9 +27,10 @@ def read_epub(file: BinaryIO, extraction: Extraction) -> None:
         package.iter_elements(_ENCRYPTION_PART, "CipherReference") if _ENCRYPTION_PART in package else ()
     )
     encrypted_parts = {resolve_part("", cipher.get("URI", "")) for cipher in cipher_references}
-    for part in filter(
-        None, [parts.get(reference.get("idref")) for reference in package.iter_elements(main_part, "itemref")]
-    ):
+    spine = [parts.get(reference.get("idref")) for reference in package.iter_elements(main_part, "itemref")]
+    # The format lists each chapter once. A tiny file could list one thousands of times.
+    for part in dict.fromkeys(filter(None, spine)):
+        extraction.check_deadline()
         if part in encrypted_parts:
             extraction.problem = ExtractionProblem.ENCRYPTED
         elif part not in package:

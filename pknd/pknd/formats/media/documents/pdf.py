@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import re
 from contextlib import closing
+from io import SEEK_END
 from typing import BinaryIO
 
 from pypdfium2 import PdfDocument, PdfiumError, PdfObject, PdfPage, raw  # type: ignore[import-untyped]
@@ -90,13 +91,19 @@ def count_pages(file: BinaryIO) -> int:
 
 
 def open_pdf(file: BinaryIO) -> PdfDocument:
+    size = file.seek(0, SEEK_END)
     try:
-        return PdfDocument(file)
+        document = PdfDocument(file)
     except PdfiumError as error:
         is_locked = error.err_code in (raw.FPDF_ERR_PASSWORD, raw.FPDF_ERR_SECURITY)
         raise UnreadableDocument(
             ExtractionProblem.ENCRYPTED if is_locked else ExtractionProblem.DAMAGED
         ) from error
+    # Only a tree of pages that names its branches again and again has more pages than bytes.
+    if len(document) > size:
+        document.close()
+        raise UnreadableDocument(ExtractionProblem.DAMAGED)
+    return document
 
 
 def _metadata_value(document: PdfDocument, key: str) -> str:

@@ -31,7 +31,9 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
     order = (
         [get_attribute(slide_id, "id") for slide_id in package.iter_elements(main, "sldId")] if slides else []
     )
-    parts = [slides[key] for key in order if key in slides] or package.numbered_parts("ppt/slides/slide")
+    # A tiny file could list one slide thousands of times.
+    listed_parts = dict.fromkeys(slides[key] for key in order if key in slides)
+    parts = list(listed_parts) or package.numbered_parts("ppt/slides/slide")
     for number, part in enumerate(parts, 1):
         extraction.check_deadline()
         extraction.begin_page()
