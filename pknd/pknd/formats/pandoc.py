@@ -77,14 +77,13 @@ class Pandoc:
             return None
         return output.decode("utf-8", "replace").replace("\r\n", "\n")
 
-    def to_html(self, text: str, syntax: str, path: Path) -> str:
-        """Convert a file's text to HTML, or raise CaptureError. Blocking."""
+    def to_html(self, text: str, syntax: str, path: Path) -> str | None:
+        """Convert a file's text to HTML. Return None as `to_markdown` does, or raise NoPandoc. Blocking."""
         if required_version := self.missing_version(syntax):
             raise NoPandoc(path, required_version)
         output = self._convert(text, f"--from={syntax}", "--to=html", *self._options)
         if output is None or len(output) > _MAX_HTML_GROWTH * len(text) + _SPARE_HTML_BYTES:
-            reason = "pandoc refuses its markup, or exceeds the limits of time, memory and size"
-            raise CaptureError("not-captured", f"{format_path(path)} cannot become a page: {reason}")
+            return None
         return output.decode("utf-8", "replace")
 
     def _convert(self, text: str, *options: str, seconds: float = _TIMEOUT_SECONDS) -> bytes | None:

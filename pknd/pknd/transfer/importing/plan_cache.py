@@ -26,6 +26,8 @@ class PlanCache:
         self.documents = documents
         self.texts = ParseCache()
         self.pool = AnalysisPool()
+        self.expires_at: float | None = None
+        """The loop's time at which the results are dropped. It is set when the first plan ends."""
 
     async def close(self) -> None:
         """Drop all results and end the processes, even if the caller is cancelled."""
@@ -76,9 +78,11 @@ class PlanCacheKeeper:
         replaced_cache = self._take()
         self._kept = cache
         self._kept_paths = paths
-        self._expiry = asyncio.get_running_loop().call_later(
-            DRY_RUN_CACHE_SECONDS, lambda: self._closings.begin(self._expire())
-        )
+        loop = asyncio.get_running_loop()
+        # Further plans gain no time, or a repeated dry run would keep the texts of deleted files for good.
+        if cache.expires_at is None:
+            cache.expires_at = loop.time() + DRY_RUN_CACHE_SECONDS
+        self._expiry = loop.call_at(cache.expires_at, lambda: self._closings.begin(self._expire()))
         return replaced_cache
 
     def _take(self) -> PlanCache | None:

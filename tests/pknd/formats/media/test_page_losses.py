@@ -259,4 +259,4 @@ def test_pandoc_is_found_where_windows_installs_it(tmp_path: Path, monkeypatch: 
     (tmp_path / "Pandoc").symlink_to(Path(shutil.which("pandoc") or "").parent)
     monkeypatch.setenv("LOCALAPPDATA", str(tmp_path))
     monkeypatch.setenv("PATH", "")
-    assert r"\(x\)" in pandoc.Pandoc().to_html(":math:`x`", "rst", tmp_path)
+    assert r"\(x\)" in (pandoc.Pandoc().to_html(":math:`x`", "rst", tmp_path) or "")

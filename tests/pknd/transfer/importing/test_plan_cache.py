@@ -11,6 +11,7 @@ import pytest
 from pknd.formats.capture.files import reading
 from pknd.formats.capture.files.parse_cache import ParseCache, parse_once
 from pknd.formats.media.pages import converter
+from pknd.formats.pandoc import Pandoc
 from pknd.library.publishing import analysis
 from pknd.transfer.importing.other_programs.exports import DRY_RUN_CACHE_SECONDS
 from tests.support.documents import docx, said, word_file
@@ -76,6 +77,27 @@ async def test_documents_are_converted_and_analysed_once(tmp_path: Path, work: C
         assert list(work.values()) == [1]
 
 
+@pytest.mark.needs("pandoc")
+async def test_a_text_that_pandoc_refuses_is_tried_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    folder = write(tmp_path / "wiki", {"kiln.mediawiki": "== Kiln ==\n{|\n| open\n"})
+    to_html = Pandoc.to_html
+    results = []
+
+    def noting_result(*arguments):
+        results.append(to_html(*arguments))
+        return results[-1]
+
+    monkeypatch.setattr(Pandoc, "to_html", noting_result)
+    ann = Inside("Ann", tmp_path)
+    async with ann.running():
+        for dry_run in (True, True, False):
+            summary = await imported(ann, folder, audience="trusted", pages=True, dry_run=dry_run)
+            assert "pandoc refuses" in str(summary)
+    assert results == [None]
+
+
 async def test_the_import_sees_what_has_changed_since_its_plan(tmp_path: Path) -> None:
     names = ("marked", "ignored", "keyed", "edited")
     folder = write(tmp_path / "notes", {f"{name}.md": f"# {name}\n\nAll about {name}.\n" for name in names})
@@ -105,7 +127,9 @@ async def test_results_are_dropped(tmp_path: Path, work: Counter[str], cause: st
         if cause == "erasure":
             await daemon.library.items.retract(note)
         else:
-            await leap(DRY_RUN_CACHE_SECONDS)
+            await leap(DRY_RUN_CACHE_SECONDS / 2)
+            await imported(ann, folder, audience="trusted", dry_run=True)
+            await leap(DRY_RUN_CACHE_SECONDS / 2)
         assert (await imported(ann, folder, audience="trusted"))["imported"] == 3
         assert work["kale.md"] == 2
 

@@ -227,12 +227,16 @@ class PageConverter:
         return facts, pictures
 
     def _read_markup(self, path: Path, syntax: str, source: str, losses: ConversionLosses) -> Element:
-        def to_html(text: str) -> tuple[str, tuple[str, ...]]:
+        def to_html(text: str) -> tuple[str | None, tuple[str, ...]]:
+            # A refusal is cached too, since it may take pandoc's whole time limit.
             html = self._pandoc.to_html(text, syntax, path)
-            return html, words_lost_by_pandoc(text, syntax, html)
+            return html, () if html is None else words_lost_by_pandoc(text, syntax, html)
 
         def run_pandoc(text: str) -> Element:
             html, losses.words = parse_once(text, ("pandoc", syntax), lambda: to_html(text), _size_of_text)
+            if html is None:
+                reason = "pandoc refuses its markup, or exceeds the limits of time, memory and size"
+                raise _conversion_error(path, reason)
             return _parse_html(path, html)
 
         unconverted = losses.unconverted
@@ -256,7 +260,7 @@ def _write_markdown(root: Element) -> tuple[str, tuple[str, ...]]:
     return text, lost_words(expected_text, text)
 
 
-def _size_of_text(result: tuple[str, tuple[str, ...]]) -> int:
+def _size_of_text(result: tuple[str | None, tuple[str, ...]]) -> int:
     text, words = result
     return sum(map(getsizeof, (text, *words)))
 
