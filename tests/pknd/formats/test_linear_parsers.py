@@ -35,6 +35,7 @@ from pknd.formats.capture.sites.generators import Generator, SiteLayout, detect_
 from pknd.formats.capture.sites.site import Site
 from pknd.formats.capture.sites.translation import translate_page
 from pknd.formats.html.detours import refresh_target
+from pknd.formats.html.directions import direct_blocks, direct_view
 from pknd.formats.html.org import OrgNote, show_raw_parts
 from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
 from pknd.formats.media.pages.labels import collect_labels
@@ -325,6 +326,16 @@ def test_the_sample_of_an_export_reaches_its_converter(name, tmp_path):
 )
 def test_unclosed_strings_and_runs_of_signs_do_not_stall(name, beginning, piece, tmp_path):
     assert not _stalls(_PARSERS[name][0], beginning, piece, tmp_path)
+
+
+@pytest.mark.timed
+def test_many_small_words_below_a_long_tag_do_not_stall_the_rule_of_directions(tmp_path):
+    def direct(words, _):
+        title = " class" * len(words)
+        direct_view(direct_blocks(f'<div title="{title}"><p>{words}</p></div>'))
+
+    word = "<small>א</small>"
+    assert _work(direct, word * 10_000, tmp_path) < 80 * (_work(direct, word * 500, tmp_path) + 0.016)
 
 
 @pytest.mark.long

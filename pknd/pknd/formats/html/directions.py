@@ -91,6 +91,7 @@ class _Element:
     """The value of the attribute `dir`."""
     ruler: _Element | None = None
     """The nearest element that states a direction: this one, or one around it."""
+    is_callout: bool = False
     lead: int = 0
     direction: str = LTR
 
@@ -111,7 +112,7 @@ def _read_elements(parts: list[str]) -> tuple[list[_Element], list[_Element]]:
         elif not tag.startswith("</"):
             match = _STATED_DIRECTION.search(tag)
             stated = match[1].lower() if match else _IMPLIED_DIRECTIONS.get(name, "")
-            current = _Element(name, index, current, stated, current.ruler)
+            current = _Element(name, index, current, stated, current.ruler, _CALLOUT_CLASS in tag)
             if stated:
                 current.ruler = current
             elements.append(current)
@@ -147,7 +148,7 @@ def direct_blocks(sanitized: str) -> str:
     parts = _TAG.split(sanitized)
     elements, holders = _read_elements(parts)
     for holder, text in zip(holders, parts[::2], strict=True):
-        if not (text.isspace() or _is_callout_label(holder, parts)):
+        if not (text.isspace() or _is_callout_label(holder)):
             holder.lead += _count_lead(text)
     root = elements[0]
     # HTML may have words outside of all blocks.
@@ -159,10 +160,10 @@ def direct_blocks(sanitized: str) -> str:
     return directed if root.direction == LTR else f'<div dir="{RTL}">{directed}</div>'
 
 
-def _is_callout_label(element: _Element, parts: list[str]) -> bool:
+def _is_callout_label(element: _Element) -> bool:
     """Tell whether an element is pkn's own word before a callout's title, such as "Warning"."""
     callout = element.parent and element.parent.parent
-    return element.name == "small" and callout is not None and _CALLOUT_CLASS in parts[callout.index]
+    return element.name == "small" and callout is not None and callout.is_callout
 
 
 def _find_turning_blocks(elements: list[_Element], parts: list[str]) -> Iterator[_Element]:
