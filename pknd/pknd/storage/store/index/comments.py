@@ -120,6 +120,12 @@ def any_comment_has(index: IndexReader, stems: frozenset[int]) -> bool:
     return len(_find_comments_with_stems(index, stems)[0]) > 0
 
 
+def stems_in_comments(index: IndexReader, stems: frozenset[int]) -> frozenset[int]:
+    """Return those of the stems that a comment has. One query looks them all up."""
+    index.prefetch(map(comment_key, stems))
+    return frozenset(stem for stem in stems if any_comment_has(index, frozenset([stem])))
+
+
 def _find_comments_with_stems(index: IndexReader, stems: frozenset[int]) -> tuple[Uint32Array, LengthCodes]:
     """Return the comments with any of the stems, and their length codes."""
     parts = [part for stem in stems for part in index.posting_list(comment_key(stem)).comment_postings()]

@@ -10,7 +10,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.text.affixes import affixed_forms
 from pkn_protocol.text.inflection import word_stems
 from pkn_protocol.text.languages import primary
-from pknd.storage.store.index.comments import any_comment_has
+from pknd.storage.store.index.comments import stems_in_comments
 from pknd.storage.store.index.index import IndexReader
 
 _MAX_EXPANDED_WORDS = 12
@@ -48,9 +48,6 @@ def _stems_by_form(
     stems_by_form = {form: word_stems(form, langs) for form in forms}
     if index is None:
         return stems_by_form
-    indexed_stems = index.indexed_stems(stem for stems in stems_by_form.values() for stem in stems)
-    return {
-        form: stems
-        for form, stems in stems_by_form.items()
-        if stems & indexed_stems or any_comment_has(index, stems)
-    }
+    all_stems = frozenset[int]().union(*stems_by_form.values())
+    used_stems = index.indexed_stems(all_stems) | stems_in_comments(index, all_stems)
+    return {form: stems for form, stems in stems_by_form.items() if stems & used_stems}
