@@ -70,6 +70,14 @@ function replaceParts(view) {
   for (const part of [".bar", "#main"]) partOf(document, part).replaceWith(partOf(view, part));
 }
 
+/** A shorter view would move the window up. Chromium takes that for the user's wish, and restores no place. */
+function holdHeight() {
+  const { style, scrollHeight } = document.documentElement;
+  const release = () => style.removeProperty("min-height");
+  style.minHeight = `${scrollHeight}px`;
+  navigation.transition?.finished.then(release, release);
+}
+
 /** @param {Document | null} view @param {NavigateEvent} event */
 async function show(view, event) {
   if (event.signal.aborted) return;
@@ -77,7 +85,8 @@ async function show(view, event) {
   const scripts = [...view.scripts].map((script) => script.src);
   const isReturn = event.navigationType === "traverse";
   const isAtTop = !(isReturn || event.destination.url.includes("#"));
-  if (!isReturn) scrollTo(0, 0);
+  if (isReturn) holdHeight();
+  else scrollTo(0, 0);
   changeView(() => replaceParts(view));
   if (isAtTop) layOutLazily();
   await Promise.all(scripts.map((script) => import(script)));
