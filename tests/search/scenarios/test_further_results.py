@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from urllib.parse import urljoin
 
 import pytest
 from lxml import html
 from playwright.sync_api import expect
 
-from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from tests.support.chromium import Visit, requests_of
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running
@@ -49,6 +50,11 @@ async def first_screen(anna, browser):
     return items, (await browser.get(SEARCH, Accept="text/html"))[1]
 
 
+async def fill_first_screen(anna):
+    for number in range(5):
+        await published(anna, note(number).replace("Batch", "Resin mould"))
+
+
 async def test_without_scripts_links_lead_to_the_same_results_in_the_same_order(anna, browser):
     _, page = await first_screen(anna, browser)
     assert len(rows_of(page)) == 5
@@ -56,7 +62,7 @@ async def test_without_scripts_links_lead_to_the_same_results_in_the_same_order(
     rows = rows_of(page)
     for link in further_links(page):
         rows += rows_of((await browser.get(link))[1])
-    assert rows == rows_of((await browser.get(f"{SEARCH}&all=1", Accept="text/html"))[1])
+    assert rows == rows_of((await browser.get(SEARCH))[1])
     assert len(rows) == GOOD_NOTES + 3 and all("resin" in marks for _, _, marks in rows)
 
 
@@ -76,6 +82,46 @@ async def test_further_results_are_checked_again_and_no_new_one_joins_them(anna,
 
     await library.items.retract(items[titles[2]])
     assert titles[2] not in [title for title, _, _ in rows_of((await browser.get(link))[1])]
+
+
+async def test_a_further_result_that_no_longer_matches_is_left_out(anna, browser):
+    items, _ = await first_screen(anna, browser)
+    link = further_links((await browser.get(f"{SEARCH}+-cracked", Accept="text/html"))[1])[0]
+    titles = [title for title, _, _ in rows_of((await browser.get(link))[1])]
+    for title, text in zip(titles, ("The resin mould cracked.", "Nothing was made."), strict=False):
+        await anna.daemon.library.items.edit(items[title], EditRequest(text=f"# {title}\n\n{text}"))
+    assert [title for title, _, _ in rows_of((await browser.get(link))[1])] == titles[2:]
+
+
+async def test_a_further_result_is_quoted_from_the_concurrent_version_that_matches(anna, browser):
+    await fill_first_screen(anna)
+    items = anna.daemon.library.items
+    steps = "\n\n".join(f"Step {number} is done." for number in range(40))
+    page = await items.publish(PublishRequest(text=f"# Log\n\nFirst.\n\n{steps}\n\nLast.\n"))
+    for first, last in ("A resin mould.", "Last."), ("First.", "Over."):
+        text = f"# Log\n\n{first}\n\n{steps}\n\n{last}\n"
+        await items.edit(page.item, EditRequest(text=text, base=page.id))
+    link = further_links((await browser.get(SEARCH, Accept="text/html"))[1])[0]
+    marks = {title: marks for title, _, marks in rows_of((await browser.get(link))[1])}
+    assert marks["Log"] == ["resin", "mould"]
+
+
+async def test_the_whole_list_that_back_asks_for_keeps_the_order_of_repeated_lines(anna, browser):
+    await fill_first_screen(anna)
+    for number in range(5, 10):
+        line = "A resin mould is due." if number < 9 else "The mould has come without its resin."
+        steps = " ".join(f"day{number}x{step}" for step in range(20 * number))
+        await published(anna, f"# Day {number}\n\n{steps}.\n\n{line}")
+    page = (await browser.get(SEARCH, Accept="text/html"))[1]
+    rows = rows_of(page) + rows_of((await browser.get(further_links(page)[0]))[1])
+    assert rows == rows_of((await browser.get(f"{SEARCH}&all=1", Accept="text/html"))[1])
+
+
+async def test_the_page_of_further_results_keeps_the_scope_for_the_sidebars_field(anna, browser):
+    await first_screen(anna, browser)
+    link = further_links((await browser.get(f"{SEARCH}&only=here", Accept="text/html"))[1])[0]
+    fields = html.fromstring((await browser.get(link))[1]).xpath("//input[@form='sidebar-search']")
+    assert [(field.name, field.value) for field in fields] == [("only", "here")]
 
 
 async def test_a_forgotten_list_leads_to_a_new_search(anna, browser):
@@ -105,6 +151,11 @@ def test_scrolling_and_the_arrow_keys_reach_all_results_and_back_returns_to_them
     expect(page.locator("#peers")).to_contain_text("went to Ben")
     expect(titles).to_have_count(5)
     requests = requests_of(page)
+    own_field = page.get_by_label("Search for")
+    own_field.press("ArrowDown")
+    expect(titles.first).to_be_focused()
+    page.keyboard.press("ArrowUp")
+    expect(own_field).to_be_focused()
     titles.nth(3).focus()
     page.keyboard.press("ArrowDown")
     expect(titles).to_have_count(GOOD_NOTES)
@@ -122,6 +173,67 @@ def test_scrolling_and_the_arrow_keys_reach_all_results_and_back_returns_to_them
     page.go_back()
     expect(titles).to_have_text(order)
     expect(page.locator("a.further-results")).to_have_count(0)
+    visit.close()
+
+
+@pytest.mark.slow
+def test_back_from_deep_in_a_long_text_returns_to_the_result(friends, chromium):
+    lines = "".join(f"Line {number} is dull.\n\n" for number in range(200))
+    friends[0].publish(f"# Log\n\n{lines}A resin mould.", "--to", "private")
+    visit = Visit(chromium, friends[0], viewport={"width": 1100, "height": 400})
+    page = visit.page
+    page.goto(urljoin(page.url, f"{SEARCH}&only=here&all=1"))
+    link = page.locator(".results h2").get_by_role("link", name="Log")
+    link.evaluate("link => link.scrollIntoView({block: 'center'})")
+    place = page.evaluate("scrollY")
+    link.click()
+    page.wait_for_url("**/items/*")
+    expect(page.get_by_text("A resin mould.")).to_be_in_viewport()
+    page.go_back()
+    page.evaluate("() => navigation.transition?.finished")
+    assert page.evaluate("scrollY") == place
+    visit.close()
+
+
+def hold_back_answers(page):
+    """Return the list that gets the script's request for the peers' answers, until it is let through."""
+    held = []
+    page.route(re.compile(r"/search\?.*wait="), lambda route: held.append(route))
+    return held
+
+
+@pytest.mark.slow
+def test_a_reader_of_further_results_keeps_the_place_when_the_answers_change_the_list(friends, chromium):
+    visit = Visit(chromium, friends[0], viewport={"width": 1100, "height": 400})
+    page = visit.page
+    titles = page.locator(".results h2 a")
+    held = hold_back_answers(page)
+    page.goto(urljoin(page.url, SEARCH))
+    page.locator("main").evaluate("main => main.scrollIntoView(false)")
+    expect(titles).to_have_count(GOOD_NOTES)
+    titles.nth(8).evaluate("title => title.scrollIntoView({block: 'center'})")
+    place = page.evaluate("window.highest = scrollY")
+    page.evaluate("addEventListener('scroll', () => { highest = Math.min(highest, scrollY) })")
+    friends[1].publish(note(GOOD_NOTES), "--to", "trusted")
+    settle()
+    held[0].continue_()
+    expect(page.locator("#peers")).to_contain_text("went to Ben")
+    expect(titles).to_have_count(GOOD_NOTES + 1)
+    assert page.evaluate("highest") == place
+    visit.close()
+
+
+@pytest.mark.slow
+def test_a_screen_reader_hears_of_answers_that_bring_the_first_result(friends, chromium):
+    visit = Visit(chromium, friends[0], listens=True)
+    page = visit.page
+    held = hold_back_answers(page)
+    page.goto(urljoin(page.url, "/search?q=zeppelin"))
+    friends[1].publish("# Zeppelin\n\nThe zeppelin has landed.", "--to", "trusted")
+    settle()
+    held[0].continue_()
+    expect(page.locator(".results h2 a")).to_have_text("Zeppelin")
+    expect(page.locator("#announcer p")).to_have_text(["The search went to Ben."])
     visit.close()
 
 

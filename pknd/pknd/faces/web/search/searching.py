@@ -95,7 +95,7 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
     asks_peers_later = bool(peer_names) and is_browser and "wait" not in request.query
     stage = Stage.LOCAL if asks_peers_later else _choose_stage(request, is_browser=is_browser)
     if params.words:
-        wants_all = is_live or stage is Stage.WHOLE or "all" in request.query
+        wants_all = is_live or stage is Stage.WHOLE
         request_type = ScreenRequest if params.can_quote_later and not wants_all else QueryRequest
         query_request = request_type(
             params.words,
@@ -121,6 +121,9 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         )
         listing = await face.library.items.list_items(filters.applied_to(list_filter))
         items = listing.items
+    if "all" in request.query:
+        # The search is that of a first screen all the same, so that Back brings the same order.
+        items = await face.finding.queries.further_results.quote_now(items)
     items = await _drop_duplicate_podcast_files(face, items)
     if is_live:
         unmarked_audience = usual_audience(face, items, filters.circle, is_live=True)

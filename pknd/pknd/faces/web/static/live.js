@@ -90,8 +90,9 @@ onView((signal) => {
     const links = [...document.querySelectorAll(".found h2 a, .says a.words")].filter((a) => a.checkVisibility());
     const at = links.indexOf(document.activeElement);
     if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
+    const shown = document.querySelector("#query [name=q]") ?? field; // the search page has its own
+    const aboveLinks = results.hidden ? shown : field;
     if (event.key === "/" && !typing) {
-      const shown = document.querySelector("#query [name=q]") ?? field; // the search page has its own
       if (!shown.checkVisibility()) document.querySelector("#sidebar").showPopover();
       shown.select();
     } else if (event.key === "?" && (!typing || (event.target === field && !field.value))) document.querySelector("#keys").showModal();
@@ -100,8 +101,8 @@ onView((signal) => {
       field.focus();
       field.dispatchEvent(new Event("input"));
     } else if (event.key === "ArrowDown" && event.target === field && asking) wantsFirst = true; // the list is for earlier words
-    else if (event.key === "ArrowDown" && (event.target === field || at >= 0)) links[at + 1]?.focus();
-    else if (event.key === "ArrowUp" && at >= 0) (links[at - 1] || field).focus();
+    else if (event.key === "ArrowDown" && ([field, aboveLinks].includes(event.target) || at >= 0)) links[at + 1]?.focus();
+    else if (event.key === "ArrowUp" && at >= 0) (links[at - 1] || aboveLinks).focus();
     else return;
     event.preventDefault();
   }, { signal });

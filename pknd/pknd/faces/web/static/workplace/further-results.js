@@ -10,7 +10,8 @@ const REACHED = { rootMargin: "0px 0px -48px 0px" };
 export function followFurtherResults(signal) {
   /** @type {Map<string, string>} The rows behind each link's address. */
   const loaded = new Map();
-  const requested = new Set();
+  /** @type {Map<string, Promise<void>>} */
+  const requests = new Map();
   const failed = new Set();
   const linksIn = (/** @type {ParentNode} */ view) =>
     /** @type {HTMLAnchorElement[]} */ ([...view.querySelectorAll(LINK)]);
@@ -31,15 +32,26 @@ export function followFurtherResults(signal) {
     }
   };
 
-  const load = async (/** @type {Element} */ link) => {
-    const address = addressOf(link);
-    if (requested.has(address)) return;
-    requested.add(address);
-    const answer = await fetch(`${address}&part=rows`, { signal }).catch(() => null);
+  const fetchRows = async (/** @type {string} */ address) => {
+    const rows = await fetch(`${address}&part=rows`, { signal })
+      .then((answer) => (answer.ok ? answer.text() : null))
+      .catch(() => null);
     // After a failure the link stays. Once the daemon has forgotten the list, it leads to a new search.
-    if (answer?.ok) loaded.set(address, await answer.text());
-    else failed.add(address);
+    if (rows === null) failed.add(address);
+    else loaded.set(address, rows);
     if (!signal.aborted) fill(document);
+  };
+
+  const load = (/** @type {Element} */ link) => {
+    const address = addressOf(link);
+    if (!requests.has(address)) requests.set(address, fetchRows(address));
+    return requests.get(address);
+  };
+
+  /** Give a later state of the view its further rows if the user has read on, so that the list cannot shrink. */
+  const catchUp = async (/** @type {ParentNode} */ view) => {
+    if (requests.size) await Promise.all(linksIn(view).map(load));
+    fill(view);
   };
 
   /** @type {IntersectionObserverCallback} */
@@ -80,5 +92,5 @@ export function followFurtherResults(signal) {
   };
   document.addEventListener("click", askForAllOnReturn, { signal });
 
-  return { fill, watch };
+  return { catchUp, watch };
 }

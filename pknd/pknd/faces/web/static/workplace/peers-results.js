@@ -1,5 +1,7 @@
 // A search shows this computer's results at once. Those of other people join them here, and last comes
 // their order by meaning. A list that the user is pointing at stays as it is.
+import { announce } from "./announcer.js";
+import { keepingFocus } from "./focus.js";
 import { followFurtherResults } from "./further-results.js";
 import { patch } from "./navigation.js";
 import { onView } from "./view.js";
@@ -21,17 +23,21 @@ onView(async (signal) => {
     const [old, fresh] = [document, view].map((one) => one.querySelector("#outcome"));
     if (!(old && fresh)) {
       link.textContent = "pkn gave no answer. Search the other computers again.";
+      announce(link.textContent);
       return;
     }
-    furtherResults.fill(view);
+    await furtherResults.catchUp(view);
     if (reading.isBusy() && addresses(document) !== addresses(view)) {
       link.textContent = link.id === "asking" ? "Show what has arrived" : "Show the new order";
+      announce(link.textContent);
       await reading.released(link);
+      // The user may have read on while the answer waited.
+      await furtherResults.catchUp(view);
     }
+    if (signal.aborted) return;
     fresh.querySelector(".weaker")?.toggleAttribute("open", old.querySelector(".weaker[open]") !== null);
-    // The user may have read on while the answer waited.
-    furtherResults.fill(view);
-    patch(old, fresh);
+    keepingFocus(old, () => patch(old, fresh));
+    announce(old.querySelector("#peers")?.textContent);
     const [oldActions, freshActions] = [document, view].map((page) => page.querySelector("#search-actions"));
     if (oldActions && freshActions) patch(oldActions, freshActions);
     furtherResults.watch();

@@ -89,10 +89,13 @@ def find_candidates(search: IndexSearch) -> list[LocalHit]:
 def load_candidates(search: IndexSearch, items: Collection[Cid]) -> list[LocalHit]:
     """Load the current versions of those items that may still be shown, and pass the filters."""
     scoring = search.scoring
-    docs = search.newest_documents(items).values()
+    docs = [doc for _, doc in search.current_documents(items)]
     scores = dict.fromkeys(docs, 0.0) | dict(search.matches.scores_of(docs))
     # A comment may have the phrases in place of its item.
-    search.add(search.load(scores, replace(scoring.query, phrases=()), limit=len(scores)))
+    hits = search.load(scores, replace(scoring.query, phrases=()), limit=len(scores))
+    search.add(
+        hit for hit in hits if not search.exclusions.applies_to(search.db, hit.version, scoring.text_of)
+    )
     _add_commented_items(search)
     if scoring.embedding:
         scoring.embedding.begin_search(search.db, search.hits.keys(), scoring.statistics)

@@ -87,8 +87,12 @@ class IndexSearch(Snapshot):
 
     def newest_documents(self, items: Collection[Cid]) -> dict[Cid, int]:
         """Map each item to its newest version that may be shown and passes the filters."""
+        return dict(self.current_documents(items))
+
+    def current_documents(self, items: Collection[Cid]) -> list[tuple[Cid, int]]:
+        """List the items' current versions that may be shown and pass the filters, oldest first."""
         if not items:
-            return {}
+            return []
         clause, values = filter_clauses(self.filters)
         marks = ", ".join("?" * len(items))
         rows = self.db.execute(
@@ -96,7 +100,7 @@ class IndexSearch(Snapshot):
             f" AND head AND {clause} ORDER BY time, id",
             (*items, *values),
         )
-        return dict(rows)
+        return rows.fetchall()
 
     def with_word_scores(self, hits: Iterable[LocalHit]) -> list[LocalHit]:
         """Give hits that were chosen by another estimate the score of their words, with which all begin."""
