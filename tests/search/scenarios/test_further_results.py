@@ -124,6 +124,23 @@ async def test_the_page_of_further_results_keeps_the_scope_for_the_sidebars_fiel
     assert [(field.name, field.value) for field in fields] == [("only", "here")]
 
 
+async def test_more_leads_to_the_last_result_that_was_seen(anna, browser):
+    for number in range(23):
+        await published(anna, note(number))
+    page = (await browser.get(f"{SEARCH}&all=1", Accept="text/html"))[1]
+    [more] = html.fromstring(page).xpath("//a[.='More' and contains(@href, 'more=1')]/@href")
+    address, _, anchor = more.partition("#")
+    longer_page = html.fromstring((await browser.get(address, Accept="text/html"))[1])
+    assert longer_page.get_element_by_id(anchor).findtext(".//h2/a") == rows_of(page)[-1][0]
+
+
+async def test_struck_words_are_struck_in_a_result_but_not_in_its_code(anna, browser):
+    await published(anna, "# Kiln\n\nPress the ~~green button~~ or 1 < 2:\n\n```\nbutton ~~on~~\n```")
+    page = html.fromstring((await browser.get("/search?q=button"))[1])
+    assert [struck.xpath("mark/text()") for struck in page.xpath("//ol//s")] == [["button"]]
+    assert "~~on~~" in page.xpath("string(//ol//code)")
+
+
 async def test_a_forgotten_list_leads_to_a_new_search(anna, browser):
     await first_screen(anna, browser)
     link = "/search/further?q=resin+mould&only=here&hits=unknown"

@@ -381,6 +381,7 @@ class Face:
             "range_explanation": range_explanation,
             "guest_is_late": GUEST_IS_LATE,
             "marked": icons.marked,
+            "marked_prose": icons.marked_prose,
             "passage_lines": shown_lines,
             "hue": icons.hue,
             "language": self._name_language,

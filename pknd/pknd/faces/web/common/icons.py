@@ -13,6 +13,9 @@ from zlib import crc32
 from markupsafe import Markup
 
 from pkn_protocol.control.query import Mark
+from pkn_protocol.patterns import lazy_pattern
+
+_STRUCK_WORDS = lazy_pattern(r"~~(?![ ~])((?>[^<~]++|<mark>[^<~]*+</mark>)++)~~")
 
 _HUE_COUNT = 6
 _ICON_BY_KIND = {"question": "question", "file": "file", "bookmark": "bookmark"}
@@ -62,6 +65,12 @@ def marked(passage: str, marks: Sequence[Mark]) -> Markup:
             parts.append(f"{preceding_text}<mark>{highlighted_text}</mark>")
             position = mark.end
     return Markup("".join(parts) + escape(passage[position:]))  # noqa: S704 - each part is escaped
+
+
+def marked_prose(passage: str, marks: Sequence[Mark]) -> Markup:
+    """Like `marked`, and strike out the words that a passage has between tildes."""
+    html = str(marked(passage, marks))
+    return Markup(_STRUCK_WORDS.sub(r"<s>\1</s>", html))  # noqa: S704 - escaped already
 
 
 def _first_letter(word: str) -> str:

@@ -62,6 +62,10 @@ class SearchParams:
         return self.newest_first or self.typed.newest_first
 
     @property
+    def shows_more(self) -> bool:
+        return self.limit == SHOW_MORE_HIT_LIMIT
+
+    @property
     def can_quote_later(self) -> bool:
         """Whether the first screen is known without the passages of all hits.
 

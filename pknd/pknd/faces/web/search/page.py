@@ -17,7 +17,7 @@ from pkn_protocol.values import value_class
 from pknd.faces.web.common.advice import StepLink
 from pknd.faces.web.common.words import as_sentence, informative_tags, join_with_and
 from pknd.faces.web.face import KnownPeople
-from pknd.faces.web.search.addresses import SHOW_MORE_HIT_LIMIT, SearchParams
+from pknd.faces.web.search.addresses import SearchParams
 from pknd.faces.web.search.filter_form import chosen_author
 
 _MAX_NAMED_RECIPIENTS = 4
@@ -148,7 +148,7 @@ class SearchPage:
     def more_link(self) -> StepLink | None:
         if self.cursor:
             return StepLink("Older ones", self.params.address(after=self.cursor))
-        if self.has_more and self.params.limit < SHOW_MORE_HIT_LIMIT:
+        if self.has_more and not self.params.shows_more:
             return StepLink("More", self.params.address(more="1"))
         return None
 
