@@ -14,7 +14,7 @@ from pknd.storage.store.records.folders.trees import TreeReader
 from pknd.storage.store.records.item_facts import TAGGINGS
 from pknd.storage.store.records.items.places import count_in_circle, count_notes_by_author
 from pknd.storage.store.records.lookup import ItemFilter, filter_clauses, list_items
-from pknd.storage.store.records.sync.deliveries import count_undelivered
+from pknd.storage.store.records.sync.deliveries import DeliveryStage, count_undelivered, local_contents
 from pknd.storage.store.records.sync.marks import last_serial
 from pknd.storage.store.records.sync.only_here import ComparedSerials, count_items_only_here
 from pknd.storage.store.records.tags import tag_counts
@@ -74,6 +74,13 @@ def _answers(db: sqlite3.Connection, now: int) -> Iterator[_Answer]:
             circle,
         )
         yield f"items of {circle}", count_in_circle(db, circle), counted
+        local_rows = db.execute(
+            "SELECT record FROM undelivered JOIN record ON record.rowid = record"
+            " WHERE audience = ? AND stage = ? AND (head OR kind = 'comment') ORDER BY 1 DESC",
+            (circle, DeliveryStage.LOCAL),
+        ).fetchall()
+        newest = [row for (row,) in local_rows[:20]]
+        yield f"only here of {circle}", local_contents(db, circle, limit=20), (newest, len(local_rows))
         yield from _lists(db, ItemFilter(now=now, audience=circle), None)
     yield "tags", tag_counts(db, None, limit=_ALL), _count_tags(db, None)
     for (author,) in rows("SELECT author FROM author_total"):

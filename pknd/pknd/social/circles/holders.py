@@ -44,6 +44,25 @@ def list_shared_files(
     ]
 
 
+def find_files_at_risk(
+    db: sqlite3.Connection, view: PeopleView, circle: str, *, now: int
+) -> tuple[list[int], list[int]]:
+    """List the rows of a circle's current files that have one copy, and of those that have none."""
+    reported_copies = read_copy_holders(db, now=now)
+    members = view.members(circle)
+
+    def count_copies(content: CircleContent) -> int:
+        copies = valid_copies(reported_copies.get(content.id, {}), members, view)
+        implied_holders = ({content.author} & members) | ({view.me} if content.is_stored else set())
+        return len(copies) + len(implied_holders.difference(member for member, _ in copies))
+
+    single_copy_rows: list[int] = []
+    lost_rows: list[int] = []
+    for content in list_circle_files(db, [circle], lambda file: file.is_head and count_copies(file) < 2):
+        (single_copy_rows if count_copies(content) else lost_rows).append(content.row)
+    return single_copy_rows, lost_rows
+
+
 def valid_copies(copies: CopyHolders, members: Collection[AuthorId], view: PeopleView) -> CopyHolders:
     """Filter out the copies on removed devices and on the devices of former members."""
     return {

@@ -17,7 +17,7 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.social.circles.control.section_checks import stale_member_alerts
-from pknd.social.circles.holders import list_shared_files
+from pknd.social.circles.holders import find_files_at_risk
 from pknd.social.circles.legacy.older_members import refusal_alerts
 from pknd.social.circles.members.departures import lacks_admin_right
 from pknd.social.circles.members.rejoin_requests import rejoin_alerts
@@ -36,7 +36,7 @@ from pknd.storage.store.records.deleting.waiting_titles import has_erased_text, 
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_by_rowid, get_record
 from pknd.storage.store.records.quotas.floors import all_floors
-from pknd.storage.store.records.sync.deliveries import DeliveryStage, pending_deliveries
+from pknd.storage.store.records.sync.deliveries import count_local_rows, local_contents
 from pknd.storage.store.settings import UNREAD_WORK
 
 MAX_LISTED_ENTRIES = 20
@@ -48,22 +48,16 @@ def build_work_report(
 ) -> CircleWork:
     """Report a circle's items that have fewer than two copies, are missing here, or await approval.
 
-    If `count_copies` is False, skip counting copies and missing texts, which needs a scan of all items.
+    If `count_copies` is False, skip counting copies and missing texts, which reads all files of the circle.
     """
     single_copy_rows: list[int] = []
     lost_rows: list[int] = []
-    for file in list_shared_files(db, view, [circle], now=now) if count_copies else ():
-        content = file.content
-        implied_holders = ({content.author} & file.members) | ({view.me} if content.is_stored else set())
-        copy_count = len(file.copies) + len(implied_holders.difference(member for member, _ in file.copies))
-        if content.is_head and copy_count < 2:
-            (single_copy_rows if copy_count else lost_rows).append(content.row)
-    open_deliveries = pending_deliveries(db, [circle]) if count_copies else []
-    local_rows = [
-        delivery.row
-        for delivery in open_deliveries
-        if delivery.is_content and delivery.stage == DeliveryStage.LOCAL
-    ]
+    local_rows: list[int] = []
+    local_total = 0
+    if count_copies:
+        single_copy_rows, lost_rows = find_files_at_risk(db, view, circle, now=now)
+        local_rows, local_total = local_contents(db, circle, limit=MAX_LISTED_ENTRIES)
+    single_total = local_total + len(single_copy_rows) - count_local_rows(db, single_copy_rows)
     single_copy_rows = list(dict.fromkeys([*single_copy_rows, *reversed(local_rows)]))
     withheld_changes = _all_withheld_work(db, view, circle)
     unread_contributions = unread_mailbox_work(db, view, circle)
@@ -85,7 +79,7 @@ def build_work_report(
 
     return CircleWork(
         single=describe_rows(single_copy_rows),
-        single_total=len(single_copy_rows),
+        single_total=single_total,
         lost=describe_rows(lost_rows),
         lost_total=len(lost_rows),
         withheld=tuple(

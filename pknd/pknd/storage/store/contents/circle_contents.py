@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.reconciliation.sums import MAX_AHEAD_MS
@@ -44,14 +44,20 @@ _PAYLOADS_JOIN_RECORDS_SQL = (
 )
 
 
-def list_circle_files(db: sqlite3.Connection, circles: Collection[str]) -> list[CircleContent]:
-    """List all versions of the files in some circles."""
-    return _select_contents(db, circles, f"{_RECORDS_JOIN_PAYLOADS_SQL} WHERE kind = 'file'", files=True)
+def list_circle_files(
+    db: sqlite3.Connection,
+    circles: Collection[str],
+    is_wanted: Callable[[CircleContent], bool] = lambda _: True,
+) -> list[CircleContent]:
+    """List the versions of the files in some circles. Only the wanted ones cost the time to decode them."""
+    versions = _select_contents(db, circles, f"{_RECORDS_JOIN_PAYLOADS_SQL} WHERE kind = 'file'")
+    return [content for content, block in versions if is_wanted(content) and _is_file(block)]
 
 
 def missing_texts(db: sqlite3.Connection, circles: Collection[str]) -> list[CircleContent]:
     """List the texts in some circles whose content is not stored, including old versions."""
-    return _select_contents(db, circles, f"{_PAYLOADS_JOIN_RECORDS_SQL} WHERE NOT complete", files=False)
+    versions = _select_contents(db, circles, f"{_PAYLOADS_JOIN_RECORDS_SQL} WHERE NOT complete")
+    return [content for content, block in versions if not _is_file(block)]
 
 
 def read_copy_holders(
@@ -78,15 +84,15 @@ def read_copy_holders(
 
 
 def _select_contents(
-    db: sqlite3.Connection, circles: Collection[str], from_sql: str, *values: object, files: bool
-) -> list[CircleContent]:
+    db: sqlite3.Connection, circles: Collection[str], from_sql: str
+) -> list[tuple[CircleContent, bytes | None]]:
     rows = db.execute(
         "SELECT record.rowid, id, author, audience, head, cid, size, complete,"  # noqa: S608
         f" CASE kind WHEN 'file' THEN block END FROM {from_sql} AND instr(audience, '/')"
         f" AND audience IN ({','.join('?' * len(circles))}) AND (+shown OR {IS_LATE})",
-        (*values, *circles),
+        tuple(circles),
     )
-    return [CircleContent(*row) for *row, block in rows if _is_file(block) == files]
+    return [(CircleContent(*row), block) for *row, block in rows]
 
 
 def _is_file(block: bytes | None) -> bool:

@@ -181,6 +181,27 @@ def pending_deliveries(db: sqlite3.Connection, audiences: Collection[str]) -> li
     return [PendingDelivery(*row) for row in rows]
 
 
+def local_contents(db: sqlite3.Connection, audience: str, *, limit: int) -> tuple[list[int], int]:
+    """List the newest rows of an audience's versions and comments at the stage `LOCAL`, and count all."""
+    [total] = db.execute(
+        "SELECT ifnull(sum(records), 0) FROM undelivered_total"
+        " WHERE audience = ? AND stage = ? AND kind IN ('text', 'file', 'comment')",
+        (audience, DeliveryStage.LOCAL),
+    ).fetchone()
+    rows = db.execute(
+        f"SELECT record FROM {_UNDELIVERED} WHERE audience = ? AND stage = ? AND (head OR kind = 'comment')"  # noqa: S608
+        " ORDER BY undelivered.record DESC LIMIT ?",
+        # The total ends the search at the audience's last row.
+        (audience, DeliveryStage.LOCAL, min(total, limit)),
+    )
+    return [row for (row,) in rows], total
+
+
+def count_local_rows(db: sqlite3.Connection, rows: Iterable[int]) -> int:
+    query = "SELECT 1 FROM undelivered WHERE record = ? AND stage = ?"
+    return sum(db.execute(query, (row, DeliveryStage.LOCAL)).fetchone() is not None for row in rows)
+
+
 def pending_public_deletions(db: sqlite3.Connection) -> list[PendingDelivery]:
     rows = db.execute(f"SELECT id, record.rowid, stage, 0 FROM {_UNDELIVERED} WHERE wire")  # noqa: S608
     return [PendingDelivery(*row) for row in rows]
