@@ -9,7 +9,7 @@ import os
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
-from urllib.parse import urlsplit
+from urllib.parse import quote, urlsplit
 
 from bench import cpu
 from bench.daemons import pid_of, wait_until_idle
@@ -38,8 +38,10 @@ _VIEWS = {
     "a folder": f"/folder?circle={TEAM}&path=/garden",
     "the view of tags": "/tags",
     "the inbox": "/inbox",
+    "a team's members": f"/circle/people?name={TEAM}",
+    "titles for a letter": f"/complete/titles?to={TEAM}&q=a",
 }
-_COMMANDS = ("news", "status", "peers", "tags")
+_COMMANDS = ("news", "status", "peers", "tags", f"team show {TEAM}")
 
 
 def measure(scratch: Path) -> Iterator[Figure]:
@@ -105,7 +107,10 @@ def visitor_of(node: AnyNode) -> Visitor:
 def screens(node: AnyNode, visitor: Visitor) -> dict[str, Callable[[], object]]:
     """Name the ways to show each screen."""
     views = {name: partial(visitor.load, path) for name, path in _VIEWS.items()}
-    return {**views, **{f"`pkn {command}`": partial(node.pkn, command) for command in _COMMANDS}}
+    [oldest_note] = notes(1, size=_NOTE_BYTES).values()
+    word = max(oldest_note.partition("\n")[0].split(), key=len)
+    views["titles for a word"] = partial(visitor.load, f"/complete/titles?to={TEAM}&q={quote(word)}")
+    return {**views, **{f"`pkn {command}`": partial(node.pkn, *command.split()) for command in _COMMANDS}}
 
 
 def _ms_after_write(node: Node, show: Callable[[], object]) -> float:

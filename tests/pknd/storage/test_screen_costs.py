@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from bench import screens
+from pknd.storage.store.index import name_search
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.recount import wrong_totals
@@ -18,6 +19,7 @@ pytestmark = pytest.mark.slow
 OTHER_VIEWS = (
     *("/mine", "/recent", f"/recent?circle={screens.TEAM}", "/people", "/circles", "/notices", "/settings"),
     *("/bookmarks", "/drafts", "/complete/folders", f"/complete/folders?to={screens.TEAM}"),
+    *(f"/complete/titles?to={screens.TEAM}&q={typed}" for typed in ("", "quin", "garden/")),
 )
 OTHER_COMMANDS = (
     *("list", "list --mine", f"list --to {screens.TEAM}", "list --tag rare", "list --kind bookmark"),
@@ -59,8 +61,18 @@ def steps_in_home(folder: Path, notes: int) -> dict[str, int]:
             return steps | steps_by_screen(bruno)
 
 
-def test_no_screen_goes_through_the_whole_home(tmp_path: Path) -> None:
-    small, large = (steps_in_home(tmp_path / str(notes), notes) for notes in (300, 1200))
+def allowed_steps(screen: str) -> int:
+    if "titles" in screen:
+        # The number of candidates varies up to its limit. Reading the further names takes 30,000 steps.
+        return 6000
     # Counting only the team's further pages, by an index, would take more steps than this.
-    dearer = [name for name in large if large[name] > small[name] + 800]
+    return 800
+
+
+def test_no_screen_goes_through_the_whole_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    # Both homes must be large for completion.
+    monkeypatch.setattr(name_search, "MAX_SCANNED_ITEMS", 0)
+    monkeypatch.setattr(name_search, "ROWS_PER_SOURCE", 20)
+    small, large = (steps_in_home(tmp_path / str(notes), notes) for notes in (300, 1200))
+    dearer = [name for name in large if large[name] > small[name] + allowed_steps(name)]
     assert {name: (small[name], large[name]) for name in dearer} == {}

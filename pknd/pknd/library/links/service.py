@@ -24,7 +24,7 @@ from pknd.social.trust.audiences import describe_audience, find_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.items.item_names import search_item_names
+from pknd.storage.store.index.name_search import search_item_names
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.store import Store

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Sequence
+from contextlib import closing
 from typing import NamedTuple
 from unicodedata import normalize
 
@@ -24,7 +25,6 @@ from pknd.storage.store.records.visibility import (
     by_known_sql,
     copy_row_sql,
     introduced_sql,
-    no_feed_entry_sql,
     not_carried_copy_sql,
     not_in_transit_sql,
     private_items_sql,
@@ -49,10 +49,6 @@ _IS_IN_TRASH_SQL = (
     "EXISTS (SELECT 1 FROM item_state AS own WHERE own.record = record.rowid AND own.trashed NOT NULL"  # noqa: S608
     f" AND iif(own.circle IS NULL, own.owner = {OWNER_SQL}, own.circle IN"
     f" (SELECT circle FROM circle_member WHERE present AND person = {OWNER_SQL})))"
-)
-_ITEM_FULL_PATH_SQL = (
-    "coalesce(iif(state NOT NULL AND filed, folder_key(item_state.folder), item_name.folder), '')"
-    " || item_name.name"
 )
 
 
@@ -180,33 +176,12 @@ def titles_with_prefix(db: sqlite3.Connection, prefix: str, *, trashed: bool, li
         " ORDER BY name LIMIT ?2",
         (name_key(prefix), MAX_NAMESAKES),
     )
-    records = [stored.record for stored in map(stored_from_row, rows)]
-    titles = [
-        record.body.title for record in records if isinstance(record.body, Item) and not is_enclosure(record)
-    ]
-    matching_titles = [title for title in titles if title.casefold().startswith(prefix.casefold())]
-    return list(dict.fromkeys(matching_titles))[:limit]
-
-
-def search_item_names(db: sqlite3.Connection, typed: str, audience: str, *, limit: int) -> list[StoredRecord]:
-    """List the items whose folder path and name together contain all the `typed` words.
-
-    Among equally good matches, items for `audience` come first. If `audience` is a circle, the items of other
-    circles are left out.
-    """
-    key = name_key(typed)
-    db.create_function("folder_key", 1, folder_key, deterministic=True)
-    words = key.split()
-    rows = db.execute(
-        f"SELECT {COLUMNS} FROM record WHERE rowid IN (SELECT record FROM item_name"  # noqa: S608
-        " LEFT JOIN item_state USING (record) WHERE typeof(item_name.name) = 'text'"
-        + "".join(f" AND instr({_ITEM_FULL_PATH_SQL}, ?{number})" for number in range(4, len(words) + 4))
-        + f") AND {visible_sql()} AND {no_feed_entry_sql()}"  # noqa: S608
-        " AND (audience IS ?1 OR NOT instr(?1, '/') OR NOT instr(coalesce(audience, ''), '/'))"
-        f" ORDER BY {by_known_sql()} DESC, kind = 'file', (SELECT max((name = ?2) + (instr(name, ?2) = 1)"
-        " + (instr(name, ?2) > 0)) FROM item_name WHERE item_name.record = record.rowid"
-        " AND typeof(name) = 'text') DESC,"
-        " coalesce(audience, 'public') <> ?1, time DESC LIMIT ?3",
-        (audience, key, limit, *words),
-    )
-    return list({stored.record.item_id: stored for stored in map(stored_from_row, rows)}.values())
+    titles: dict[str, None] = {}
+    with closing(rows):
+        while len(titles) < limit and (row := rows.fetchone()):
+            record = stored_from_row(row).record
+            if not isinstance(record.body, Item) or is_enclosure(record):
+                continue
+            if record.body.title.casefold().startswith(prefix.casefold()):
+                titles[record.body.title] = None
+    return list(titles)
