@@ -15,6 +15,14 @@ _OUTLOOK_STREAM = "__substg1.0_".encode("utf-16-le")
 _OFFICE_SUFFIXES = (".doc", ".xls", ".ppt", ".pub", ".vsd")
 """Compound files that may have a mail embedded."""
 _WEB_ARCHIVE_SUFFIXES = (".mht", ".mhtml")
+_WIDE_STARTS = {
+    "utf-32": re.compile(rb"\xff\xfe\0\0"),
+    "utf-16": re.compile(rb"\xff\xfe|\xfe\xff"),
+    "utf-16-le": re.compile(rb"(?:[\t-~]\0){4}"),
+    "utf-16-be": re.compile(rb"(?:\0[\t-~]){4}"),
+}
+"""Encodings in which editors and PowerShell's `>` save a mail, each with the way in which it then begins."""
+_DOUBLED_RETURN = re.compile(rb"[^\r\n]*+\r\r\n")
 _APPLE_LENGTH = re.compile(rb"(\d{1,10}) *\r?\n")
 _ENVELOPE = rb"From (?!:)[^\r\n]*+\r?\n"
 _LEADING_ENVELOPE = re.compile(rb">?" + _ENVELOPE)
@@ -42,6 +50,7 @@ _MAIL_BODY = re.compile(rb"(?i)\s*+multipart/(?:mixed|alternative|signed|encrypt
 _SENDER_ON_PAGE = lazy_pattern(rf"{SENDER_LABEL} (.+?)(?: \([^\s@]++@\S+\)| (?:To|Cc|Date) (?!\())")
 _SENDER_IN_FILE = lazy_pattern(r"From: (.+?)(?: <[^<>]*+>| (?:To|Cc): )")
 _MAX_SENDER_CHARS = 60
+_BCC_LINE = lazy_pattern(r"\n[> *]*+\w[\w -]{0,20}+:.*+\n[> *]*+(?:Bcc|BCC|Cci|CCO) ?:[* \t]*+\S")
 _NAME_DIGEST = lazy_pattern(r"-[0-9a-f]{10}(?=(?:\.\w+){0,2}$)")
 
 
@@ -52,13 +61,14 @@ def mail_type(head: bytes, name: str = "") -> str | None:
     if head.startswith(_COMPOUND_FILE):
         is_mail = suffix == ".msg" or (_OUTLOOK_STREAM in head and suffix not in _OFFICE_SUFFIXES)
         return OUTLOOK_MAIL if is_mail else None
-    return MAIL if _begins_with_mail(_without_prefix(head), suffix) else None
+    return MAIL if _begins_with_mail(_without_prefix(_as_sent(head)), suffix) else None
 
 
 def has_several_mails(data: bytes) -> bool:
     """Tell whether further mails follow the one with which `data` begins, as in an mbox."""
     if data.startswith(_COMPOUND_FILE):
         return False
+    data = _as_sent(data)
     # An attached mail may have an envelope line too.
     end = _find_end_of_parts(data)
     if end and _begins_with_mail(data[end : end + _HEAD_BYTES].lstrip(), ""):
@@ -69,19 +79,25 @@ def has_several_mails(data: bytes) -> bool:
 
 def has_source_in_text(data: bytes) -> bool:
     """Tell whether a mail's only text has another's whole header, which was pasted or merely appended."""
-    if data.startswith(_COMPOUND_FILE) or _find_end_of_parts(data):
+    if data.startswith(_COMPOUND_FILE) or _find_end_of_parts(_as_sent(data)):
         return False
     runs = _FIELD_RUN.finditer(_HEAD_END.split(bare_mail(data), maxsplit=1)[-1])
     return any(_begins_with_mail(run[0], "") for run in runs)
 
 
+def has_bcc_line(text: str) -> bool:
+    """Tell whether a text names blind copies among a mail's fields, as when a mail is saved as text."""
+    return _BCC_LINE.search(text) is not None
+
+
 def has_envelope(head: bytes) -> bool:
     """Tell whether a mail begins with the line that separates the mails of an mbox."""
-    return _LEADING_ENVELOPE.match(_without_prefix(head)) is not None
+    return _LEADING_ENVELOPE.match(_without_prefix(_as_sent(head))) is not None
 
 
 def bare_mail(data: bytes) -> bytes:
     """Return a mail without what its program has put around it: an envelope line, or Apple's flags."""
+    data = _as_sent(data)
     length = _APPLE_LENGTH.match(data)
     if length is not None:
         # Programs that change line ends leave the length wrong.
@@ -105,6 +121,20 @@ def sender_in(excerpt: str, media_type: str | None) -> str | None:
 def name_in_mail(name: str) -> str:
     """Return the name that a file of a mail's page had in its mail, without the digest that pkn adds."""
     return _NAME_DIGEST.sub("", name)
+
+
+def name_for_saving(name: str, title: str) -> str:
+    """Return the name under which to save a file. A mail's file has its name in the mail as its title."""
+    return title if title == name_in_mail(name) else name
+
+
+def _as_sent(data: bytes) -> bytes:
+    """Undo the encoding and the line ends that a mail got when it was saved as a text."""
+    if codec := next((codec for codec, start in _WIDE_STARTS.items() if start.match(data)), None):
+        data = data.decode(codec, "replace").encode()
+    if _DOUBLED_RETURN.match(data):
+        return data.replace(b"\r\r\n", b"\r\n")
+    return data if b"\n" in data else data.replace(b"\r", b"\n")
 
 
 def _find_end_of_parts(data: bytes) -> int:

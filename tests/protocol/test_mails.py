@@ -2,7 +2,14 @@
 
 import pytest
 
-from pkn_protocol.mails import bare_mail, has_several_mails, mail_type, sender_in
+from pkn_protocol.mails import (
+    bare_mail,
+    has_bcc_line,
+    has_several_mails,
+    mail_type,
+    name_for_saving,
+    sender_in,
+)
 from pkn_protocol.text.encodings import decode_html
 from tests.support.mails import BODY, ENVELOPE, emlx, mail, msg
 
@@ -49,6 +56,37 @@ CONTENTS = {
 @pytest.mark.parametrize("name", ["", "note.md"])
 def test_the_content_tells_how_many_mails_a_file_has(data: bytes, count: int, name: str) -> None:
     assert (0 if mail_type(data, name) is None else 1 + has_several_mails(data)) == count
+
+
+@pytest.mark.parametrize("codec", ["utf-8", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize("line_end", ["\r\n", "\r\r\n", "\r"])
+def test_a_mail_may_have_been_saved_as_a_text(codec: str, line_end: str) -> None:
+    def saved(data: bytes) -> bytes:
+        return data.decode().replace("\n", line_end).encode(codec)
+
+    source = MAIL + "Grüße\n".encode()
+    assert mail_type(saved(source)) and not has_several_mails(saved(source))
+    assert bare_mail(saved(source)).splitlines() == source.splitlines()
+    assert has_several_mails(saved(CONTENTS["an mbox"][0]))
+    assert mail_type(saved(CONTENTS["quoted fields"][0])) is None
+
+
+@pytest.mark.parametrize(
+    ("text", "has_line"),
+    [
+        ("From:\tDora\r\nTo:\tAnna\r\nBcc:\tZach\r\nSubject:\tClay", True),
+        ("> **Von:** Karl  \n> **An:** Dora  \n> **Bcc:** Quentin", True),
+        ("From: Dora\nTo: Anna\nBcc:\nSubject: Clay", False),
+        ("# Fields\n\nBcc: hides a recipient.", False),
+    ],
+)
+def test_a_bcc_line_counts_among_other_fields(text: str, has_line: bool) -> None:
+    assert has_bcc_line(text) == has_line
+
+
+def test_a_file_that_is_from_no_mail_keeps_its_digits() -> None:
+    for title in "scan-2026030309.pdf", "Invoice":
+        assert name_for_saving("scan-2026030309.pdf", title) == "scan-2026030309.pdf"
 
 
 def test_a_program_s_wrapping_is_no_part_of_the_mail() -> None:

@@ -25,6 +25,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_cli.saving import mark_download, safe_name, save_file, save_new_file
 from pkn_protocol.control.items import ITEM, PAYLOAD, ShowOptions, Wait
+from pkn_protocol.mails import name_for_saving
 from pkn_protocol.media_types import suffix_for
 
 _DEFAULT_TIMEOUT_SECONDS = 30.0
@@ -109,7 +110,7 @@ def _item_file_name(app: App, item: str) -> str:
     """
     detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
     if detail.name:
-        return safe_name(detail.name)
+        return safe_name(name_for_saving(detail.name, detail.title))
     return safe_name(detail.title, suffix_for(detail.media_type or ""))
 
 

@@ -20,6 +20,7 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.saving import mark_download, safe_name, save_file
 from pkn_protocol.control.items import ITEM, PAYLOAD, ItemDetail, ShowOptions
+from pkn_protocol.mails import name_for_saving
 from pkn_system import system
 
 _TEMP_FOLDER_PREFIX = "pkn-open-"
@@ -123,7 +124,7 @@ def _choose_file_name(item: str, detail: ItemDetail) -> str:
             f"pkn does not open {detail.media_type or 'this type'}, because it could run",
             f"to save it: {typed('get {} --save', item)}",
         )
-    name = Path(safe_name(detail.name or detail.title))
+    name = Path(safe_name(name_for_saving(detail.name or detail.title, detail.title)))
     suffix = name.suffix.lower()
     return (
         name.name if suffix in suffixes else safe_name(name.stem if detail.name else name.name, suffixes[0])

@@ -35,6 +35,7 @@ class PayloadContent:
     start: int = 0
     end: int | None = None
     """The exclusive end of the range, or None for the end of the content."""
+    title: str = ""
 
 
 @value_class

@@ -25,6 +25,7 @@ class HiddenContent(StrEnum):
     EMBEDDED_DATA = "embedded data"
     ATTACHED_FILES = "attached files"
     BLIND_COPIES = "the recipients of blind copies"
+    BCC_LINE = 'a "Bcc" line, which names the recipients of blind copies'
     MAIL_SOURCE = "a mail's source, with all its headers, link addresses and versions of its text"
     FURTHER_MAILS = "several mails with all their headers"
     CAMERA_DATA = "the camera data of photos, such as their location"
@@ -38,6 +39,7 @@ class HiddenContent(StrEnum):
 SEARCHED_KINDS = frozenset(
     {
         HiddenContent.UNRENDERED_TEXT,
+        HiddenContent.BCC_LINE,
         HiddenContent.COVERED_TEXT,
         HiddenContent.OFF_PAGE_TEXT,
         HiddenContent.UNCHECKED_PAGES,

@@ -823,7 +823,9 @@ class Items:
             return warnings if unchanged else warnings + self.mentions.check_published(db, record)
 
         warnings = await self._env.store.read(collect_warnings)
-        warnings += current_consent().take_warnings(warnings)
+        is_new_item = isinstance(item, Item) and record.item is None
+        way_back = NextStep(Step.RETRACT_ITEM, {"item": cid_text(record.id)}) if is_new_item else None
+        warnings += tuple(Notice(text, way_back) for text in current_consent().take_warnings(warnings))
         if audience != PRIVATE and not unchanged and (warning := self._get_clock_warning()) is not None:
             warnings = (*warnings, warning)
         view = self._people.view

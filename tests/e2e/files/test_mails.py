@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from tests.support.folders import write
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.mails import BODY, ENVELOPE, SUBJECT, UNSEEN, emlx, mail, msg
+from tests.support.media_files import pdf
 from tests.support.page import browser_of, read_view
 from tests.support.photos import MAKER, photo
 from tests.support.released import ReleasedNode
@@ -23,6 +25,7 @@ from tests.support.uploads import confirm, drop
 pytestmark = pytest.mark.slow
 
 KILN = bytes(mail("Kiln", "Close the valve.", files={"crack.jpg": photo("JPEG")}))
+KILN_UTF16 = KILN.decode().replace("\n", "\r\n").encode("utf-16")
 PRIVATE = bytes(mail("Doctor", "It is migraine.\n"))
 TOKEN = "ghp_" + "aB3dE5gH7jK9mN1pQ3sT5vW7yZ9bC1dE3fG5"
 
@@ -97,6 +100,46 @@ def test_a_piped_mail_becomes_a_page_and_mentions_nobody(anna, bea) -> None:
     anna.publish("From: a@example.org\nMessage-ID: <a@example.org>\nSubject: Für @Bea #kiln\n\n@Bea, grüß!")
     assert received(bea) == ["Für @Bea #kiln", "Kiln", "crack.jpg"]
     assert not mentions_anybody(anna) and not bea.pkn("tags")["tags"]
+
+
+@pytest.mark.parametrize("way", ["publish", "import"])
+def test_a_mail_that_powershell_saved_becomes_a_page(anna, bea, tmp_path, way: str) -> None:
+    anna.pkn(way, str(write(tmp_path / "notes", {"kiln.eml": KILN_UTF16}) / "kiln.eml"), "--yes")
+    assert received(bea) == ["Kiln", "crack.jpg"]
+
+
+def test_the_warning_about_a_piped_password_says_how_to_take_it_back(anna, bea) -> None:
+    source = mail("VPN", "The password is Tr0ub4dor-x9", files={"crack.jpg": photo("JPEG")})
+    warning = anna.run("publish", "-", text=str(source)).stderr
+    anna.pkn("retract", re.search(r"retract (\w+)` takes it back", warning)[1], "--yes")
+    assert received(bea) == []
+
+
+def test_a_bcc_line_in_a_mail_that_was_saved_as_text_is_named(anna, tmp_path) -> None:
+    text = "From:\tDora\r\nSent:\tMonday\r\nTo:\tAnna\r\nBcc:\tZach\r\nSubject:\tClay\r\n\r\nIt costs 12."
+    folder = write(tmp_path / "notes", {"a.txt": text, "more/b.txt": text + "50"})
+    for words in (
+        ("publish", "-"),
+        ("publish", str(folder / "a.txt")),
+        ("import", str(folder / "more"), "--yes"),
+    ):
+        assert '"Bcc" line' in anna.run(*words, text=text).stderr
+
+
+def test_an_attachment_is_saved_under_its_name_in_the_mail(anna, tmp_path, monkeypatch) -> None:
+    anna.publish(str(mail("Kiln", files={"Firing plan.pdf": pdf("Heat slowly.", title="Schedule")})))
+    item = anna.pkn("show", "Firing plan.pdf")["item"]
+
+    async def download() -> str:
+        async with (
+            browser_of(anna.inside.daemon) as browser,
+            browser.session.get(f"{browser.address}/items/{item}/content?save=1") as answer,
+        ):
+            return answer.content_disposition.filename
+
+    assert Background.current().run(download()) == "Firing plan.pdf"
+    monkeypatch.chdir(tmp_path)
+    assert Path(anna.pkn("get", item, "--save")["path"]).name == "Firing plan.pdf"
 
 
 def test_a_moved_mail_leaves_its_private_original(anna, bea, tmp_path) -> None:
@@ -197,10 +240,12 @@ def test_a_private_page_s_subject_mentions_nobody_after_a_move(anna, bea, tmp_pa
     assert received(bea) == ["For @Bea"] and not mentions_anybody(anna)
 
 
-def test_a_dropped_mail_becomes_a_page(anna, bea) -> None:
+@pytest.mark.parametrize("source", [KILN, KILN_UTF16], ids=["as sent", "UTF-16"])
+def test_a_dropped_mail_becomes_a_page(anna, bea, source: bytes) -> None:
     async def send() -> str:
         async with browser_of(anna.inside.daemon) as browser:
-            address, plan = await drop(browser, "", {"kiln.eml": KILN})
+            address, plan = await drop(browser, "", {"kiln.eml": source})
+            assert "Former address" not in plan
             if "Import for people I trust" not in plan:
                 plan = await confirm(browser, address, to="trusted")
             await confirm(browser, address, to="trusted")

@@ -10,6 +10,7 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.mails import name_for_saving
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
@@ -70,7 +71,8 @@ async def send_content(
     response.headers["Accept-Ranges"] = "bytes"
     response.content_length = size
     if content.name is not None or policy is not None:
-        name = quote((content.name or "content").encode("utf-8", "replace"), safe="")
+        file_name = name_for_saving(content.name or "content", content.title)
+        name = quote(file_name.encode("utf-8", "replace"), safe="")
         disposition = "inline" if inline else "attachment"
         response.headers["Content-Disposition"] = f"{disposition}; filename*=UTF-8''{name}"
     sent_bytes = 0

@@ -7,7 +7,7 @@ from dataclasses import replace
 from enum import Enum, auto
 from pathlib import Path
 
-from pkn_protocol.mails import mail_type
+from pkn_protocol.mails import has_bcc_line, mail_type
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.audience import GuessedLine
 from pknd.formats.capture.files.unreadable import unreadable_error
@@ -64,6 +64,8 @@ def findings_of_file(parsed: ParsedContent) -> tuple[Finding, ...]:
             kind is HiddenContent.UNREAD_PARTS and is_cut_short
         )
         findings.append(replace(UNCHECKED, words=kind, kind=kind) if is_unchecked else _from_hidden(kind))
+    if HiddenContent.BLIND_COPIES not in parsed.unshown:
+        findings += _find_bcc_line(parsed.text or "")
     if parsed.is_from_mail:
         # The user has named only the mail, and may never have opened its files.
         return tuple(
@@ -106,7 +108,7 @@ def findings_of_text(text: str, name: str = "") -> list[Finding]:
     # A mail program pipes all of a mail, also into a comment.
     if mail_type(text.encode(errors="replace")) is not None:
         findings.append(_from_hidden(HiddenContent.MAIL_SOURCE))
-    return findings
+    return findings + _find_bcc_line(text)
 
 
 def find_unrendered(text: str, syntax: str | None) -> list[Finding]:
@@ -136,6 +138,10 @@ def describe_findings(findings: Sequence[Finding]) -> str:
 def consent_token(findings: Iterable[Finding], subject: str = "") -> str:
     """Make the word by which a client agrees to exactly these findings."""
     return fingerprint_of(" ".join([subject, *sorted({finding.key for finding in findings})]))
+
+
+def _find_bcc_line(text: str) -> list[Finding]:
+    return [_from_hidden(HiddenContent.BCC_LINE)] if has_bcc_line(text) else []
 
 
 def _secret_text(text: str) -> str | None:

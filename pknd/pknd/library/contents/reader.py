@@ -131,6 +131,7 @@ class ContentReader:
             _prepend_chunk(first_chunk, chunks),
             first,
             max(first, last),
+            item.title,
         )
 
     async def fetch(self, ref: str, *, timeout_s: float) -> AsyncGenerator[Progress | FetchSummary, None]:

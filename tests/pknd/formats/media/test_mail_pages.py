@@ -87,6 +87,21 @@ def test_html_keeps_its_meaning(reader: MediaReader, html: str, text: str) -> No
     assert body_of(reader, mail("Kiln", "", html)) == text
 
 
+def test_outlook_s_lists_and_signs_are_kept(reader: MediaReader) -> None:
+    def entry(style: str, marker: str, text: str) -> str:
+        return (
+            f"<p style='mso-list:{style} lfo1'><![if !supportLists]><span style='font-family:Symbol'>"
+            f"<span style='mso-list:Ignore'>{marker}<span>&nbsp; </span></span></span><![endif]>{text}</p>\n"
+        )
+
+    html = entry("l0 level1", "·", "Clay") + entry("l0 level2", "o", "red") + entry("l0 level1", "·", "Glaze")
+    html += "<p>J <span style='font-family:Wingdings'>J</span></p>"
+    html += entry("l1 level1", "3.", "Fire") + entry("l1 level2", "b)", "slowly") + "Done"
+    assert body_of(reader, mail("Kiln", "", html)) == (
+        "- Clay\n  - red\n- Glaze\n\nJ 🙂\n\n3. Fire\n   - b) slowly\n\nDone"
+    )
+
+
 def test_plain_text_keeps_its_lines_quotations_and_code(reader: MediaReader) -> None:
     text = "> Hot?\n> > Very\nYes,\nsee https://example.org/a_b.\n\nif hot:\n    wait()\n"
     assert body_of(reader, mail("Kiln", text)) == (

@@ -16,6 +16,7 @@ from pknd.formats.capture.syntax.html_markdown import (
     parsed_html,
     rows_of,
 )
+from pknd.formats.media.mails.word_html import restore_lists, restore_signs
 
 _MAX_QUOTE_DEPTH = 12
 _MAX_CODE_LINE_CHARS = 160
@@ -66,6 +67,8 @@ def add_html(parent: Element, source: str) -> None:
     for element in root.iter():
         element.text = element.text and _PADDING.sub(" ", CONTROL_CHARS.sub(" ", element.text))
         element.tail = element.tail and CONTROL_CHARS.sub(" ", element.tail)
+    restore_lists(root)
+    restore_signs(root)
     for element in list(root.iter(etree.Element)):
         _keep_lines(element)
     _keep_striking(root)
