@@ -111,7 +111,8 @@ def test_a_mail_that_powershell_saved_becomes_a_page(anna, bea, tmp_path, way: s
 def test_the_warning_about_a_piped_password_says_how_to_take_it_back(anna, bea) -> None:
     source = mail("VPN", "The password is Tr0ub4dor-x9", files={"crack.jpg": photo("JPEG")})
     warning = anna.run("publish", "-", text=str(source)).stderr
-    anna.pkn("retract", re.search(r"retract (\w+)` takes it back", warning)[1], "--yes")
+    [item] = re.findall(r"retract (\w+)` takes it back", warning)
+    anna.pkn("retract", item, "--yes")
     assert received(bea) == []
 
 
@@ -135,9 +136,9 @@ def test_an_attachment_is_saved_under_its_name_in_the_mail(anna, tmp_path, monke
             browser_of(anna.inside.daemon) as browser,
             browser.session.get(f"{browser.address}/items/{item}/content?save=1") as answer,
         ):
-            return answer.content_disposition.filename
+            return answer.headers["Content-Disposition"]
 
-    assert Background.current().run(download()) == "Firing plan.pdf"
+    assert Background.current().run(download()).endswith("''Firing%20plan.pdf")
     monkeypatch.chdir(tmp_path)
     assert Path(anna.pkn("get", item, "--save")["path"]).name == "Firing plan.pdf"
 
