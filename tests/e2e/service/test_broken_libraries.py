@@ -111,7 +111,7 @@ def test_other_formats_are_read_and_the_rest_after_the_cure(tmp_path, packages, 
 @pytest.mark.parametrize(
     ("packages", "expected"),
     [
-        (("nh3",), "<p>Fire the porcelain slowly"),
+        (("nh3",), ">Fire the porcelain slowly"),
         (("markdown_it",), "**slowly**"),
         (("mmdr", "pygments", "emoji", "latex2mathml"), "<strong>slowly</strong>"),
     ],

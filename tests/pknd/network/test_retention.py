@@ -120,7 +120,7 @@ async def test_all_strangers_together_have_a_tenth_and_the_longest_unseen_go_fir
     for number in range(20):
         person = Person(f"Stranger {number}")
         # With fewer, the empty tables alone would take most of the ceiling.
-        notes.append([await kept.note(person, f"{n} " + "soil " * 90, time=NOW - n) for n in range(36)])
+        notes.append([await kept.note(person, f"{n} " + "soil " * 90, time=NOW - n) for n in range(48)])
         kept.now += 1000
     each = sum(len(note.block) for note in notes[0])
     kept.max_disk = 10 * each * 40

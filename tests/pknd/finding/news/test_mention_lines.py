@@ -45,7 +45,7 @@ async def test_the_line_follows_edits_erasures_and_rights(tmp_path, seen):
             await ben.daemon.finding.news.mark_item_seen(item)
         await change(anna, items[1], "knows it", "knows qqsesame7 well")
         await settle()
-        assert "“@Ben knows qqsesame7 well”" in (await browser.get("/inbox"))[1]
+        assert "“<bdi>@Ben knows qqsesame7 well</bdi>”" in (await browser.get("/inbox"))[1]
         async for _ in library.items.retract_all(RetractRequest(words="qqsesame7", circle=CIRCLE)):
             pass
         await change_audience(anna.daemon, items[0], "board")

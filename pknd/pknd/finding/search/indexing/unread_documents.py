@@ -61,8 +61,9 @@ MIN_BULK_DOCUMENTS = 32
 """Size of a batch from which passages are postponed. Those of fewer notes take under 20 ms."""
 _LANGUAGE_SAMPLE_PARAGRAPH_COUNT = 50
 _AWAITS_PASSAGES_SQL = (
-    "(doc IN (SELECT doc FROM term_vector) AND doc NOT IN (SELECT doc FROM passage_index) AND NOT outdated)"
+    "(+doc IN (SELECT doc FROM term_vector) AND doc NOT IN (SELECT doc FROM passage_index) AND NOT outdated)"
 )
+"""The plus keeps SQLite from going through all term vectors to find the few queued documents."""
 
 
 @value_class
