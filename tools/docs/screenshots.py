@@ -47,7 +47,7 @@ def take_search(view: Page) -> None:
     field = view.get_by_label("What would you like to know?")
     field.fill(" ".join(story.QUERY[1:]))
     field.press("Enter")
-    view.get_by_text("The search went to Carla").wait_for()
+    expect(view.locator("#peers")).to_contain_text("The search went to Carla")
     expect(view.locator(".results > li").first).to_contain_text("through Carla")
     save(view, "search", 480)
 

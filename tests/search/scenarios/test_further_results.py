@@ -212,11 +212,18 @@ def test_back_from_deep_in_a_long_text_returns_to_the_result(friends, chromium):
     visit.close()
 
 
-def hold_back_answers(page):
-    """Return the list that gets the script's request for the peers' answers, until it is let through."""
+def search_without_answers(page, address):
+    """Open a search, and return the script's request for the peers' answers, which is held back."""
     held = []
-    page.route(re.compile(r"/search\?.*wait="), lambda route: held.append(route))
-    return held
+
+    def hold(route):
+        held.append(route)
+        page.evaluate("document.body.dataset.held = ''")
+
+    page.route(re.compile(r"/search\?.*wait="), hold)
+    page.goto(urljoin(page.url, address))
+    expect(page.locator("body[data-held]")).to_be_attached()
+    return held[0]
 
 
 @pytest.mark.slow
@@ -224,8 +231,7 @@ def test_a_reader_of_further_results_keeps_the_place_when_the_answers_change_the
     visit = Visit(chromium, friends[0], viewport={"width": 1100, "height": 400})
     page = visit.page
     titles = page.locator(".results h2 a")
-    held = hold_back_answers(page)
-    page.goto(urljoin(page.url, SEARCH))
+    answers = search_without_answers(page, SEARCH)
     page.locator("main").evaluate("main => main.scrollIntoView(false)")
     expect(titles).to_have_count(GOOD_NOTES)
     titles.nth(8).evaluate("title => title.scrollIntoView({block: 'center'})")
@@ -233,7 +239,7 @@ def test_a_reader_of_further_results_keeps_the_place_when_the_answers_change_the
     page.evaluate("addEventListener('scroll', () => { highest = Math.min(highest, scrollY) })")
     friends[1].publish(note(GOOD_NOTES), "--to", "trusted")
     settle()
-    held[0].continue_()
+    answers.continue_()
     expect(page.locator("#peers")).to_contain_text("went to Ben")
     expect(titles).to_have_count(GOOD_NOTES + 1)
     assert page.evaluate("highest") == place
@@ -244,11 +250,10 @@ def test_a_reader_of_further_results_keeps_the_place_when_the_answers_change_the
 def test_a_screen_reader_hears_of_answers_that_bring_the_first_result(friends, chromium):
     visit = Visit(chromium, friends[0], listens=True)
     page = visit.page
-    held = hold_back_answers(page)
-    page.goto(urljoin(page.url, "/search?q=zeppelin"))
+    answers = search_without_answers(page, "/search?q=zeppelin")
     friends[1].publish("# Zeppelin\n\nThe zeppelin has landed.", "--to", "trusted")
     settle()
-    held[0].continue_()
+    answers.continue_()
     expect(page.locator(".results h2 a")).to_have_text("Zeppelin")
     expect(page.locator("#announcer p")).to_have_text(["The search went to Ben."])
     visit.close()
