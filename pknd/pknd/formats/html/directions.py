@@ -26,7 +26,7 @@ _RTL_WORD = lazy_pattern(f"[{_RTL_CHARS}]+")
 _UNCOUNTED = lazy_pattern(r"&#?\w++;|`[^`]*+`|(?:https?://|www\.)\S++")
 _NAME_IN_SENTENCE = lazy_pattern(
     rf"(?<=“)[^“”{_RTL_CHARS}]*+[{_RTL_CHARS}][^“”]*+(?=”)"
-    rf"|(?<= &#34;)(?>(?!(?:(?!&#34;)#34;)[^{_RTL_CHARS}])*+[{_RTL_CHARS}](?>(?!(?:(?!&#34;)#34;).)*+(?=&#34;)"
+    rf"|(?<= &#34;)(?>(?!&#34;)[^{_RTL_CHARS}])*+[{_RTL_CHARS}](?>(?!&#34;).)*+(?=&#34;)"
     rf"|[{_RTL_CHARS}]++(?>[ \u200c-]++[{_RTL_CHARS}]++)*+"
 )
 """Pattern for a quotation with right-to-left letters, or else for a run of such words."""
