@@ -97,8 +97,7 @@ async def test_a_team_with_only_a_question_offers_a_new_page(anna, browser: Brow
 
 @pytest.mark.slow
 async def test_the_longest_list_of_results_says_that_it_is_cut(anna, browser: Browser, monkeypatch) -> None:
-    for module in ("addresses", "page"):
-        monkeypatch.setattr(f"pknd.faces.web.search.{module}.SHOW_MORE_HIT_LIMIT", 2)
+    monkeypatch.setattr("pknd.faces.web.search.addresses.SHOW_MORE_HIT_LIMIT", 2)
     for title in ("Kites of silk", "Flying kites", "Kites in winter"):
         await published(anna, f"# {title}", "private")
     assert "These are the first 2 results" in (await browser.get("/search?q=kites&more=1"))[1]
