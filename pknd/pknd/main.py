@@ -59,6 +59,8 @@ EXIT_HOME_IN_USE = 75
 # EX_DATAERR: the recovery words are not right, and nothing was changed.
 EXIT_WRONG_WORDS = 65
 _MAX_INPUT_CHARS = 4096
+_NEVER = 1_000_000
+"""A threshold of the garbage collector that the imports do not reach."""
 _FILE_SYSTEM_FAILURES = ("socket-unusable", "store-unreadable", "home-unusable", "system")
 """Codes of the errors that may mean that pkn's data folder is on a network drive.
 
@@ -198,8 +200,9 @@ def load_daemon() -> RunDaemon:
     """Import the daemon's modules, and return its main function."""
     # numpy would start a spinning thread for each core, for linear algebra that is too small to need them.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    # Collecting during or after the imports would take a fifteenth of the start, and free only 2 MB.
-    gc.disable()
+    # Each dataclass with slots leaves a discarded class behind, 2 MB in all. Collecting only the young
+    # objects frees them in a third of the time that a full collection takes.
+    gc.set_threshold(3_000, _NEVER, _NEVER)
     _load_aiohttp()
     # Here and not above: --help and wrong usage need none of what the daemon loads.
     from pknd.daemon import run
@@ -210,7 +213,6 @@ def load_daemon() -> RunDaemon:
     # Records arrive in thousands and form no cycles. Looking for cycles after every 700 objects took a tenth
     # of an import's CPU time.
     gc.set_threshold(10_000, 20, 20)
-    gc.enable()
     return run
 
 
