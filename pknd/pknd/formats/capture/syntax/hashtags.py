@@ -26,7 +26,7 @@ _LINK_OR_ANCHOR = lazy_pattern(
 _HASH_AFTER_MARKUP = lazy_pattern(r"#(?<=[*>|]#)")
 # A line outside lists and quotations, and the blank lines between it and an indented one.
 _PROSE_BEFORE_INDENTED_CODE = lazy_pattern(
-    r"^(?!\d+[.)]\s|[-*+]\s|\[\^)[^\s:!?=<>].*+\n(?:[ \t]*+\n)++(?= {4}|\t)", re.MULTILINE
+    r"^(?!\d+[.)]\s|[-*+]\s|\[\^)[^\s:!?=<>].*+\n(?>[ \t]*+\n)++(?= {4}|\t)", re.MULTILINE
 )
 _FENCE = lazy_pattern("`{3,}|~{3,}")
 # #a1b2c3, #fff, #efefef, #abcdef; not #add or #facade.
