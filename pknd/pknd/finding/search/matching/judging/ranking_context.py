@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from math import inf
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.query import Query
@@ -23,6 +24,18 @@ from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
 from pknd.finding.search.matching.reading.full_texts import TextScans
 from pknd.finding.search.matching.reading.texts import TextLoader
 from pknd.storage.store.index.index import IndexReader
+
+
+@dataclass
+class SignalMemory:
+    """All that the signals keep of a query's hits, since the hits of peers come later."""
+
+    in_compounds: set[Cid] = field(default_factory=set)
+    """The hits that were scored by a word inside a compound, which their passages must then mark."""
+    solved: set[Cid] = field(default_factory=set)
+    """The items of solved questions. A version from a peer does not show that its question is solved."""
+    lowest_typed_score: float = inf
+    """The lowest score of a hit with the typed form. Later hits with other forms must stay below it."""
 
 
 @dataclass(frozen=True)
@@ -45,10 +58,7 @@ class Scoring:
     """The scores of the documents that write a word of the query as two, as if they had that word."""
     compound_scores: Mapping[int, float] = field(default_factory=dict)
     """The scores of the documents that have a word only inside a compound, as if they had that word."""
-    in_compounds: set[Cid] = field(default_factory=set)
-    """The hits that the signals have scored by a word inside a compound."""
-    solved: set[Cid] = field(default_factory=set)
-    """The items of the solved questions that the signals have seen, for their versions from peers."""
+    memory: SignalMemory = field(default_factory=SignalMemory)
 
     @cached_property
     def query(self) -> Query:

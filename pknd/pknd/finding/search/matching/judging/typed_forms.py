@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Sequence
-from math import inf
 from typing import NamedTuple
 
 from pkn_protocol.pages.history import body_of
@@ -38,8 +37,6 @@ class FormCheck:
         self._scanned = scanned
         self._verdicts: dict[Hashable, FormVerdict] = {}
         """The verdicts by all that decides them, in which most hits are alike."""
-        self.lowest_typed_score = inf
-        """The score of the last hit so far that has the typed forms."""
 
     def judge(self, index: IndexReader, hits: Sequence[AnyHit]) -> list[FormVerdict]:
         langs = [analysed_as(body_of(hit.version.record)) for hit in hits]

@@ -40,7 +40,7 @@ def weigh_standing(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Iterator[Rank]
 
 def weigh_solved(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Ranks:
     """A solved question stands above its duplicates, also in a version that only a peer has."""
-    solved = snapshot.scoring.solved
+    solved = snapshot.scoring.memory.solved
     view = snapshot.standing.view
     if not snapshot.scoring.favours_solved or view is None:
         return None

@@ -22,7 +22,8 @@ from pkn_protocol.search.weights import (
     MIN_CEILING_RELEVANCE,
 )
 from pknd.finding.search.matching.hits import AnyHit
-from pknd.finding.search.matching.judging.ranking_context import Snapshot
+from pknd.finding.search.matching.judging.ranking_context import Scoring, Snapshot
+from pknd.finding.search.matching.judging.typed_forms import FormVerdict
 from pknd.finding.search.matching.judging.typed_spelling import MAX_TERMS_FOR_FORMS
 from pknd.finding.search.matching.reading.exact_matches import code_patterns
 
@@ -130,7 +131,7 @@ def score_best_parts(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Scores:
             finding = scoring.coverage.examine(snapshot.db, hit.version)
             part_score = finding.part_score
             if finding.is_in_compound:
-                scoring.in_compounds.add(hit.version.record.id)
+                scoring.memory.in_compounds.add(hit.version.record.id)
         scores.append(max(hit.rank.text, part_score))
     return scores
 
@@ -151,7 +152,7 @@ def score_compounds(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Scores:
     for hit in hits:
         score = factor * _score_in(scoring.compound_scores, hit, 0.0)
         if score > hit.rank.text:
-            scoring.in_compounds.add(hit.version.record.id)
+            scoring.memory.in_compounds.add(hit.version.record.id)
         scores.append(max(score, hit.rank.text))
     return scores
 
@@ -177,23 +178,28 @@ def score_spellings(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Scores:
 
 def score_forms(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Scores:
     """A hit scores by the worth of its forms. For a single word, all hits with the typed form come first."""
-    forms = snapshot.scoring.forms
-    judged = [*zip(hits, forms.judge(snapshot.index, hits), strict=True)]
-    scale = 1.0
-    if len(snapshot.scoring.query.content_terms) == 1:
-        best_other_score = 0.0
-        min_score = MIN_CEILING_RELEVANCE * sum(snapshot.scoring.statistics.weights())
-        for hit, verdict in judged:
-            if verdict.lesser_terms:
-                best_other_score = max(best_other_score, hit.rank.score * verdict.factor)
-            elif verdict.has_any_term and hit.rank.score > min_score:
-                forms.lowest_typed_score = min(forms.lowest_typed_score, hit.rank.score)
-        if best_other_score:
-            scale = min(1.0, JUST_BELOW * forms.lowest_typed_score / best_other_score)
+    scoring = snapshot.scoring
+    judged = [*zip(hits, scoring.forms.judge(snapshot.index, hits), strict=True)]
+    scale = _scale_below_typed_form(scoring, judged) if len(scoring.query.content_terms) == 1 else 1.0
     return [
         hit.rank.text * verdict.factor * scale if verdict.lesser_terms else hit.rank.text
         for hit, verdict in judged
     ]
+
+
+def _scale_below_typed_form(scoring: Scoring, judged: Sequence[tuple[AnyHit, FormVerdict]]) -> float:
+    """Return the factor that puts the hits with other forms below all hits so far that have the typed one."""
+    memory = scoring.memory
+    best_other_score = 0.0
+    min_score = MIN_CEILING_RELEVANCE * sum(scoring.statistics.weights())
+    for hit, verdict in judged:
+        if verdict.lesser_terms:
+            best_other_score = max(best_other_score, hit.rank.score * verdict.factor)
+        elif verdict.has_any_term and hit.rank.score > min_score:
+            memory.lowest_typed_score = min(memory.lowest_typed_score, hit.rank.score)
+    if not best_other_score:
+        return 1.0
+    return min(1.0, JUST_BELOW * memory.lowest_typed_score / best_other_score)
 
 
 def score_comments(snapshot: Snapshot, hits: Sequence[AnyHit]) -> Scores:
