@@ -29,7 +29,13 @@ from pknd.storage.store.records.items.item_names import items_with_title
 from pknd.storage.store.records.items.late_versions import is_concealed
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.items.version_list import numbered_versions
-from pknd.storage.store.records.lookup import StoredRecord, current_record, get_record, ids_in_range
+from pknd.storage.store.records.lookup import (
+    AnyRecord,
+    StoredRecord,
+    current_record,
+    get_record,
+    ids_in_range,
+)
 from pknd.storage.store.records.private_items import visible_rows
 from pknd.storage.store.settings import OWNER
 from pknd.storage.store.social.people import opinions
@@ -213,7 +219,7 @@ def _name_addressees(db: sqlite3.Connection, audience: str) -> str:
 
 
 def describe_title_match(
-    db: sqlite3.Connection, version: StoredRecord, claimed_name: str | None = None
+    db: sqlite3.Connection, version: AnyRecord, claimed_name: str | None = None
 ) -> Candidate:
     """Describe an item by its folder, author and audience, to tell it from others with the same title.
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.query import Hit, Suggestion
@@ -13,18 +13,29 @@ _SHARE_OF_SECOND = 0.6
 """The second score sets the limit within that range, since a title can lift the best far above good hits."""
 
 
-def weak_threshold(scores: Iterable[float]) -> float:
+def _weak_threshold(scores: Iterable[float]) -> float:
     """Return the score below which a hit that lacks a word or is scattered is weak."""
     best, second, *_ = [*sorted(scores, reverse=True), 0.0, 0.0]
     return min(max(_SHARE_OF_SECOND * second, _MIN_SHARE_OF_BEST * best), _MAX_SHARE_OF_BEST * best)
 
 
+def find_weak_places(scores: Sequence[float], is_incomplete: Callable[[int], bool]) -> set[int]:
+    """Find the places of the hits after the first that are incomplete, and score far below the best.
+
+    `is_incomplete` tells whether the hit at a place lacks a word or is scattered.
+    """
+    threshold = _weak_threshold(scores)
+    return {place for place in range(1, len(scores)) if scores[place] < threshold and is_incomplete(place)}
+
+
 def with_weak_marks(hits: Sequence[Hit]) -> tuple[Hit, ...]:
-    """Mark the hits after the first that lack a word or are scattered, and score far below the best."""
-    threshold = weak_threshold(hit.score for hit in hits)
+    """Mark the weak hits, and unmark the others."""
+    weak_places = find_weak_places(
+        [hit.score for hit in hits], lambda place: bool(hits[place].missing_words or hits[place].scattered)
+    )
     marked_hits = []
-    for position, hit in enumerate(hits):
-        is_weak = position > 0 and bool(hit.missing_words or hit.scattered) and hit.score < threshold
+    for place, hit in enumerate(hits):
+        is_weak = place in weak_places
         marked_hits.append(hit if hit.weak == is_weak else replace(hit, weak=is_weak))
     return tuple(marked_hits)
 

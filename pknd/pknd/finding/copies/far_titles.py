@@ -14,12 +14,12 @@ from pkn_protocol.control.kinds import PrivateItems
 from pkn_protocol.control.references import VERSION_MARK, split_version
 from pkn_protocol.records.ids import cid_text
 from pknd.base.errors import DomainError
-from pknd.finding.search.hit_source import HitSource, as_stored
+from pknd.finding.search.hit_source import HitSource
 from pknd.library.references import MAX_CANDIDATES, describe_title_match, find_visible_item
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.item_names import far_items_named, items_with_title, select_by_title
 from pknd.storage.store.records.items.states import current_version
-from pknd.storage.store.records.lookup import ReceivedRecord, StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, ReceivedRecord
 
 
 def resolve_far_title(
@@ -80,13 +80,13 @@ def _failure_to_find(db: sqlite3.Connection, ref: str, private_items: PrivateIte
 
 def _find_nearest(
     db: sqlite3.Connection, typed: str, hits: Sequence[HitSource], view: PeopleView
-) -> list[StoredRecord]:
+) -> Sequence[AnyRecord]:
     """Return the first of these that have the title: listed items, those of leads, and search results."""
     title = " ".join(typed.split())
     stored = far_items_named(db, title)
     by_leads = [version for version in stored.all if version.record.author in view.leads]
     supplied = [
-        as_stored(ReceivedRecord(hit.record, hit.time))
+        ReceivedRecord(hit.record, hit.time)
         for hit in hits
         if hit.supplier in view.neighbours and hit.record.author not in view.blocked
     ]

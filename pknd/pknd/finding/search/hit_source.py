@@ -5,8 +5,6 @@ from __future__ import annotations
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Profile, Record
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.items.versions import PUBLIC_SCOPE
-from pknd.storage.store.records.lookup import AnyRecord, StoredRecord
 
 
 @value_class
@@ -28,10 +26,3 @@ class HitSource:
         return next(
             (record.body.name for record in self.author_records if isinstance(record.body, Profile)), None
         )
-
-
-def as_stored(version: AnyRecord) -> StoredRecord:
-    """Wrap a received version for the library, which describes stored ones. No table has the row 0."""
-    if isinstance(version, StoredRecord):
-        return version
-    return StoredRecord(0, version.record, version.received, head=True, shown=True, scope=PUBLIC_SCOPE)

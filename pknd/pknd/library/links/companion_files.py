@@ -18,7 +18,7 @@ from pkn_protocol.records.targets import name_key
 from pknd.library.links.resolved import player_tag_of
 from pknd.storage.store.records.items.item_names import sibling_files
 from pknd.storage.store.records.items.states import current_version
-from pknd.storage.store.records.lookup import StoredRecord, backlinks
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord, backlinks
 from pknd.storage.store.sources.feeds import feed_title
 
 _MAX_BACKLINKS = 100
@@ -32,14 +32,14 @@ _MS_TEAMS_MEETING_SUFFIX = r"-\d{8}_\d{6}(?:utc)?-.*"
 """The time and "Meeting Recording" that Microsoft Teams adds to a meeting's title."""
 
 
-def is_recording(version: StoredRecord) -> bool:
+def is_recording(version: AnyRecord) -> bool:
     item = version.record.body
     return (
         isinstance(item, Item) and item.payload is not None and player_tag_of(item.payload.type) is not None
     )
 
 
-def is_transcript(version: StoredRecord) -> bool:
+def is_transcript(version: AnyRecord) -> bool:
     item = version.record.body
     is_plain_text = isinstance(item, Item) and item.payload is not None and item.payload.type == "text/plain"
     return is_plain_text and suffix_of(_folded_file_name(version)) in TRANSCRIPT_SUFFIXES
@@ -57,7 +57,7 @@ def downloads_of(db: sqlite3.Connection, entry: Record) -> list[StoredRecord]:
     return list(files.values())
 
 
-def episode_of(db: sqlite3.Connection, file: StoredRecord) -> Record | None:
+def episode_of(db: sqlite3.Connection, file: AnyRecord) -> Record | None:
     """Find the entry of a feed for which a recording or transcript was downloaded."""
     record = file.record
     if (record.kind, record.audience) != ("file", "private") or len(links := body_of(record).links) != 1:
@@ -164,5 +164,5 @@ def _find_companions_by_name(db: sqlite3.Connection, version: StoredRecord) -> l
     ]
 
 
-def _folded_file_name(version: StoredRecord) -> str:
+def _folded_file_name(version: AnyRecord) -> str:
     return (body_of(version.record).name or "").casefold()

@@ -26,6 +26,7 @@ from pknd.storage.store.records.items.states import owner_of, state_of
 from pknd.storage.store.records.items.version_list import VersionIds
 from pknd.storage.store.records.lookup import (
     COLUMNS,
+    AnyRecord,
     ItemFilter,
     StoredRecord,
     filter_clauses,
@@ -51,7 +52,7 @@ def items_with_verdicts(db: sqlite3.Connection, items: Iterable[Cid]) -> set[Cid
 
 
 def verdicts_on(
-    db: sqlite3.Connection, version: StoredRecord, view: PeopleView, shown_ids: Collection[Cid] = ()
+    db: sqlite3.Connection, version: AnyRecord, view: PeopleView, shown_ids: Collection[Cid] = ()
 ) -> tuple[Verdict, ...]:
     """List who has marked an item as still true, out of date or solved, newest first."""
     item = version.record.item_id
@@ -149,7 +150,7 @@ def _solved_verdicts(db: sqlite3.Connection, question: Cid, view: PeopleView) ->
     return (verdict,)
 
 
-def _displayed_version_ids(db: sqlite3.Connection, version: StoredRecord) -> list[Cid]:
+def _displayed_version_ids(db: sqlite3.Connection, version: AnyRecord) -> list[Cid]:
     state = state_of(db, version.record.item_id)
     return list(state.text_merge.merged) if state.is_current(version.record.id) else [version.record.id]
 

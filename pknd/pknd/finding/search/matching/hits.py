@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Generic, NamedTuple, TypeAlias, TypeVar
+from typing import Generic, NamedTuple, TypeAlias
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lookup import AnyRecord, StoredRecord
+from pknd.storage.store.records.lookup import AnyRecord, StoredRecord, VersionT_co
 
 # The names of the shares of a text score that other steps read.
 WORDS = "words"
 BEST_PART = "best_part"
 MEANING = "meaning"
-
-VersionT_co = TypeVar("VersionT_co", bound=AnyRecord, covariant=True)
 
 
 class Receipt(NamedTuple):

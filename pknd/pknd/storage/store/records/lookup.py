@@ -6,7 +6,7 @@ import json
 import sqlite3
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
-from typing import ClassVar, NamedTuple, TypeAlias
+from typing import ClassVar, NamedTuple, TypeAlias, TypeVar
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.kinds import TEXT_KINDS, PrivateItems
@@ -75,7 +75,7 @@ class StoredRecord:
 
 @value_class
 class ReceivedRecord:
-    """A version that a peer has sent in answer to a query, and that has no row here."""
+    """A version without its row, such as one that a peer has sent in answer to a query."""
 
     record: Record
     received: int
@@ -83,6 +83,7 @@ class ReceivedRecord:
 
 
 AnyRecord: TypeAlias = StoredRecord | ReceivedRecord
+VersionT_co = TypeVar("VersionT_co", bound=AnyRecord, covariant=True)
 COLUMNS = "record.rowid, record.block, record.received, record.head, record.shown, record.scope"
 RecordRow: TypeAlias = tuple[int, bytes, int, int, int, bytes]
 

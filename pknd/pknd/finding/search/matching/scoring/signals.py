@@ -10,9 +10,10 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 from pkn_protocol.search.rank import Rank
-from pknd.finding.search.matching.hits import BEST_PART, MEANING, AnyHit, RankedHit, VersionT_co
+from pknd.finding.search.matching.hits import BEST_PART, MEANING, AnyHit, RankedHit
 from pknd.finding.search.matching.judging.ranking_context import Snapshot
 from pknd.finding.search.matching.scoring import factor_signals, text_signals
+from pknd.storage.store.records.lookup import VersionT_co
 
 
 class TextSignal(NamedTuple):

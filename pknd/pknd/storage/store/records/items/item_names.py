@@ -19,7 +19,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.referrals import is_enclosure
 from pkn_protocol.records.targets import name_key, split_former_names
-from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, VersionT_co, stored_from_row
 from pknd.storage.store.records.visibility import (
     by_colleague_sql,
     by_known_sql,
@@ -148,7 +148,7 @@ def far_items_named(db: sqlite3.Connection, name: str) -> FarItems:
     return items
 
 
-def select_by_title(versions: Iterable[StoredRecord], title: str) -> list[StoredRecord]:
+def select_by_title(versions: Iterable[VersionT_co], title: str) -> list[VersionT_co]:
     """Keep one version of each item with this title. Exact matches of letter case are preferred."""
     candidates = [
         (stored, stored.record.body.title) for stored in versions if isinstance(stored.record.body, Item)
