@@ -299,3 +299,48 @@ def test_the_sidebars_field_obeys_the_scope(friends, chromium, has_scripts):
         page.locator("#q").press("Enter")
         page.wait_for_url("**/search?q=hours&only=here")
     visit.close()
+
+
+@pytest.mark.slow
+def test_a_tab_keeps_its_searches_on_this_computer_until_the_user_chooses_otherwise(friends, chromium):
+    anna, ben = friends
+    anna.publish("# Lawyer\n\nCall her on Monday.", "--to", "private", "--tag", "divorce")
+    page = (visit := Visit(chromium, anna)).page
+    scope = page.get_by_label("Where to search")
+    result = page.locator("main:visible .results").get_by_role("link", name="Lawyer")
+
+    def search(field, words, status):
+        page.wait_for_load_state()
+        page.locator(field).fill(words)
+        page.locator(field).press("Enter")
+        page.wait_for_url(f"**/search?*q={words}*")
+        expect(page.locator("#peers")).to_have_text(status)
+
+    stayed_here = "No other computer got the search."
+    page.goto(urljoin(page.url, "/search"))
+    scope.select_option(label="Only this computer")
+    page.wait_for_url("**only=here*")
+    search("#query [name=q]", "lawyer", stayed_here)
+    result.click()
+    page.go_back()
+    expect(page.locator("#peers")).to_have_text(stayed_here)
+    result.click()
+    search("#q", "monday", stayed_here)
+
+    result.click()
+    page.locator("#q").fill("call")
+    expect(page.get_by_text("Enter asks no other computer.")).to_be_visible()
+    page.locator("#q").press("Escape")
+    page.locator("main").get_by_role("link", name="divorce").click()
+    expect(scope).to_have_value("here")
+    page.goto(urljoin(page.url, f"/people/{ben.id}"))
+    search("#in", "resin", stayed_here)
+    page.goto(urljoin(page.url, "/"))
+    expect(page.get_by_label("Search only this computer")).to_be_checked()
+    search("#ask [name=q]", "lawyer", stayed_here)
+
+    scope.select_option(label="Other computers too")
+    expect(page.locator("#peers")).to_have_text("The search went to Ben.")
+    result.click()
+    search("#q", "monday", "The search went to Ben.")
+    visit.close()

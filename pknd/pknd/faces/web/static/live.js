@@ -3,9 +3,36 @@
 import { announce, watchNews } from "./workplace/announcer.js";
 import "./workplace/fields.js";
 import { keepingFocus } from "./workplace/focus.js";
+import { recall, store } from "./workplace/stored.js";
 import { onView, typedIn } from "./workplace/view.js";
 
 const textAt = (address) => fetch(address).then((answer) => (answer.ok ? answer.text() : "")).catch(() => null);
+
+// The chosen scope holds for all search fields, even before it is applied, and for the tab's later views.
+// Returns a function that tells whether the next search stays on this computer.
+function followScope(signal) {
+  const choice = document.querySelector("[name=only]:is([form=query], [form=ask])");
+  const staysHere = () => Boolean(choice ? new FormData(choice.form).get("only") : recall("staysHere"));
+  if (choice) {
+    // Results show the scope in which they were found.
+    const hasSearched = document.querySelector("#query [name=q]")?.defaultValue;
+    if (!hasSearched && recall("staysHere")) {
+      if (choice.type === "checkbox") choice.checked = true;
+      else choice.value = "here";
+    }
+    const remember = () => store("staysHere", staysHere());
+    remember();
+    choice.addEventListener("change", remember, { signal });
+  }
+  const takeScope = ({ formData }) => {
+    if (staysHere()) formData.set("only", "here");
+    else if (choice) formData.delete("only");
+  };
+  for (const form of document.querySelectorAll("form[action='/search']")) {
+    if (form !== choice?.form) form.addEventListener("formdata", takeScope, { signal });
+  }
+  return staysHere;
+}
 
 onView((signal) => {
   const fields = [...document.querySelectorAll("[data-live]")];
@@ -35,11 +62,7 @@ onView((signal) => {
     for (const one of fields) if (one.value) one.value = "";
   });
 
-  // A scope that was chosen for the view's own field holds for the sidebar's too, even before it is applied.
-  const scopeChoice = document.querySelector("[name=only]:is([form=query], [form=ask])");
-  const staysHere = () => Boolean(scopeChoice && new FormData(scopeChoice.form).get("only"));
-  const takeScope = ({ formData }) => (staysHere() ? formData.set("only", "here") : formData.delete("only"));
-  if (scopeChoice) document.querySelector("#sidebar-search")?.addEventListener("formdata", takeScope, { signal });
+  const staysHere = followScope(signal);
 
   const showFor = async (words) => {
     // A space at the end is sent too: it says that the last word is whole.
