@@ -125,7 +125,7 @@ def test_a_phone_shows_results_first_and_folds_the_filters(four, chromium):
     visit.close()
 
 
-def test_enter_publishes_nothing_to_a_team(four, chromium):
+def test_enter_in_a_field_publishes_nothing_to_a_team_but_leads_to_its_button(four, chromium):
     page = (visit := Visit(chromium, four[0])).page
     page.goto(urljoin(page.url, "/write?to=works&kind=note&title=Unfinished&text=Half"))
     page.get_by_label("Tags", exact=True).press("Enter")
@@ -133,9 +133,19 @@ def test_enter_publishes_nothing_to_a_team(four, chromium):
         page.goto(urljoin(page.url, f"{view}?q=sick+leave"))
         expect(page.locator("main input:visible")).to_have_count(0)
     press(page, "Ask people")
+    # The second press is the repetition of a key that is held down.
+    page.keyboard.down("Enter")
+    page.keyboard.down("Enter")
+    page.keyboard.up("Enter")
+    expect(page.get_by_role("button", name="Ask works")).to_be_focused()
+    page.get_by_text("Only certain people").click()
+    page.get_by_role("checkbox", name="Dora").check()
     page.keyboard.press("Enter")
+    expect(page.get_by_role("button", name="Send to the ticked people")).to_be_focused()
+    page.get_by_role("checkbox", name="Dora").uncheck()
     page.get_by_label("Your question").fill("Who approves sick leave?")
-    press(page, "Ask works")
+    page.keyboard.press("Enter")
+    page.keyboard.press("Enter")
     page.wait_for_url("**/items/*")
     settle()
     titles = [item["title"] for item in four[2].pkn("list", "--team", "works")["items"]]

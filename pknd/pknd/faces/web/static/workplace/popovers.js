@@ -56,3 +56,17 @@ addEventListener("keydown", (event) => {
   event.preventDefault();
   controls[0].focus();
 });
+
+// Where Enter in a field of "Ask people" must not choose the readers, it leads to the buttons that do.
+addEventListener("keydown", (event) => {
+  const { target } = event;
+  if (event.key !== "Enter" || event.isComposing || !(target instanceof HTMLElement)) return;
+  const form = target.closest("#way-in form:has([type=submit]:disabled)");
+  if (!form) return;
+  // A key that is held down must not go on to press the button.
+  if (event.repeat) return event.preventDefault();
+  if (!target.matches("input")) return;
+  event.preventDefault();
+  const hasTicks = form.querySelector("[name=to_person]:checked");
+  focusOn(form.querySelector(hasTicks ? "[data-ticked]" : ".primary"), false);
+});
