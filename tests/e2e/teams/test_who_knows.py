@@ -209,6 +209,6 @@ def test_a_question_for_nobody_keeps_its_line_and_its_asker_is_told(office):
         anna.run("show", question["item"]).stdout,
         read_view(anna, f"/items/{question['item']}").text_content(),
     ):
-        assert "perhaps for nobody" in " ".join(words.split())
+        assert "so it may notify nobody" in " ".join(words.split())
     assert "nobody" not in ben.run("show", question["item"]).stdout
-    assert "for nobody" not in anna.run("ask", "Who has a ladder?", "--to", "trusted", "--onward").stderr
+    assert "notify nobody" not in anna.run("ask", "Who has a ladder?", "--to", "trusted", "--onward").stderr

@@ -64,8 +64,8 @@ _FETCH_TIMEOUT_SECONDS = 5.0
 
 
 _ASKERS_CAVEAT = (
-    "it is personal news only for readers who may know, or who know such a person, and so perhaps for "
-    "nobody; to be sure that somebody sees it, mention them with @ in a comment"
+    "pkn notifies only the people who seem able to help, so it may notify nobody. "
+    "To be sure that a person sees your question, mention them with @ in a comment."
 )
 """Each reader's computer guesses by private notes too, so the asker cannot be told for whom it was."""
 
