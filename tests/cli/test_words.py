@@ -12,12 +12,13 @@ from hypothesis import strategies as st
 from pkn_cli.output.amounts import format_age, format_duration, format_time, size
 from pkn_cli.output.detail import detail_lines
 from pkn_cli.output.passages import passage_rows
-from pkn_cli.output.references import author_name, item_ref, key_ref, person_ref
+from pkn_cli.output.references import item_ref, key_ref, person_ref, worded
 from pkn_cli.output.safe_text import REPLACEMENT, sanitized
 from pkn_cli.output.terminal import clip, display_width
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.control.items import TimedParagraph
 from pkn_protocol.control.query import Mark
+from pkn_protocol.naming import name_by_id
 from pkn_protocol.search.passage_lines import ShownLine
 from tests.cli.shapes import ADA, DETAIL, ITEM
 
@@ -87,10 +88,10 @@ def test_references_are_what_one_types() -> None:
 
 
 def test_a_claimed_name_is_never_taken_for_a_chosen_one() -> None:
-    assert author_name(ADA, "Ann", claimed=True, own=False) == "~Ann (claimed)"
-    assert author_name(ADA, "Ann", claimed=False, own=False) == "Ann"
-    assert author_name(ADA, "", claimed=True, own=False) == "haXgBZDvot"
-    assert author_name(ADA, "Ada", claimed=False, own=True) == "you"
+    assert worded(name_by_id(ADA, "Ann", claimed=True, own=False)) == "~Ann (claimed)"
+    assert worded(name_by_id(ADA, "Ann", claimed=False, own=False)) == "Ann"
+    assert worded(name_by_id(ADA, "", claimed=True, own=False)) == "haXgBZDvot"
+    assert worded(name_by_id(ADA, "Ada", claimed=False, own=True)) == "you"
 
 
 def highlight_passage(passage: str, marks: list[Mark]) -> list[str]:

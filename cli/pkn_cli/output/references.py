@@ -15,7 +15,7 @@ from pkn_protocol.amounts import join_with_and
 from pkn_protocol.control.kinds import Trust
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK
 from pkn_protocol.control.summaries import ItemSummary
-from pkn_protocol.naming import Authored, PersonName, name_author, name_by_id, name_go_between
+from pkn_protocol.naming import Authored, PersonName, name_author, name_go_between
 
 if TYPE_CHECKING:
     from pkn_protocol.control.items import ItemDetail
@@ -96,11 +96,6 @@ def worded(person: PersonName) -> str:
 def claimed_name(name: str) -> str:
     """Mark a name that a person gave themselves, so that it is not taken for one that the user chose."""
     return worded(PersonName(name, claimed=True)) if name else "no name"
-
-
-def author_name(author: str, name: str, *, claimed: bool, own: bool) -> str:
-    """Name an author: you, a petname, a claimed name, or the beginning of the key."""
-    return worded(name_by_id(author, name, claimed=claimed, own=own))
 
 
 def name_of(authored: Authored, *, own: bool | None = None) -> str:

@@ -29,12 +29,8 @@ if TYPE_CHECKING:
     from pkn_cli.context import App
 
 
-def _person_name(person: Contributor) -> str:
-    return name_of(person)
-
-
 def _join_names(people: Sequence[Contributor]) -> str:
-    return ", ".join(map(_person_name, people))
+    return ", ".join(map(name_of, people))
 
 
 def _describe_request(request: ReadRequest, subject: str) -> str:
@@ -44,7 +40,7 @@ def _describe_request(request: ReadRequest, subject: str) -> str:
     due = f" by {sanitized(request.due)}" if request.due else ""
     reminded = f" (reminded {format_time(request.reminded)})" if request.reminded and is_asked else ""
     note = f": {sanitized(' '.join(request.note.split()))}" if request.note else ""
-    return f"{_person_name(request.asker)} {verb_phrase} to read {subject}{due}{reminded}{note}"
+    return f"{name_of(request.asker)} {verb_phrase} to read {subject}{due}{reminded}{note}"
 
 
 def sign_off_lines(item: ItemDetail) -> Iterator[str]:
@@ -53,7 +49,7 @@ def sign_off_lines(item: ItemDetail) -> Iterator[str]:
         return
     ref = item_ref(item.item)
     if approval := sign_offs.approval:
-        approved_by = f"by {_person_name(approval.by)}, {format_time(approval.time)}"
+        approved_by = f"by {name_of(approval.by)}, {format_time(approval.time)}"
         if approval.text.is_current:
             yield f"approved {approved_by}" + (f" · {item_ref(approval.id)}" if approval.by.own else "")
         else:
@@ -131,7 +127,7 @@ def print_sign_off_record(app: App, record: SignOffRecord) -> None:
         for signer in sorted(record.signers, key=lambda signer: signer.signature is not None)
     ]
     rows += [
-        [_person_name(approval.by), "approved", format_time(approval.time), approval.text.words]
+        [name_of(approval.by), "approved", format_time(approval.time), approval.text.words]
         for approval in record.approvals
     ]
     if not rows:
@@ -147,13 +143,13 @@ def print_sign_off_record(app: App, record: SignOffRecord) -> None:
         if request is not None and other_request.id != request.id:
             command = typed("signoff list {} --request {}", ref, item_ref(other_request.id))
             app.note(
-                f"for {other_request.text.words}, asked by {_person_name(other_request.asker)}, "
+                f"for {other_request.text.words}, asked by {name_of(other_request.asker)}, "
                 f"{format_time(other_request.time)}: {command}"
             )
 
 
 def _signer_row(signer: Signer) -> list[str]:
-    name = _person_name(signer.person) + (" (has left)" if signer.has_left else "")
+    name = name_of(signer.person) + (" (has left)" if signer.has_left else "")
     if signer.signature is not None:
         return [name, "signed", format_time(signer.signature.time), signer.signature.text.words]
     if signer.state == SHUT_OUT:

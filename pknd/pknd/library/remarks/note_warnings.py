@@ -68,7 +68,7 @@ def warn_of_outdated_copies(db: sqlite3.Connection, view: PeopleView, version: R
     return ()
 
 
-def warn_of_comment_on_note(db: sqlite3.Connection, view: PeopleView, version: Record) -> tuple[str, ...]:
+def warn_of_comment_on_note(db: sqlite3.Connection, version: Record) -> tuple[str, ...]:
     """Warn that a comment on a forwarded note does not reach the note's original writer."""
     speaker = speaker_of(db, version) if version.kind == "note" else None
     return (f"{speaker} does not get it; reply to the answer that brought this note",) if speaker else ()

@@ -558,7 +558,7 @@ class RemarkService:
             notes = await self._env.store.read(
                 lambda db: (
                     onward_notices(db, view, target.record, record)
-                    + warn_of_comment_on_note(db, view, target.record)
+                    + warn_of_comment_on_note(db, target.record)
                     + comment_warnings(db, view, target.record, words)
                 )
             )

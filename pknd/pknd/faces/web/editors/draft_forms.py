@@ -21,11 +21,6 @@ from pknd.storage.store.private_drafts import DraftBase, DraftCause, PrivateDraf
 
 NEW_DRAFT = "new"
 """The value of the query parameter `draft` that makes an editor start afresh, without a stored draft."""
-STORED_FILE_KEY = "draft"
-"""The KEY that stands for a file stored with the draft, in the form field `kept`.
-
-That field lists the files that were attached earlier, each as KEY/NAME.
-"""
 _DRAFT_FIELDS = ("to", "folder", "kind", "message", "live", "origin", "onward", "copied_from")
 _DRAFT_ID_PATTERN = re.compile(r"\w{1,64}", re.ASCII)
 _DRAFT_STAMP_PATTERN = re.compile(r"\w{1,64}\.\d{1,16}", re.ASCII)

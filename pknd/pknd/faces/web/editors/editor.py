@@ -95,6 +95,7 @@ class EditorForm:
 
     async def receive_files(self) -> None:
         """Collect the form's files: pending uploads, files stored with the draft, and new uploads."""
+        # The field `kept` lists the files that were attached earlier, each as KEY/NAME.
         kept_files = (str(value).partition("/") for value in self.fields.getall("kept", []))
         drafts = self._face.library.drafts
         draft_id = self.values["draft"]
