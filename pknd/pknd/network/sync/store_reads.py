@@ -9,10 +9,11 @@ from hashlib import sha256
 from pkn_protocol.reconciliation.rows import Key
 from pkn_protocol.reconciliation.sums import PeriodSum
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id
-from pkn_protocol.records.model import Grant, Record, Sealed
+from pkn_protocol.records.model import Record
 from pkn_protocol.records.recognised import RECOGNISED_MARK
 from pkn_protocol.sync.effects import ReadRecords
-from pkn_protocol.sync.facts import PUBLIC_SCOPE, RecordFacts, RowName, RowsQuery, RowsRead
+from pkn_protocol.sync.facts import RecordFacts, RowName, RowsQuery, RowsRead
+from pknd.storage.store.records.admission.ingest import scope_of
 from pknd.storage.store.records.deleting.retract import retraction_of
 from pknd.storage.store.records.lookup import WireRecord, get_wire_record, resolve_short_ids
 from pknd.storage.store.records.sync.row_feed import RowFeed
@@ -36,7 +37,7 @@ other people's items.
 
 def facts_of(record: Record) -> RecordFacts:
     """Extract the facts that are needed to pass a record on to other peers."""
-    scope = record.body.tag if isinstance(record.body, Sealed | Grant) else PUBLIC_SCOPE
+    scope = scope_of(record)
     return RecordFacts(record.id, record.author, scope, record.time, record.is_standing, record.block)
 
 

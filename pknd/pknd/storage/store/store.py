@@ -41,7 +41,7 @@ from pknd.storage.store.engine.erasure import IDLE_SECONDS, Eraser
 from pknd.storage.store.engine.maintenance import Maintenance, StoreClosing
 from pknd.storage.store.engine.page_file import PageFile
 from pknd.storage.store.engine.readers import ReaderPool
-from pknd.storage.store.engine.writer import GroupWriter
+from pknd.storage.store.engine.writer import GroupWriter, Work
 from pknd.storage.store.errors import StoreDamaged, StoreReplaced, translate_error
 from pknd.storage.store.index import index
 from pknd.storage.store.pause import SharingPause
@@ -51,7 +51,6 @@ from pknd.storage.store.records.sync.row_feed import RowFeed
 from pknd.storage.store.room import RoomWatch
 
 T = TypeVar("T")
-Work = Callable[[sqlite3.Connection], T]
 
 BLOCKS_NAME = "blocks"
 INDEX_TIDY_PAUSE_SECONDS = 0.02

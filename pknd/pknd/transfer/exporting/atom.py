@@ -65,12 +65,12 @@ class AtomFeed:
 def render_atom(feed: AtomFeed, *, now: int) -> bytes:
     """Serialise a feed as Atom XML. A feed without entries gets `now` (ms) as its update time."""
     root = Element("feed", xmlns=_ATOM_NAMESPACE)
-    _add_element(root, "id", feed.id)
-    _add_element(root, "title", feed.title)
-    _add_element(
+    add_element(root, "id", feed.id)
+    add_element(root, "title", feed.title)
+    add_element(
         root, "updated", format_timestamp(max((entry.updated for entry in feed.entries), default=now))
     )
-    _add_element(SubElement(root, "author"), "name", feed.author or "Unknown")
+    add_element(SubElement(root, "author"), "name", feed.author or "Unknown")
     _add_links(root, [("self", feed.url), ("alternate", feed.site)])
     for entry in feed.entries:
         _fill_entry(SubElement(root, "entry"), entry)
@@ -81,14 +81,14 @@ def render_atom(feed: AtomFeed, *, now: int) -> bytes:
 def _fill_entry(element: Element, entry: AtomEntry) -> None:
     if entry.lang:
         element.set(_LANG_ATTRIBUTE, entry.lang)
-    _add_element(element, "id", entry.id)
-    _add_element(element, "title", entry.title or "Untitled")
-    _add_element(element, "updated", format_timestamp(entry.updated))
-    _add_element(element, "published", format_timestamp(entry.published))
+    add_element(element, "id", entry.id)
+    add_element(element, "title", entry.title or "Untitled")
+    add_element(element, "updated", format_timestamp(entry.updated))
+    add_element(element, "published", format_timestamp(entry.published))
     author = SubElement(element, "author")
-    _add_element(author, "name", entry.author or "Unknown")
+    add_element(author, "name", entry.author or "Unknown")
     if entry.uri:
-        _add_element(author, "uri", entry.uri)
+        add_element(author, "uri", entry.uri)
     for tag in entry.tags:
         SubElement(element, "category", term=sanitize_xml_text(tag))
     _add_links(element, [("alternate", entry.url), ("related", entry.related)])
@@ -97,13 +97,13 @@ def _fill_entry(element: Element, entry: AtomEntry) -> None:
         SubElement(element, "link", {**attributes, "href": sanitize_xml_text(media.url)})
     # An entry without an alternate link must have content (4.1.2), even if it is empty.
     if entry.summary:
-        _add_element(element, "summary", entry.summary)
+        add_element(element, "summary", entry.summary)
     content = entry.html
     if entry.related:
         # Few readers show a related link, and most show no summary beside a content.
         address = escape(entry.related)
         content = f'<p><a href="{address}">{address}</a></p>{content or escape(entry.summary)}'
-    _add_element(element, "content", content, type="html")
+    add_element(element, "content", content, type="html")
 
 
 def _add_links(parent: Element, links: Iterable[tuple[str, str | None]]) -> None:
@@ -112,7 +112,7 @@ def _add_links(parent: Element, links: Iterable[tuple[str, str | None]]) -> None
             SubElement(parent, "link", rel=rel, href=sanitize_xml_text(address))
 
 
-def _add_element(parent: Element, name: str, text: str, **attributes: str) -> None:
+def add_element(parent: Element, name: str, text: str, **attributes: str) -> None:
     SubElement(parent, name, attributes).text = sanitize_xml_text(text)
 
 

@@ -10,7 +10,7 @@ from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from pkn_protocol.control.feeds import Podcast
 from pknd.formats.xml_text import sanitize_xml_text
-from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, format_timestamp
+from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, add_element, format_timestamp
 
 _NAMESPACES = {
     "xmlns:itunes": "http://www.itunes.com/dtds/podcast-1.0.dtd",
@@ -27,22 +27,22 @@ def render_rss(feed: AtomFeed, podcast: Podcast, *, now: int) -> bytes:
     title = podcast.title or feed.title or "Podcast"
     root = Element("rss", {"version": "2.0", **_NAMESPACES})
     channel = SubElement(root, "channel")
-    _add_element(channel, "generator", "pkn")
-    _add_element(channel, "title", title)
-    _add_element(channel, "link", feed.site or feed.url or "")
-    _add_element(channel, "description", podcast.description or title)
+    add_element(channel, "generator", "pkn")
+    add_element(channel, "title", title)
+    add_element(channel, "link", feed.site or feed.url or "")
+    add_element(channel, "description", podcast.description or title)
     languages = Counter(episode.lang for episode in episodes if episode.lang)
     if language := podcast.lang or max(languages, key=languages.__getitem__, default=None):
-        _add_element(channel, "language", language.lower())
-    _add_element(
+        add_element(channel, "language", language.lower())
+    add_element(
         channel, "lastBuildDate", _format_date(max((episode.updated for episode in episodes), default=now))
     )
     if feed.url:
         SubElement(
             channel, "atom:link", rel="self", type="application/rss+xml", href=sanitize_xml_text(feed.url)
         )
-    _add_element(channel, "itunes:author", feed.author or "Unknown")
-    _add_element(channel, "itunes:explicit", "true" if podcast.explicit else "false")
+    add_element(channel, "itunes:author", feed.author or "Unknown")
+    add_element(channel, "itunes:explicit", "true" if podcast.explicit else "false")
     if podcast.cover:
         SubElement(channel, "itunes:image", href=sanitize_xml_text(podcast.cover))
     if podcast.category:
@@ -57,14 +57,14 @@ def render_rss(feed: AtomFeed, podcast: Podcast, *, now: int) -> bytes:
 
 def _fill_episode(element: Element, entry: AtomEntry) -> None:
     recording = entry.media[0]
-    _add_element(element, "guid", entry.id, isPermaLink="false")
-    _add_element(element, "title", entry.title or "Untitled")
-    _add_element(element, "pubDate", _format_date(entry.published))
+    add_element(element, "guid", entry.id, isPermaLink="false")
+    add_element(element, "title", entry.title or "Untitled")
+    add_element(element, "pubDate", _format_date(entry.published))
     # Players take a description for HTML.
     if description := entry.html or escape(entry.summary, quote=False):
-        _add_element(element, "description", description)
+        add_element(element, "description", description)
     for tag in entry.tags:
-        _add_element(element, "category", tag)
+        add_element(element, "category", tag)
     media_type = _APPLE_MEDIA_TYPES.get(recording.media_type, recording.media_type)
     attributes = {
         "url": sanitize_xml_text(recording.url),
@@ -76,13 +76,9 @@ def _fill_episode(element: Element, entry: AtomEntry) -> None:
         SubElement(
             element, "podcast:transcript", url=sanitize_xml_text(transcript.url), type=transcript.media_type
         )
-    _add_element(element, "itunes:author", entry.author or "Unknown")
+    add_element(element, "itunes:author", entry.author or "Unknown")
     if recording.duration_ms:
-        _add_element(element, "itunes:duration", str(max(round(recording.duration_ms / 1000), 1)))
-
-
-def _add_element(parent: Element, name: str, text: str, **attributes: str) -> None:
-    SubElement(parent, name, attributes).text = sanitize_xml_text(text)
+        add_element(element, "itunes:duration", str(max(round(recording.duration_ms / 1000), 1)))
 
 
 def _format_date(time: int) -> str:
