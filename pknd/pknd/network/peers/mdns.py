@@ -132,11 +132,6 @@ class LocalDiscovery:
             return Announcement.NOT_SEEN if waited_seconds > ECHO_TIMEOUT_SECONDS else Announcement.WAITING
         return self._state
 
-    @property
-    def instance_name(self) -> str:
-        """The name under which this daemon announces itself now."""
-        return self._instance_name
-
     def probe_denial(self) -> bool:
         """Send an empty multicast query, and return whether the system denied it.
 

@@ -122,7 +122,7 @@ async def test_processes_of_one_machine_find_each_other(make: Callable[[], Seen]
     try:
         await ada.until(lambda: bool(ada.of(other)))
         assert ada.of(other)[0].port == 5678
-        mine = blinded_id(ada.device, ada.discovery.instance_name).hex()
+        mine = blinded_id(ada.device, ada.discovery._instance_name).hex()
         async with asyncio.timeout(PATIENCE_SECONDS):
             while (line := await process.stdout.readline()) != f"found {mine}\n".encode():
                 assert line
