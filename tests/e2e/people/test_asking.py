@@ -118,6 +118,8 @@ def test_a_note_is_chosen_by_some_of_its_words(three, chromium: Browser) -> None
     expect(page.locator(".live")).to_contain_text("Insulation tests")
     expect(readers).to_be_in_viewport()
     page.get_by_label("Search only this computer").check()
+    expect(readers).to_be_hidden()
+    expect(page.locator(".live")).to_contain_text("Enter asks no other computer.")
     field.press("Enter")
     page.wait_for_url("**/search?*only=here*")
     page.goto(urljoin(page.url, f"/items/{question}"))

@@ -67,7 +67,7 @@ _ASKERS_CAVEAT = (
     "pkn notifies only the people who seem able to help, so it may notify nobody. "
     "To be sure that a person sees your question, mention them with @ in a comment."
 )
-"""Each reader's computer guesses by private notes too, so the asker cannot be told for whom it was."""
+"""Each reader's computer guesses by private notes too, so the asker cannot be told who was notified."""
 
 
 def _depends_on_guesses(view: PeopleView, question: Record) -> bool:

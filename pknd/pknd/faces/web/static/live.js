@@ -14,7 +14,7 @@ function followScope(signal) {
   const choice = document.querySelector("[name=only]:is([form=query], [form=ask])");
   const staysHere = () => Boolean(choice ? new FormData(choice.form).get("only") : recall("staysHere"));
   if (choice) {
-    // Results show the scope in which they were found.
+    // A search that has run sets the tab's choice. Any other view takes it over.
     const hasSearched = document.querySelector("#query [name=q]")?.defaultValue;
     if (!hasSearched && recall("staysHere")) {
       if (choice.type === "checkbox") choice.checked = true;
@@ -24,12 +24,16 @@ function followScope(signal) {
     remember();
     choice.addEventListener("change", remember, { signal });
   }
-  const takeScope = ({ formData }) => {
+  // One listener for all forms, since a live update may replace one.
+  const takeScope = ({ target, formData }) => {
+    if (target === choice?.form || !target.matches("[action='/search']")) return;
     if (staysHere()) formData.set("only", "here");
     else if (choice) formData.delete("only");
   };
-  for (const form of document.querySelectorAll("form[action='/search']")) {
-    if (form !== choice?.form) form.addEventListener("formdata", takeScope, { signal });
+  document.addEventListener("formdata", takeScope, { signal });
+  // An error may offer a link that searches for the missing title.
+  if (!choice && staysHere()) {
+    for (const link of document.querySelectorAll("a[href^='/search?q=']:not([href*='only='])")) link.search += "&only=here";
   }
   return staysHere;
 }
@@ -93,6 +97,7 @@ onView((signal) => {
     announcing = setTimeout(() => results.isConnected && announce(status.textContent), TYPING_PAUSE_MS);
     if (wantsFirst && field === document.activeElement) list.querySelector("h2 a")?.focus();
   };
+  readers?.addEventListener("change", () => showFor(field.value.trimStart()), { signal });
   // Each letter asks at once. Letters typed meanwhile make one next question, so questions never pile up.
   const look = (event) => {
     field = event.target;
