@@ -55,20 +55,21 @@ def check_rest(life: Life) -> None:
     """After a meeting the daemons write nothing, and hardly wake."""
     computers = life.world.computers.values()
 
-    def written() -> object:
-        records = [
-            computer.asked_of_disk("SELECT count(*), max(rowid) FROM record") for computer in computers
-        ]
-        return records, life.world.network.mail()
+    def count_records() -> list[object]:
+        return [computer.asked_of_disk("SELECT count(*), max(rowid) FROM record") for computer in computers]
 
     # The first pause lets work end that the daemons put off.
     for _ in range(3):
-        before = written()
+        records = count_records()
+        mail = life.world.network.mail()
         turns = life.world.network.count_turns(_IDLE_SECONDS)
-        if written() == before and turns < _MAX_IDLE_TURNS * len(computers):
+        # Clearing old files out of the mailbox takes several rounds, and ends by itself.
+        new_mail = life.world.network.mail() - mail
+        if count_records() == records and not new_mail and turns < _MAX_IDLE_TURNS * len(computers):
             life.story.tell(f"all rest, in {turns} turns of the loop")
             return
-    life.story.report("spin: the daemons do not come to rest", f"{turns} turns; {before} became {written()}")
+    details = f"{turns} turns; {records} became {count_records()}; new in the mailbox: {new_mail}"
+    life.story.report("spin: the daemons do not come to rest", details)
 
 
 class Meeting:

@@ -28,6 +28,8 @@ def write_together(team: Team, at: Node) -> None:
     # The words go to the end of the last line, which must be one that stays.
     last = seen["text"].rstrip("\n").rpartition("\n")[2]
     need(not last.startswith("Status") and team.secrets.keys().isdisjoint(MARKER.findall(last)))
+    # Two sessions that continue one line apart are a conflict, which shows the line's words twice.
+    need(page.last_live_word in seen["text"])
     team.tell(at, f"writes {page.id} together with {other.name}")
     for one in (at, other):
         one.kill()
@@ -63,6 +65,7 @@ async def _session(team: Team, page: Page, people: list[Member]) -> None:
         published, name = await writer.done(), people[0].name
         team.tell(people[0], f"is done with {' '.join(words)}")
         page.lines |= dict.fromkeys(words, name)
+        page.last_live_word = words[-1]
         page.written_at = team.step
         for secret in (one for one in team.secrets.values() if one.page is page):
             secret.versions[published.id] = name

@@ -66,6 +66,8 @@ class Page:
     """The admin's text at the first erasure of words since the last meeting."""
     late: set[str] = field(default_factory=set)
     """The lines that missed an erasure before the last meeting, and were not published again."""
+    last_live_word: str = ""
+    """The last word that two members have typed together."""
 
     def may_be_late(self, line: str) -> bool:
         return line in self.late or (self.erased_from is not None and line not in self.erased_from)
