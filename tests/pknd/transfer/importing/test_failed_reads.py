@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import sqlite3
 from collections import Counter
@@ -10,6 +11,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
+from PIL import Image
 
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.readers import ReadersRequest
@@ -25,8 +27,17 @@ from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.sizes import sizes
 
+
+def green_pixel() -> bytes:
+    file = io.BytesIO()
+    Image.new("RGB", (1, 1), "green").save(file, "PNG")
+    return file.getvalue()
+
+
 PRIVATE = "---\naudience: private\n---\n"
 KEY = "AGE-SECRET-KEY-1" + "Q" * 58 + "\n"
+OTHER_PICTURE = green_pixel()
+"""For the shared files. A copy of a private picture is kept back if it settles later than that one."""
 _NOTED = {"item": "", "digest": "", "fields": {"title": "Pass", "kind": "file", "audience": "private"}}
 FILES: dict[str, tuple[str | bytes, str | None]] = {
     ".pknignore": ("journal/\n", None),
@@ -35,8 +46,8 @@ FILES: dict[str, tuple[str | bytes, str | None]] = {
     "journal/monday.md": ("![](../rash.png)", None),
     "rash.png": (PICTURE, "private"),
     "bread.md": ("![](loaf.png)", "trusted"),
-    "loaf.png": (PICTURE, "trusted"),
-    "alone.png": (PICTURE, "trusted"),
+    "loaf.png": (OTHER_PICTURE, "trusted"),
+    "alone.png": (OTHER_PICTURE, "trusted"),
     "key.txt": (KEY, None),
     "sub/.gitignore": ("pay.md\n", None),
     "sub/pay.md": ("Pay", None),
@@ -52,7 +63,7 @@ FILES: dict[str, tuple[str | bytes, str | None]] = {
     "book/later.md": ("Later", "private"),
     "doku/conf/acl.auth.php": ("* @ALL 1\nboard:* @ALL 0\n", None),
     "doku/data/pages/board/fees.txt": ("Fees", "private"),
-    "doku/data/media/logo.png": (PICTURE, "trusted"),
+    "doku/data/media/logo.png": (OTHER_PICTURE, "trusted"),
     "chat/channels.json": ('[{"id": "C1", "name": "general"}]', "private"),
     "chat/general/2024-01-01.json": ('[{"type": "message", "ts": "1.1", "text": "Hi"}]', "private"),
     "chat/general/minutes.md": ("Minutes", "private"),
@@ -106,10 +117,11 @@ async def trial(place: Path, how: str, name: str = "", turn: int = 0) -> Counter
                 # After a single failure a file may be resting again.
                 is_told = "It is locked" in str(state.failed) or bool(turn and state.waiting)
             else:
-                is_told = "It is locked" in str((await imported(ann, folder, pages=True))["failed"])
+                state = await imported(ann, folder, pages=True)
+                is_told = "It is locked" in str(state["failed"])
         found = await readers(ann, folder)
         assert found.items() <= right.items(), (name, turn, found.items() - right.items())
-        assert found == right or is_told, (name, turn, right.keys() - found)
+        assert found == right or is_told, (name, turn, right.keys() - found, state)
         await (settle(seconds=30) if how == "followed" else imported(ann, folder, pages=True))
         assert await readers(ann, folder) == right, (name, turn)
         diary = await ann.daemon.library.items.show("diary", fetch=False, timeout_s=0)
