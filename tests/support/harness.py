@@ -36,7 +36,7 @@ class CommandFailed(AssertionError):
     """A command ended with another status than 0."""
 
     def __init__(self, words: tuple[str, ...], done: subprocess.CompletedProcess[str]) -> None:
-        super().__init__(f"pkn {' '.join(words)}: status {done.returncode}: {done.stderr}")
+        super().__init__(f"pkn {' '.join(words)}: status {done.returncode}: {done.stderr or done.stdout}")
         self.status = done.returncode
         self.stderr = done.stderr
 

@@ -267,7 +267,8 @@ def test_attachments_pass_the_check_one_by_one(anna, bea, tmp_path) -> None:
     }
     folder = write(tmp_path / "notes", {name: bytes(message) for name, message in files.items()})
     report = anna.run("import", str(folder), "--yes").stderr
-    assert "opaque.eml/old.doc: the file still holds" in report and '"id_rsa" is not attached' in report
+    assert f"{Path('opaque.eml/old.doc')}: the file still holds" in report
+    assert '"id_rsa" is not attached' in report
     assert received(bea) == ["Opaque", "Token", "Zip", "old.doc"]
     assert "GitHub token" in anna.run("publish", "-", text=str(files["link.eml"])).stderr
     assert 'the attachment "old.doc" holds' in anna.run("publish", "-", text=str(files["opaque.eml"])).stderr

@@ -131,6 +131,7 @@ async def test_a_computer_that_cannot_know_says_so_until_the_words_are_typed(tmp
             assert (await safety(anna)).words == "confirmed"
 
 
+@pytest.mark.needs("posix")
 def test_commands_show_the_state_and_take_the_words_as_printed(tmp_path: Path) -> None:
     ada, new, file = Node("Ada", tmp_path), Node("New", tmp_path), tmp_path / "ada.backup"
     with running(ada):

@@ -77,7 +77,7 @@ def test_a_page_has_what_a_mail_program_shows(reader: MediaReader) -> None:
             "```\ncd kiln\nreset\n```",
         ),
         ("Yes.<blockquote>Is it hot?</blockquote>", "Yes.\n\n> Is it hot?"),
-        ('A<div style="display:none">secret</div><!-- secret --><style>p{}</style>B', "AB"),
+        ('<div>A<div style="display:none">secret</div><!-- secret --><style>p{}</style>B</div>', "AB"),
         ('A<img src="https://example.org/t.gif" width="1" height="1"><img src="https://example.org/t">', "A"),
         ('<img src="https://example.org/k.png" alt="Kiln">', "[Picture: Kiln](https://example.org/k.png)"),
         ('A<img src="../pay.png" alt="x"><video src="pay.mp4"></video><object data="cid:0"></object>', "A"),
