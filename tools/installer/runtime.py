@@ -27,7 +27,9 @@ _UNUSED = {
     "DLLs": "*test* _tkinter* xx* *.ico",
     "Lib": "test idlelib tkinter turtle* ensurepip lib2to3 venv distutils pydoc_data **/__pycache__",
     SITE: "bin share .lock pip pip-* hf_xet* pythonwin adodbapi isapi *.chm pywin32.pth pywin32_system32 "
-    "lxml/includes numpy/f2py numpy/distutils **/tests **/test **/[Dd]emos **/*.pyi **/*.lib **/*.exe",
+    "lxml/includes numpy/f2py numpy/distutils **/tests **/test **/[Dd]emos **/*.pyi **/*.lib **/*.exe "
+    # It is written for Python 2, and would fail the compilation.
+    "olefile/olefile2.py",
 }
 _SEARCH_PATH = ("DLLs", "Lib", SITE, f"{SITE}/win32", f"{SITE}/win32/lib")
 
