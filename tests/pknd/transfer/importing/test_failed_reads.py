@@ -117,11 +117,10 @@ async def trial(place: Path, how: str, name: str = "", turn: int = 0) -> Counter
                 # After a single failure a file may be resting again.
                 is_told = "It is locked" in str(state.failed) or bool(turn and state.waiting)
             else:
-                state = await imported(ann, folder, pages=True)
-                is_told = "It is locked" in str(state["failed"])
+                is_told = "It is locked" in str((await imported(ann, folder, pages=True))["failed"])
         found = await readers(ann, folder)
         assert found.items() <= right.items(), (name, turn, found.items() - right.items())
-        assert found == right or is_told, (name, turn, right.keys() - found, state)
+        assert found == right or is_told, (name, turn, right.keys() - found)
         await (settle(seconds=30) if how == "followed" else imported(ann, folder, pages=True))
         assert await readers(ann, folder) == right, (name, turn)
         diary = await ann.daemon.library.items.show("diary", fetch=False, timeout_s=0)
