@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from enum import StrEnum
+
+from pkn_protocol.amounts import summarise_names
+from pkn_protocol.file_formats import PAGE_BREAK
+
+_MAX_NAMED_FILES = 3
 
 
 class HiddenContent(StrEnum):
@@ -53,6 +58,35 @@ class Aside(StrEnum):
 
     SPEAKER_NOTES = "speaker's notes"
     COMMENTS = "comments"
+    BESIDE_SLIDES = "text beside the slides"
+
+
+ASIDE_LABELS = {
+    Aside.SPEAKER_NOTES: "Speaker's notes",
+    Aside.COMMENTS: "Comment",
+    Aside.BESIDE_SLIDES: "Beside the slide",
+}
+"""The words that open an aside, before a colon. In a document's text each aside is one paragraph."""
+
+
+def aside_label_at(text: str, position: int) -> str | None:
+    """Return the label of the aside in which a position of a document's text lies, or None."""
+    gap = text.rfind("\n\n", 0, position)
+    start = 0 if gap < 0 else gap + 2
+    while text.startswith(PAGE_BREAK, start):
+        start += 1
+    return next((label for label in ASIDE_LABELS.values() if text.startswith(f"{label}: ", start)), None)
+
+
+def describe_asides(files: Sequence[tuple[str, Collection[Aside]]]) -> tuple[str, ...]:
+    """Say in one line which of some files have asides, if any has. Each file comes with its name."""
+    names = [name for name, asides in files if asides]
+    if not names:
+        return ()
+    kinds = [kind for kind in Aside if any(kind in asides for _, asides in files)]
+    listed = " and ".join(filter(None, [", ".join(kinds[:-1]), kinds[-1]]))
+    text = f"readers also get the {listed} in {names[0]}"
+    return (f"{text}, and in {summarise_names(names[1:], _MAX_NAMED_FILES)}" if names[1:] else text,)
 
 
 def in_order(kinds: Collection[HiddenContent]) -> tuple[HiddenContent, ...]:

@@ -146,6 +146,7 @@ class AudienceChanger:
             await asyncio.to_thread(self._check_contents, plan, parsed)
         await store.read(lambda db: _check_erasure_limit(db, [plan], people))
         lines = await store.read(lambda db: tuple(describe_item_change(db, plan, people, now)))
+        lines += await self._describe_asides([plan])
         reply = await store.read(lambda db: summarise_change(db, self._env, [plan], people, lines))
         if request.dry_run:
             current_consent().take_warnings()  # Nothing is shared yet.
@@ -197,6 +198,7 @@ class AudienceChanger:
         lines = await store.read(
             lambda db: tuple(describe_folder_move(db, folder, plans, up_to_date_count, people, now))
         )
+        lines += await self._describe_asides(plans)
         lines += tuple(f'"{unmoved_item.title}" stays: {unmoved_item.reason}' for unmoved_item in unmoved)
         reply = await store.read(lambda db: summarise_change(db, self._env, plans, people, lines))
         reply = replace(reply, pages=len(plans), updates=sum(plan.base is not None for plan in plans))
@@ -213,6 +215,19 @@ class AudienceChanger:
                 with skip_on_error(item.id, require_item_body(item.version).title):
                     moved_items.append(await retry_on_conflict(partial(move, item.id, set())))
         return replace(reply, plan=lines, moved=tuple(moved_items), left=tuple(unmoved))
+
+    async def _describe_asides(self, plans: Sequence[AudienceChangePlan]) -> tuple[str, ...]:
+        versions = [
+            replaced.version
+            for plan in plans
+            for replaced in (plan.item, *plan.attachments)
+            if widens_audience(replaced.audience, plan.audience, self._publisher.people)
+        ]
+        return await self.describe_asides(versions)
+
+    async def describe_asides(self, versions: Sequence[StoredRecord]) -> tuple[str, ...]:
+        """Word the line of a plan that names the speaker's notes and comments which new readers get."""
+        return await asyncio.to_thread(self._publisher.sharing.describe_stored_asides, versions)
 
     def _is_copy_current(self, plan: AudienceChangePlan) -> bool:
         """Tell whether an earlier copy already has everything that the plan would copy. Blocking."""

@@ -15,12 +15,14 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Comment, Item, Payload, Share, Tagging
 from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.search.believed import document_of
 from pknd.formats.capture.fields.audience import PRIVATE, GuessedLine
 from pknd.formats.capture.files.reading import capture_stored
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.secrets.files import find_secret_in_data
 from pknd.formats.capture.syntax.comments import MARKDOWN
+from pknd.formats.hidden_content import Aside
 from pknd.formats.media.reader import MediaReader
 from pknd.library.contents.findings import (
     UNCHECKED,
@@ -75,6 +77,21 @@ def findings_of_version(
             *find_unrendered(content.text or "", content.syntax),
         ]
     )
+
+
+def asides_of_version(
+    db: sqlite3.Connection, files: BlockFiles, reader: MediaReader, version: StoredRecord
+) -> tuple[Aside, ...]:
+    """List the kinds of speaker's notes and comments that a stored document has."""
+    item = body_of(version.record)
+    document = document_of(version.record)
+    # A PDF's comments count as hidden content.
+    if item.payload is None or document is None or document.suffixes[0] == ".pdf":
+        return ()
+    data = _read_data(db, files, item.payload)
+    if data is None:
+        return ()
+    return add_media_metadata(capture_stored(item.name or "", item.payload.type, data), reader).asides
 
 
 def findings_of_comments(db: sqlite3.Connection, item: Cid) -> list[Finding]:

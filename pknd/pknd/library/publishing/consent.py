@@ -38,12 +38,12 @@ class Consent:
     """Whether the user overrules the lines of prose that look like a mark for private notes."""
     refusal: ConsentMissing | None = None
     warnings: dict[str, str] = field(default_factory=dict)
-    """Warnings about what a script has shared without a yes, each with the words that name the findings."""
+    """Warnings about what was shared without a yes, each with the words that name it."""
 
     def take_warnings(self, known: Sequence[str] = ()) -> tuple[str, ...]:
         """Hand out the warnings once. Leave out those whose findings a `known` warning names."""
-        warnings = self.warnings
-        self.warnings = {}
+        warnings = self.warnings.copy()
+        self.warnings.clear()
         return tuple(text for text, words in warnings.items() if not any(words in other for other in known))
 
 

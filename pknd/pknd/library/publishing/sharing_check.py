@@ -7,12 +7,14 @@ from typing import NoReturn
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.audience import describe_guess
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.parsed_content import ParsedContent
+from pknd.formats.hidden_content import describe_asides
 from pknd.formats.media.reader import MediaReader
 from pknd.library.contents.findings import (
     Concern,
@@ -29,6 +31,7 @@ from pknd.library.contents.findings import (
 from pknd.library.contents.stored_findings import (
     agreed_keys,
     agreed_lines,
+    asides_of_version,
     findings_of_version,
     words_of_remark,
 )
@@ -73,6 +76,8 @@ class SharingCheck:
         if not current_consent().covers_all:
             findings += self._find_new_in_draft(draft, content)
         self.require_consent(subject, findings, draft.audience)
+        for line in describe_asides([(subject, content.asides)]):
+            current_consent().warnings[line] = line
 
     def find_new_guesses(self, content: ParsedContent, item: Cid | None) -> list[Finding]:
         """List the overruled lines of a text that the readers of its item do not have yet."""
@@ -106,6 +111,21 @@ class SharingCheck:
     def find_in_version(self, version: StoredRecord) -> list[Finding]:
         store = self._env.store
         return store.read_blocking(lambda db: findings_of_version(db, store.files, self._reader, version))
+
+    def describe_stored_asides(self, versions: Iterable[StoredRecord]) -> tuple[str, ...]:
+        """Say in one line which stored documents have speaker's notes or comments, if any has."""
+        store = self._env.store
+        return store.read_blocking(
+            lambda db: describe_asides(
+                [
+                    (
+                        f'"{body_of(version.record).title}"',
+                        asides_of_version(db, store.files, self._reader, version),
+                    )
+                    for version in versions
+                ]
+            )
+        )
 
     def select_new(
         self, findings: Sequence[Finding], item: Cid | None, earlier: Iterable[Cid] = ()

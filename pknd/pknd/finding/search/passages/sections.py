@@ -20,6 +20,7 @@ from pknd.finding.search.passages.plain_text import Source
 from pknd.formats.capture.syntax.headings import plain_title
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.formats.capture.syntax.transcripts import Transcript
+from pknd.formats.hidden_content import ASIDE_LABELS, aside_label_at
 from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
 
 _BLOCK_BOUNDARY_PATTERN = re.compile(r"[\n|\[\]*~`$<>•…](?:(?<=\n)[ \t]*(?:\d{1,9}[.)] )?)?")
@@ -99,6 +100,8 @@ def with_section(passage: Passage, source: Source, starts: PassageStarts, passag
                 explicit_id[1] if explicit_id else f"{section}-{duplicate_number or ''}"
             )
     begin = starts.chars.item(passage_number)
+    is_office_text = source.syntax is Syntax.OFFICE
+    aside = aside_label_at(text, first_mark_offset(passage, text, begin)) if is_office_text else None
     target = passage.target
     # A browser goes to the first place with the words, which may be the sidebar or the table of contents.
     anchor_offset = heading_offset if section_anchor else 0
@@ -110,7 +113,7 @@ def with_section(passage: Passage, source: Source, starts: PassageStarts, passag
         passage.text,
         begin,
         passage.marks,
-        section,
+        aside or section,
         section_anchor,
         target,
         lines=passage.lines,
@@ -171,10 +174,15 @@ def with_sent_section(passage: Passage, section: str) -> Passage:
 
 
 def with_page_number(passage: Passage, item: Item, page: int) -> Passage:
-    """Label a passage with a page or slide number, if the item's format has pages or slides."""
+    """Label a passage with a page or slide number, if its format has them. An aside keeps its label."""
     kind = item.payload and document_format(item.payload.type, item.name)
     name = PAGE_LABEL_BY_SUFFIX.get(kind.suffixes[0]) if kind else None
-    return replace(passage, section=f"{name} {page}", page=page) if name else passage
+    if name is None:
+        return passage
+    # A peer sends the page's name before the label.
+    label = passage.section.rpartition(", ")[2].capitalize()
+    aside = f", {label.lower()}" if label in ASIDE_LABELS.values() else ""
+    return replace(passage, section=f"{name} {page}{aside}", page=page)
 
 
 def first_mark_offset(passage: Passage, text: str, begin: int) -> int:

@@ -96,7 +96,8 @@ def _fits(passage: Passage) -> bool:
 
 
 def _encode(passage: Passage) -> m.SentPassage:
-    has_heading = passage.page is None and passage.seconds is None
+    is_aside = ", " in passage.section  # as in "slide 3, speaker's notes"
+    has_heading = passage.seconds is None and (passage.page is None or is_aside)
     return m.SentPassage(
         passage.text,
         tuple(offset for mark in passage.marks[:_MAX_HIGHLIGHTS] for offset in mark),

@@ -24,6 +24,8 @@ RUBY_TAG = "reading"
 
 The guide is left out of the plain text, so that it does not split the word.
 """
+ASIDE_TAG = "aside"
+"""Tag around the paragraphs of a comment or of speaker's notes. In the plain text they are one paragraph."""
 MAX_SPAN = 1000
 """Limit on the columns or rows that one table cell spans. Browsers accept no larger `colspan`."""
 _LIST_MARKER = re.compile("\ufdd0(\\d)([^\ufdd0\ufdd1]*)\ufdd1")
@@ -68,6 +70,21 @@ def list_marker(level: int, label: str) -> str:
     return f"\ufdd0{min(max(level, 0), 9)}{label}\ufdd1"
 
 
+def label_aside(block: Element, label: str) -> bool:
+    """Open a block's words with a label, and let them count as one paragraph. Return False if it has none."""
+    first = next((part for part in block.iter(*_PARAGRAPH_TAGS) if _inline_text(part).strip()), None)
+    if first is None:
+        return False
+    aside = make_element(ASIDE_TAG)
+    aside.extend(list(block))
+    block.append(aside)
+    if first.tag == "p" and not _LIST_MARKER.match(first.text or "") and not first.xpath("ancestor::td"):
+        first.text = f"{label}: {first.text or ''}"
+    else:
+        aside.insert(0, make_element("p", text=f"{label}: "))
+    return True
+
+
 def paragraph_texts(block: Element) -> Iterator[str]:
     """Yield the text of each paragraph. A row of a table counts as one."""
     return (text for text, _ in paragraphs(block))
@@ -77,6 +94,9 @@ def paragraphs(block: Element) -> Iterator[tuple[str, bool]]:
     """Yield each of the `paragraph_texts`, and whether it is a heading."""
     if block.tag in _PARAGRAPH_TAGS:
         yield _list_markers_to_labels(_inline_text(block)).replace("~~~~", ""), block.tag != "p"
+    elif block.tag == ASIDE_TAG:
+        texts = (text for child in block for text in paragraph_texts(child))
+        yield "\n".join(line for text in texts for line in text.splitlines() if line.strip()), False
     elif block.tag == "tr":
         cells = [join_cell_lines("\n".join(paragraph_texts(table_cell))) for table_cell in block]
         yield row_text(cells), False
@@ -126,7 +146,7 @@ def blocks_to_html(root: Element) -> str:
     for parent in dict.fromkeys(paragraph.getparent() for paragraph in root.iter("p")):
         _nest_lists(parent)
     # The style sheet spaces the outermost blocks, and a cell needs no paragraph.
-    etree.strip_tags(root, "div", RUBY_TAG)
+    etree.strip_tags(root, "div", RUBY_TAG, ASIDE_TAG)
     # A merged cell cannot reach from the head of a table into its body.
     etree.strip_tags(root, "thead", "tbody")
     for only_paragraph in root.xpath("//td[count(*) = 1]/p | //th[count(*) = 1]/p"):

@@ -1,4 +1,4 @@
-"""Detection of the pictures on slides that a shape covers, such as a black box.
+"""Detection of the pictures on slides that a shape covers, and of the shapes that lie beside a slide.
 
 Unlike a text, a slide states where each shape lies. Later shapes lie on top of earlier ones.
 """
@@ -51,6 +51,7 @@ _ANYWHERE = _Box(-math.inf, -math.inf, math.inf, math.inf)
 
 
 class _Shape(NamedTuple):
+    element: Element
     box: _Box
     is_picture: bool
     is_opaque: bool
@@ -58,12 +59,36 @@ class _Shape(NamedTuple):
 
 def pptx_covered_pictures(slide: Element, slide_number: int) -> list[str]:
     """Name the covered pictures of a PowerPoint slide."""
-    shapes = (
-        shape
-        for tree in slide.iterfind("{*}cSld/{*}spTree")
-        for shape in _iter_pptx_shapes(tree, lambda point: point)
-    )
-    return _name_covered_pictures(shapes, slide_number)
+    return _name_covered_pictures(_iter_pptx_slide(slide), slide_number)
+
+
+def pptx_texts_beside(slide: Element, size: Mapping[str, str]) -> list[Element]:
+    """List the shapes with words that lie wholly beside a slide. `size` has the attributes of `sldSz`."""
+    return _select_beside(_iter_pptx_slide(slide), _read_inches(size, "cx"), _read_inches(size, "cy"))
+
+
+def odp_texts_beside(content: Element, common_styles: Element, styles: OpenDocumentStyles) -> list[Element]:
+    """List the shapes with words that lie wholly beside the slides of an OpenDocument presentation."""
+    layouts = {get_attribute(layout, "name"): layout for layout in common_styles.iter("{*}page-layout")}
+    master = next(common_styles.iter("{*}master-page"), None)
+    layout = None if master is None else layouts.get(get_attribute(master, "page-layout-name"))
+    size = None if layout is None else layout.find("{*}page-layout-properties")
+    if size is None:
+        return []
+    width, height = (parse_measure(get_attribute(size, side)) for side in ("page-width", "page-height"))
+    slides = (_iter_odp_shapes(slide, styles) for slide in content.iter("{*}page"))
+    return [shape for shapes in slides for shape in _select_beside(shapes, width, height)]
+
+
+def _select_beside(shapes: Iterable[_Shape], width: float, height: float) -> list[Element]:
+    if not (width and height):
+        return []
+    return [
+        element
+        for element, box, _, _ in islice(shapes, _MAX_SHAPES_PER_SLIDE)
+        if (box.left >= width or box.top >= height or box.right < 0 or box.bottom < 0)
+        and "".join(element.itertext()).strip()
+    ]
 
 
 def odp_covered_pictures(content: Element, styles: OpenDocumentStyles) -> list[str]:
@@ -104,6 +129,11 @@ def _rotate(point: _Point, radians: float) -> _Point:
 # PowerPoint
 
 
+def _iter_pptx_slide(slide: Element) -> Iterator[_Shape]:
+    for tree in slide.iterfind("{*}cSld/{*}spTree"):
+        yield from _iter_pptx_shapes(tree, lambda point: point)
+
+
 def _iter_pptx_shapes(group: Element, to_slide: _Transform, depth: int = 0) -> Iterator[_Shape]:
     for shape in group if depth < _MAX_GROUP_DEPTH else ():
         name = local_name(shape)
@@ -134,10 +164,10 @@ def _read_pptx_shape(shape: Element, to_slide: _Transform) -> _Shape:
     )
     frame = shape.find("{*}xfrm" if local_name(shape) == "graphicFrame" else "{*}spPr/{*}xfrm")
     if frame is None:
-        return _Shape(_ANYWHERE, is_picture, is_opaque)
+        return _Shape(shape, _ANYWHERE, is_picture, is_opaque)
     width, height = _read_pair(frame, "ext", "cx", "cy")
     box = _bounding_box(width, height, _frame_transform(frame, to_slide), pen_width / 2 if is_stroke else 0)
-    return _Shape(box, is_picture, is_opaque)
+    return _Shape(shape, box, is_picture, is_opaque)
 
 
 def _has_opaque_fill(shape: Element) -> bool:
@@ -231,4 +261,4 @@ def _read_odp_shape(shape: Element, style: Mapping[str, str]) -> _Shape:
                 point = (point[0] + parse_measure(first), point[1] + parse_measure(second))
         return point
 
-    return _Shape(_bounding_box(width, height, transform, pen_width / 2), is_picture, is_opaque)
+    return _Shape(shape, _bounding_box(width, height, transform, pen_width / 2), is_picture, is_opaque)

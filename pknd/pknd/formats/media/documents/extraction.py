@@ -21,7 +21,7 @@ from pkn_protocol.file_formats import (
     suffix_of,
 )
 from pknd.base.libraries.catalogue import find_culprit
-from pknd.formats.hidden_content import Aside, HiddenContent, in_order
+from pknd.formats.hidden_content import ASIDE_LABELS, Aside, HiddenContent, in_order
 from pknd.formats.media.facts import Facts
 from pknd.formats.missing_text import ExtractionProblem
 from pknd.formats.table_marks import ROW_MARK
@@ -174,6 +174,20 @@ class Extraction:
                 self.begin_page()
             for text, is_heading in paragraphs(part):
                 self.add_text(text, checks_deadline=False, heading_lines=[0] if is_heading else ())
+
+    def mark_aside(self, aside: Aside, block: Element) -> bool:
+        """Label a block as an aside, and note that the document has one. Return False if it has no words."""
+        from pknd.formats.media.documents.blocks import label_aside
+
+        has_words = label_aside(block, ASIDE_LABELS[aside])
+        if has_words:
+            self.asides.add(aside)
+        return has_words
+
+    def add_aside(self, aside: Aside, block: Element) -> None:
+        """Add a block as an aside, if it has words."""
+        if self.mark_aside(aside, block):
+            self.add_block(block)
 
     @property
     def is_timed_out(self) -> bool:

@@ -22,7 +22,7 @@ from pknd.formats.media.documents.blocks import (
     paragraph_texts,
 )
 from pknd.formats.media.documents.covered_pictures import odf_covered_pictures
-from pknd.formats.media.documents.covered_slides import odp_covered_pictures
+from pknd.formats.media.documents.covered_slides import odp_covered_pictures, odp_texts_beside
 from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument
 from pknd.formats.media.documents.numbering import ListCounter
 from pknd.formats.media.documents.open_styles import OUTLINE_STYLE, OpenDocumentStyles, is_struck
@@ -55,6 +55,7 @@ _NON_TEXT_TAGS = frozenset(
         "index-source",
     }
 )
+_ASIDE_BY_TAG = {"notes": Aside.SPEAKER_NOTES, "annotation": Aside.COMMENTS}
 _HIDDEN_TAGS = ("tracked-changes", "covered-table-cell", "hidden-text")
 _CLIP_RECTANGLE = re.compile(r"rect\(\s*([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,)]+)")
 _VALUE_ATTRIBUTES = ("value", "date-value", "time-value", "boolean-value", "string-value")
@@ -88,11 +89,9 @@ def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
     styles.add(content)
     if media_type.endswith(b".presentation"):
         extraction.covered_pictures = odp_covered_pictures(content, styles)
+        converter.shapes_beside.update(odp_texts_beside(content, common_styles, styles))
     else:
         extraction.covered_pictures = odf_covered_pictures(content, styles.properties_of)
-    for tag, aside in (("{*}notes", Aside.SPEAKER_NOTES), ("{*}annotation", Aside.COMMENTS)):
-        if any("".join(element.itertext()).strip() for element in content.iter(tag)):
-            extraction.asides.add(aside)
     converter.is_at_top = True
     extraction.add_block(
         converter.convert(body := next(content.iter("{*}body"), content)), converter.page_starts
@@ -121,6 +120,8 @@ class _BlockConverter:
     def __init__(self, styles: OpenDocumentStyles, extraction: Extraction) -> None:
         self.footnotes: list[Element] = []
         self.page_starts: list[int] = []
+        self.shapes_beside: set[Element] = set()
+        """The shapes that lie beside their slides."""
         self.is_at_top = False
         """Whether the body has had no text yet, so that a title here is the document's title."""
         self._styles = styles
@@ -183,6 +184,13 @@ class _BlockConverter:
             self.page_starts.append(len(parent))
         if name in _NON_TEXT_TAGS or self._is_hidden(source):
             return
+        aside = Aside.BESIDE_SLIDES if source in self.shapes_beside else _ASIDE_BY_TAG.get(name)
+        if aside is not None:
+            block = self.convert(source)
+            block.tag = "blockquote" if name == "notes" else "div"
+            if self._extraction.mark_aside(aside, block):
+                parent.append(block)
+            return
         match name:
             case "tracked-changes":
                 parts = source.iterfind(".//{*}deletion/*")
@@ -211,12 +219,8 @@ class _BlockConverter:
                 self._add_picture(source, parent)
             case "page" if len(parent):
                 make_element("hr", parent)
-            case "notes" if not "".join(source.itertext()).strip():
-                return
-            case "table" | "table-row" | "notes":
-                parent = make_element(
-                    {"table": "table", "table-row": "tr", "notes": "blockquote"}[name], parent
-                )
+            case "table" | "table-row":
+                parent = make_element("table" if name == "table" else "tr", parent)
         for child in source:
             self._add_element(child, parent)
 

@@ -6,7 +6,7 @@ from typing import BinaryIO
 
 from pknd.formats.hidden_content import Aside, HiddenContent
 from pknd.formats.media.documents.blocks import BULLET, Element, list_marker, make_element, paragraph_texts
-from pknd.formats.media.documents.covered_slides import pptx_covered_pictures
+from pknd.formats.media.documents.covered_slides import pptx_covered_pictures, pptx_texts_beside
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.formulas import formula_to_text
 from pknd.formats.media.documents.numbering import ListCounter, ListLevel
@@ -20,7 +20,7 @@ from pknd.formats.media.documents.office import (
 )
 from pknd.formats.media.documents.package import get_attribute, parse_int
 
-_AUXILIARY_PART_KINDS = ("diagramData", "chart", "comments")
+_AUXILIARY_PART_KINDS = ("diagramData", "chart")
 _NUMBER_STYLES = {"alphaLc": "a", "alphaUc": "A", "romanLc": "i", "romanUc": "I"}
 _LABEL_TEMPLATES = {"ParenBoth": "({})", "ParenR": "{})", "Plain": "{}"}
 
@@ -34,6 +34,7 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
     # A tiny file could list one slide thousands of times.
     listed_parts = dict.fromkeys(slides[key] for key in order if key in slides)
     parts = list(listed_parts) or package.numbered_parts("ppt/slides/slide")
+    sizes = [dict(size.attrib) for size in package.iter_elements(main, "sldSz")] if slides else []
     for number, part in enumerate(parts, 1):
         extraction.check_deadline()
         extraction.begin_page()
@@ -44,6 +45,8 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
         extraction.covered_pictures = [*extraction.covered_pictures, *pptx_covered_pictures(slide, number)]
         for formula in list(slide.iter("{*}oMath")):
             formula[:] = [make_element("t", text=formula_to_text(formula))]
+        shapes_beside = make_element("div")
+        shapes_beside.extend(pptx_texts_beside(slide, sizes[0]) if sizes else ())
         original_ids = referenced_ids(slide)
         blocks = BlockConverter(package, part, extraction, _ParagraphStyler().on_paragraph).convert(slide)
         if extraction.lines:
@@ -59,8 +62,14 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
             extraction.add_block(
                 BlockConverter(package, other, extraction).convert(package.parse_part(other, extraction))
             )
-        if related_parts(package, part, "comments"):
-            extraction.asides.add(Aside.COMMENTS)
+        if len(shapes_beside):
+            blocks_beside = BlockConverter(package, part, extraction).convert(shapes_beside)
+            extraction.add_aside(Aside.BESIDE_SLIDES, blocks_beside)
+        for other in related_parts(package, part, "comments").values():
+            comments = BlockConverter(package, other, extraction).convert(
+                package.parse_part(other, extraction)
+            )
+            extraction.add_aside(Aside.COMMENTS, comments)
         for notes in related_parts(package, part, "notesSlide").values():
             tree = package.parse_part(notes, extraction)
             for shape in [
@@ -71,9 +80,7 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
                 shape.clear()
             notes_blockquote = BlockConverter(package, notes, extraction).convert(tree)
             notes_blockquote.tag = "blockquote"
-            if any(paragraph_texts(notes_blockquote)):
-                extraction.asides.add(Aside.SPEAKER_NOTES)
-                extraction.add_block(notes_blockquote)
+            extraction.add_aside(Aside.SPEAKER_NOTES, notes_blockquote)
 
 
 def _placeholder_type(shape: Element | None) -> str | None:

@@ -84,14 +84,16 @@ def read_docx(file: BinaryIO, extraction: Extraction) -> None:
         for text in paragraph_texts(
             BlockConverter(package, part, extraction).convert(normaliser.normalise_part(part))
         ):
-            if part in comment_parts and text.strip():
-                extraction.asides.add(Aside.COMMENTS)
+            is_comment = part in comment_parts and bool(text.strip())
             # A page number alone says nothing, and sections repeat their headers.
-            if text not in seen_texts and any(map(str.isalpha, text)):
+            if text not in seen_texts and (is_comment or any(map(str.isalpha, text))):
                 if not seen_texts:
                     extraction.add_block(make_element("hr"))
                 seen_texts.add(text)
-                extraction.add_block(make_element("p", text=text))
+                make_element("p", block := make_element("div"), text)
+                if is_comment:
+                    extraction.mark_aside(Aside.COMMENTS, block)
+                extraction.add_block(block)
 
 
 def _remove_unreferenced_notes(main: Element, trees: Iterable[Element]) -> None:

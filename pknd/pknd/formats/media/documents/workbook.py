@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 from functools import lru_cache, reduce
 from typing import BinaryIO
 
-from pknd.formats.hidden_content import HiddenContent
+from pknd.formats.hidden_content import Aside, HiddenContent
 from pknd.formats.media.documents.blocks import Element, make_element
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.number_formats import (
@@ -62,9 +62,9 @@ def read_xlsx(file: BinaryIO, extraction: Extraction) -> None:
             for comment in package.iter_elements(comments, "comment"):
                 row, column = _parse_cell_reference(comment.get("ref", "")) or (0, 0)
                 if not sheet.is_hidden(row, column):
-                    extraction.add_block(
-                        make_element("p", text=f"{comment.get('ref', '')}: {join_runs(comment)}")
-                    )
+                    block = make_element("div")
+                    make_element("p", block, f"{comment.get('ref', '')}: {join_runs(comment)}")
+                    extraction.add_aside(Aside.COMMENTS, block)
         for drawing_part in related_parts(package, part, "drawing").values():
             drawing = package.parse_part(drawing_part, extraction)
             for anchor in drawing.findall("{*}twoCellAnchor"):

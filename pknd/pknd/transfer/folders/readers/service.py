@@ -91,6 +91,8 @@ class FolderReaders:
                     yield plan
             history = await self._env.store.read(partial(self._describe_history, plan=plan))
             result = self._summarise(plan, history)
+            asides = await self._describe_asides(plan)
+            result = replace(result, plan=(*result.plan, *asides))
             if not request.dry_run:
                 self._check_consent(request, plan, result, history)
                 async with aclosing(self._apply(plan)) as steps:
@@ -101,7 +103,7 @@ class FolderReaders:
                     result,
                     titles=titles,
                     failed=tuple(failed.values()),
-                    warnings=current_consent().take_warnings(),
+                    warnings=(*current_consent().take_warnings(), *(() if request.shown else asides)),
                 )
         yield result
 
@@ -189,6 +191,16 @@ class FolderReaders:
             return attachments
 
         staying.update(await store.read(check_attachments))
+
+    async def _describe_asides(self, plan: _FolderPlan) -> tuple[str, ...]:
+        people = self._importer.people
+        ids = [
+            item.id
+            for item in plan.contents.items
+            if item.id not in plan.staying and widens_audience(item.audience, plan.audience, people)
+        ]
+        versions = await self._read(lambda db: [current_version(db, item) for item in ids])
+        return await self._changer.describe_asides([*filter(None, versions)])
 
     def _describe_history(self, db: sqlite3.Connection, plan: _FolderPlan) -> str:
         people = self._importer.people

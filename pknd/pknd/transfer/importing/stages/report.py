@@ -19,7 +19,7 @@ from pkn_protocol.control.work import (
 from pkn_protocol.records.ids import parse_cid
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import format_path
-from pknd.formats.hidden_content import hidden_content_warning
+from pknd.formats.hidden_content import describe_asides, hidden_content_warning
 from pknd.library.sources.erased_words import ERASED_NOTICE
 from pknd.library.sources.planning import FilePlan
 from pknd.library.versions.editors import lets_readers_edit
@@ -50,7 +50,6 @@ from pknd.transfer.importing.structure.folder_planning import is_in_imported_fol
 from pknd.transfer.importing.structure.relinking import dead_link_notes
 
 _MAX_NAMED_UNSHOWN = 20
-_MAX_NAMED_ASIDES = 3
 
 
 def preview(read: ReadFiles, plan: ImportPlan) -> AppliedImport:
@@ -204,10 +203,10 @@ def _describe_asides(scan: ImportScan, plans: Mapping[int, FilePlan]) -> list[Fi
     ]
     if not numbers:
         return []
-    kinds = sorted({aside for number in numbers for aside in scan.files[number].asides})
-    text = f"readers also get the {' and '.join(kinds)} in this file"
-    if names := [scan.path(number).name for number in numbers[1:]]:
-        text += f", and in {summarise_names(names, _MAX_NAMED_ASIDES)}"
+    names = ["this file", *(scan.path(number).name for number in numbers[1:])]
+    [text] = describe_asides(
+        [(name, scan.files[number].asides) for name, number in zip(names, numbers, strict=True)]
+    )
     return [FileNote(format_path(plans[numbers[0]].file.path), text)]
 
 

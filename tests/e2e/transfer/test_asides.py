@@ -1,0 +1,145 @@
+"""Speaker's notes, comments and text beside a slide are named when a file gets readers, and in results."""
+
+from __future__ import annotations
+
+import io
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
+from pknd.formats.hidden_content import Aside
+from pknd.formats.media.documents.extraction import document_facts
+from tests.support.chain import short_chain  # noqa: F401
+from tests.support.documents import docx, paragraph, related, xml, zipped
+from tests.support.folders import write
+from tests.support.inside_node import settle
+
+NOTES = "The board met twice and talked at length about the weather. " * 12 + "Do not mention the closure."
+
+
+def shape(text: str, left: int) -> str:
+    frame = f'<xfrm><off x="{left}" y="0"/><ext cx="900000" cy="900000"/></xfrm>'
+    return f"<sp><spPr>{frame}</spPr><txBody>{paragraph(text)}</txBody></sp>"
+
+
+def slides(notes: str = NOTES) -> bytes:
+    shapes = shape("Redundancies", 9_200_000) + shape("A steady year", 0) + shape("Overhang", 9_000_000)
+    order = '<sldId r:id="first.xml"/><sldId r:id="slide.xml"/>'
+    return zipped(
+        {
+            "ppt/first.xml": xml(""),
+            "ppt/presentation.xml": xml(f'{order}<sldSz cx="9144000" cy="6858000"/>'),
+            "ppt/_rels/presentation.xml.rels": related("slide", "first.xml", "slide.xml"),
+            "ppt/slide.xml": xml(f"<cSld><spTree>{shapes}</spTree></cSld>"),
+            "ppt/_rels/slide.xml.rels": related("notesSlide", "notes.xml"),
+            "ppt/notes.xml": xml(paragraph(notes) + paragraph("Smile.")),
+        }
+    )
+
+
+def open_document(kind: str, body: str) -> bytes:
+    size = '<page-layout-properties page-width="28cm" page-height="21cm"/>'
+    styles = f'<page-layout name="L">{size}</page-layout><master-page page-layout-name="L"/>'
+    return zipped(
+        {
+            "mimetype": f"application/vnd.oasis.opendocument.{kind}",
+            "styles.xml": xml(styles),
+            "content.xml": xml(f"<body>{body}</body>"),
+        }
+    )
+
+
+def frame(text: str, left: str) -> str:
+    return f'<frame x="{left}" y="1cm" width="5cm" height="2cm"><text-box><p>{text}</p></text-box></frame>'
+
+
+COMMENT = "<annotation><creator>Anna</creator><p>Too dear</p></annotation>"
+SAMPLES = {
+    ".pptx": (
+        slides("Go slowly."),
+        "\fA steady year\n\nOverhang\n\nBeside the slide: Redundancies\n\nSpeaker's notes: Go slowly.\nSmile.",
+        {Aside.BESIDE_SLIDES, Aside.SPEAKER_NOTES},
+    ),
+    ".odp": (
+        open_document(
+            "presentation",
+            f"<page>{frame('Year', '1cm')}{frame('Cuts', '-9cm')}<notes>{frame('Go', '40cm')}</notes></page>",
+        ),
+        "Year\n\nBeside the slide: Cuts\n\nSpeaker's notes: Go",
+        {Aside.BESIDE_SLIDES, Aside.SPEAKER_NOTES},
+    ),
+    ".docx": (
+        docx(
+            "Offer",
+            {
+                "word/_rels/document.xml.rels": related("comments", "comments.xml"),
+                "word/comments.xml": xml(paragraph("Too dear")),
+            },
+        ),
+        "Offer\n\nComment: Too dear",
+        {Aside.COMMENTS},
+    ),
+    ".odt": (open_document("text", f"<p>Offer{COMMENT}</p>"), "Offer\n\nComment: Too dear", {Aside.COMMENTS}),
+    ".xlsx": (
+        zipped(
+            {
+                "xl/workbook.xml": xml(""),
+                "xl/worksheets/sheet1.xml": xml('<row><c t="inlineStr"><is><t>Kiln</t></is></c></row>'),
+                "xl/worksheets/_rels/sheet1.xml.rels": related("comments", "comments.xml"),
+                "xl/worksheets/comments.xml": xml('<comment ref="A1"><text><t>Too dear</t></text></comment>'),
+            }
+        ),
+        "Kiln\n\nComment: A1: Too dear",
+        {Aside.COMMENTS},
+    ),
+    ".ods": (
+        open_document(
+            "spreadsheet",
+            f"<table><table-row><table-cell>{COMMENT}<p>Kiln</p></table-cell></table-row></table>",
+        ),
+        "Kiln\n\nComment: Too dear",
+        {Aside.COMMENTS},
+    ),
+}
+
+
+@pytest.mark.parametrize("suffix", SAMPLES)
+def test_each_aside_says_what_it_is_and_needs_no_yes(suffix: str) -> None:
+    data, text, asides = SAMPLES[suffix]
+    facts = document_facts(DOCUMENT_BY_SUFFIX[suffix], io.BytesIO(data))
+    assert (facts.text, set(facts.asides), facts.hidden) == (text, asides, ())
+
+
+@pytest.mark.slow
+def test_each_way_to_readers_names_them_once(short_chain, tmp_path: Path) -> None:  # noqa: F811
+    anna = short_chain[0]
+    names = ("new", "next", "moved", "attached", "imported", "filed/one")
+    folder = write(tmp_path / "files", {f"{name}.pptx": slides(f"Say {name}.") for name in names})
+    file = anna.pkn("publish", str(folder / "new.pptx"), "--to", "trusted")["item"]
+    private_file = anna.pkn("publish", str(folder / "moved.pptx"), "--to", "private")["item"]
+    note = anna.pkn("publish", "-m", "# Meeting", "--to", "trusted")["item"]
+    anna.pkn("import", str(folder / "filed"), "--to", "private", "--yes")
+    for command in (
+        ("publish", str(folder / "next.pptx"), "--to", "public", "--yes"),
+        ("edit", file, str(folder / "next.pptx")),
+        ("edit", note, "--append", f"![]({folder / 'attached.pptx'})"),
+        ("move", private_file, "--to", "trusted", "--yes"),
+        ("move", f"{folder / 'filed'}/", "--to", "trusted", "--yes"),
+        ("import", str(folder / "imported.pptx"), "--to", "trusted", "--yes"),
+    ):
+        result = anna.run(*command)
+        output = " ".join((result.stdout + result.stderr).split())
+        assert result.returncode == 0, output
+        assert output.count("also get the speaker's notes and text beside the slides in") == 1, output
+
+
+@pytest.mark.slow
+def test_a_result_says_that_it_quotes_notes_also_from_afar(short_chain, tmp_path: Path) -> None:  # noqa: F811
+    anna, carla, bea = short_chain
+    folder = write(tmp_path / "files", {"year.pptx": slides()})
+    bea.pkn("publish", str(folder / "year.pptx"), "--to", "public")
+    settle()
+    for reader in (bea, carla, anna):
+        for word, section in (("closure", "slide 2, speaker's notes"), ("steady", "slide 2")):
+            assert [hit["section"] for hit in reader.pkn("query", word)["hits"]] == [section], reader.name
