@@ -57,8 +57,8 @@ def frame(text: str, left: str) -> str:
 COMMENT = "<annotation><creator>Anna</creator><p>Too dear</p></annotation>"
 SAMPLES = {
     ".pptx": (
-        slides("Go slowly."),
-        "\fA steady year\n\nOverhang\n\nBeside the slide: Redundancies\n\nSpeaker's notes: Go slowly.\nSmile.",
+        slides("Go on."),
+        "\fA steady year\n\nOverhang\n\nBeside the slide: Redundancies\n\nSpeaker's notes: Go on.\nSmile.",
         {Aside.BESIDE_SLIDES, Aside.SPEAKER_NOTES},
     ),
     ".odp": (
@@ -141,5 +141,5 @@ def test_a_result_says_that_it_quotes_notes_also_from_afar(short_chain, tmp_path
     bea.pkn("publish", str(folder / "year.pptx"), "--to", "public")
     settle()
     for reader in (bea, carla, anna):
-        for word, section in (("closure", "slide 2, speaker's notes"), ("steady", "slide 2")):
+        for word, section in (("closure", "Slide 2, speaker's notes"), ("steady", "Slide 2")):
             assert [hit["section"] for hit in reader.pkn("query", word)["hits"]] == [section], reader.name
