@@ -16,12 +16,12 @@ from pkn_cli.service.manager import (
     daemon_command,
     errors_file,
     manager_of,
-    service_name,
     system_unit_of,
 )
 from pkn_client.process import find_daemon_pid
 from pkn_system import system
 from pkn_system.interface import FIRST_UNPRIVILEGED_PORT
+from pkn_system.login_files import service_name
 
 
 @click.group("service", cls=DefaultGroup, default="show")

@@ -10,18 +10,16 @@ from pathlib import Path
 from pkn_cli.failures import Failure
 from pkn_cli.service.calls import run_manager
 from pkn_system import system
+from pkn_system.login_files import launch_agent_file
 
 
 class Launchd:
     """Service manager for macOS, which installs the daemon as a launch agent."""
 
     def __init__(self, name: str) -> None:
-        self._label = f"org.pkn.{name}"
+        self.file = launch_agent_file(name)
+        self._label = self.file.stem
         self._domain = f"gui/{system.user_id()}"
-
-    @property
-    def file(self) -> Path:
-        return Path.home() / "Library" / "LaunchAgents" / f"{self._label}.plist"
 
     def install(self, command: Sequence[str], errors: Path) -> None:
         self.file.parent.mkdir(parents=True, exist_ok=True)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import hashlib
 import sys
 from contextlib import suppress
 from pathlib import Path
 
 from pkn_system import system
 from pkn_system.interface import ServiceManager as ServiceManager
+from pkn_system.login_files import service_name
 
 _ERRORS_FILE_NAME = "service-errors"
 _ENABLED_UNITS_FOLDER = Path("/etc/systemd/system/multi-user.target.wants")
@@ -32,19 +32,6 @@ def installed_service(home: Path) -> ServiceManager | None:
     """Return the manager of a home's service if it is installed."""
     manager = manager_of(home)
     return manager if manager.file.exists() else None
-
-
-def is_default_home(home: Path) -> bool:
-    from platformdirs import user_data_dir
-
-    return home == Path(user_data_dir("pkn", appauthor=False)).resolve()
-
-
-def service_name(home: Path) -> str:
-    """Return the name of a home's service: `pknd` for the default home, and `pknd-HASH` for any other."""
-    if is_default_home(home):
-        return "pknd"
-    return f"pknd-{hashlib.sha256(bytes(home)).hexdigest()[:8]}"
 
 
 def daemon_command(home: Path) -> list[str]:

@@ -13,10 +13,10 @@ from pkn_cli.service.manager import (
     daemon_command,
     errors_file,
     installed_service,
-    is_default_home,
     manager_of,
     system_unit_of,
 )
+from pkn_system.login_files import is_default_home
 
 
 def offer_start_at_login(app: App) -> None:

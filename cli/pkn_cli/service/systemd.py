@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
@@ -11,6 +10,7 @@ from pathlib import Path
 from pkn_cli.failures import Failure
 from pkn_cli.output.command_hints import typed
 from pkn_cli.service.calls import run_manager
+from pkn_system.login_files import user_unit_file
 
 # EX_TEMPFAIL: another pknd serves this home. Starting it again would not help.
 _HOME_IN_USE_STATUS = 75
@@ -92,12 +92,8 @@ class Systemd:
     """Service manager for Linux, which installs the daemon as a user unit of systemd."""
 
     def __init__(self, name: str) -> None:
-        self._unit = f"{name}.service"
-
-    @property
-    def file(self) -> Path:
-        config_folder = os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config"
-        return Path(config_folder) / "systemd" / "user" / self._unit
+        self.file = user_unit_file(name)
+        self._unit = self.file.name
 
     def install(self, command: Sequence[str], errors: Path) -> None:
         is_new = not self.file.exists()

@@ -216,6 +216,9 @@ def _choose_title(
         return parsed.stated_title, True
     if not has_new_content or item.own_title or item.url or parsed.text is None:
         return item.title, None
+    # Usually the title stays either way, and the earlier text need not be read.
+    if (generated_title := _generated_title(item, parsed)) == item.title:
+        return item.title, None
     text = _stored_text(store, item) if old_text is None else old_text
     if text is None or not item.title:
         return item.title, None
@@ -223,7 +226,7 @@ def _choose_title(
         is_title_generated = normalise_title(title_and_text(text)[0] or "") == item.title
     else:
         is_title_generated = is_derived_title(item.title, text)
-    return _generated_title(item, parsed) if is_title_generated else item.title, None
+    return generated_title if is_title_generated else item.title, None
 
 
 def _generated_title(item: Item, parsed: ParsedContent) -> str:

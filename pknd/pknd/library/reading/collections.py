@@ -283,9 +283,11 @@ class Collections:
             return " / ".join(map(label, trail(path)[1:][-2:]))
 
         def read_titles(db: sqlite3.Connection) -> dict[tuple[str, str], str]:
+            readers = {name: self._tree_reader(db, TreeRequest(name)) for name in dict(in_circles)}
+
             @cache
             def title(audience: str, path: str) -> str:
-                return self._tree_reader(db, TreeRequest(audience)).folder(path).label
+                return readers[audience].folder(path).label
 
             return {place: join_labels(place[1], partial(title, place[0])) for place in in_circles}
 

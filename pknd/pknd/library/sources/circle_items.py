@@ -19,20 +19,22 @@ from pknd.library.contents.payloads import possible_sizes
 from pknd.library.sources.existing_items import has_content
 from pknd.library.sources.file_versions import last_imported_version, source_hash_of
 from pknd.social.trust.audiences import AUDIENCES
+from pknd.storage.store.records.items.item_names import NAMED_RECORDS
 from pknd.storage.store.records.items.places import path_of_folder_key
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import decode_stored, stored_versions
+from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.settings import OWNER_SQL
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
-_CIRCLE_ITEMS_SQL = (
-    "SELECT item, folder, name, live FROM item_state WHERE circle = ? AND folder NOT NULL AND ended IS NULL"
+NAMESAKES_SQL = (
+    "SELECT DISTINCT item_state.item, item_state.folder, item_state.name, live"  # noqa: S608
+    f" FROM found CROSS JOIN {NAMED_RECORDS} CROSS JOIN item_state ON item_state.item = record.item"
+    " WHERE item_name.name = column1 AND item_state.folder NOT NULL"
 )
-_OWN_ITEMS_SQL = (
-    "SELECT item_state.item, folder, item_state.name, live FROM item_state"  # noqa: S608
-    " CROSS JOIN record ON record.rowid = item_state.record WHERE coalesce(audience, 'public') = ?"
-    f" AND item_state.owner = {OWNER_SQL} AND folder NOT NULL"
-)
+"""Selects the items in a tree that have, or once had, one of the `name_key`s in the table `found`."""
+_CIRCLE_ITEMS_SQL = f"{NAMESAKES_SQL} AND +circle = ? AND ended IS NULL"
+_OWN_ITEMS_SQL = f"{NAMESAKES_SQL} AND coalesce(audience, 'public') = ? AND +owner = {OWNER_SQL}"
 
 
 def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[str, str]]) -> dict[int, Cid]:
@@ -45,14 +47,16 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
     name matches. Items outside the trash are preferred. A file that fits several items equally well gets no
     match. No item is matched to two files.
     """
-    rows = db.execute(_OWN_ITEMS_SQL if circle in AUDIENCES else _CIRCLE_ITEMS_SQL, (circle,)).fetchall()
-    if not rows:
-        return {}
+    names = [(key,) for key in {name_key(name) for _, name in files.values()}]
+    query = _OWN_ITEMS_SQL if circle in AUDIENCES else _CIRCLE_ITEMS_SQL
+    # A renamed item may be found in two batches.
+    rows = dict.fromkeys(select_from_values(db, query, names, circle))
     is_live = {item: is_item_live for item, _, _, is_item_live in rows}
     path_hashes = {key: source_hash(*path) for key, path in files.items()}
     by_source = defaultdict[bytes, list[Cid]](list)
     by_name = defaultdict[bytes, list[Cid]](list)
-    for item, source in _find_by_source_hash(db, circle, set(path_hashes.values())):
+    for item, source, is_item_live in _find_by_source_hash(db, circle, set(path_hashes.values())):
+        is_live[item] = is_item_live
         by_source[source].append(item)
     for item, folder, name, _ in rows:
         if name:
@@ -61,9 +65,7 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
     matched_items = set[Cid]()
     for index in (by_source, by_name):
         for key, path_hash in path_hashes.items():
-            unmatched_items = [
-                item for item in index.get(path_hash, ()) if item in is_live and item not in matched_items
-            ]
+            unmatched_items = [item for item in index.get(path_hash, ()) if item not in matched_items]
             preferred_items = [item for item in unmatched_items if is_live[item]] or unmatched_items
             if key not in matches and len(preferred_items) == 1:
                 matches[key] = preferred_items[0]
@@ -100,8 +102,8 @@ def erased_names(db: sqlite3.Connection, circle: str) -> dict[str, set[bytes]]:
     erased.
     """
     query = (
-        "SELECT item FROM item_state WHERE circle = ? AND state NOT NULL"
-        " AND EXISTS (SELECT 1 FROM record WHERE record.item = item_state.item AND kind = 'drop')"
+        "SELECT DISTINCT item_state.item FROM record CROSS JOIN item_state ON item_state.item = record.item"
+        " WHERE kind = 'drop' AND +circle = ? AND state NOT NULL"
     )
     names = defaultdict[str, set[bytes]](set)
     for (item,) in db.execute(query, (circle,)).fetchall():
@@ -156,18 +158,18 @@ def _newest_owner_only_version(state: ItemState, records: list[Record]) -> Recor
 
 def _find_by_source_hash(
     db: sqlite3.Connection, circle: str, path_hashes: Collection[bytes]
-) -> Iterator[tuple[Cid, bytes]]:
-    """Yield (item, path hash) for each item last imported from a file with one of the `path_hashes`."""
-    rows = db.execute(
-        "SELECT record.item, source_hash FROM item_state CROSS JOIN record ON record.item = item_state.item"
-        " WHERE circle = ? AND folder NOT NULL AND +shown AND source_hash NOT NULL",
-        (circle,),
+) -> Iterator[tuple[Cid, bytes, bool]]:
+    """Yield each item that was last imported from one of the paths, with its hash and whether it is live."""
+    query = (
+        "SELECT record.item, live FROM found CROSS JOIN record ON source_hash = column1"
+        " CROSS JOIN item_state ON item_state.item = record.item"
+        " WHERE +circle = ? AND folder NOT NULL AND ended IS NULL AND +shown"
     )
-    items = {Cid(item) for item, source in rows if source in path_hashes}
-    for item in items:
+    rows = select_from_values(db, query, [(path_hash,) for path_hash in path_hashes], circle)
+    for item, is_live in dict(rows).items():
         if (
             (file_version := last_imported_version(db, item))
             and (source := body_of(file_version).source)
             and source in path_hashes
         ):
-            yield item, source
+            yield item, source, is_live

@@ -92,6 +92,7 @@ CREATE INDEX record_tells ON record(tells, received) WHERE tells NOT NULL;
 CREATE INDEX record_notice ON record(item) WHERE is_notice;
 CREATE INDEX record_assistant ON record (item) WHERE is_open_to_assistants;
 CREATE INDEX record_audience ON record(ifnull(audience, 'public'), author, time) WHERE head AND shown;
+CREATE INDEX record_source ON record(source_hash) WHERE source_hash NOT NULL;
 CREATE TRIGGER comment_came AFTER UPDATE OF shown ON record
     WHEN new.kind = 'comment' AND new.shown AND NOT old.shown
 BEGIN INSERT OR IGNORE INTO unread_comment (record) VALUES (new.rowid); END;
@@ -962,6 +963,8 @@ CREATE INDEX state_changed_in_circle ON item_state(circle, head_time)
     WHERE circle NOT NULL AND batch IS NULL AND live AND NOT attached;
 CREATE INDEX state_received ON item_state(circle, head_received)
     WHERE circle NOT NULL AND NOT substr(batch, 9, 1) IS x'69';
+CREATE INDEX state_ended ON item_state(circle) WHERE ended NOT NULL;
+CREATE INDEX state_attached_folder ON item_state(folder) WHERE attached;
 CREATE TRIGGER news_change_6 AFTER INSERT ON item_state WHEN EXISTS (SELECT 1 FROM news WHERE about =
     new.item)
     BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
@@ -1738,5 +1741,6 @@ SELECT 'pkn', column1, datetime() FROM (VALUES
     ('0089_set_epochs'),
     ('0090_authorship'),
     ('0091_parcels'),
-    ('0092_totals')
+    ('0092_totals'),
+    ('0093_source_hashes')
 );

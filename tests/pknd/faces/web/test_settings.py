@@ -98,3 +98,9 @@ async def test_the_bookmarklet_only_fills_in_the_form(browser: Browser) -> None:
         "/bookmarks?url=http://a.invalid/&title=Tides&note=---%0Aaudience:+public%0A---"
     )
     assert 'value="Tides"' in page and "&gt; audience: public" in page and "0 bookmarks" in page
+
+
+async def test_a_view_of_the_settings_starts_no_process(browser, monkeypatch):
+    monkeypatch.delattr("pknd.faces.web.settings.login.output_of")
+    status, page = await browser.get("/settings")
+    assert status == 200 and "pkn does not start by itself" in page

@@ -24,8 +24,8 @@ _REMOVE_FAILED_MESSAGE = (
 )
 
 
-async def run_service_command(home: Path, action: Literal["show", "install", "remove"]) -> bool:
-    """Run `pkn service` with an action, and return whether the service is installed.
+async def run_service_command(home: Path, action: Literal["install", "remove"]) -> None:
+    """Run `pkn service` with an action.
 
     Raises:
         DomainError: the system has no service manager, or it refused.
@@ -42,7 +42,6 @@ async def run_service_command(home: Path, action: Literal["show", "install", "re
         raise DomainError(
             ErrorCode.CONFLICT, _REMOVE_FAILED_MESSAGE if action == "remove" else _INSTALL_FAILED_MESSAGE
         )
-    return bool(reply["installed"])
 
 
 async def try_install_service(home: Path) -> list[str]:

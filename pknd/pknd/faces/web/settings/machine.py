@@ -25,6 +25,7 @@ from pkn_protocol.control.status import (
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_system import system
 from pkn_system.firewall import firewall_instructions
+from pkn_system.login_files import starts_at_login
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.advice import StepLink
@@ -90,12 +91,6 @@ async def _show_settings(
     }
     values |= {"name": status.name} | (form_values or {})
     circles = {values["default_audience"], *(circle.name for circle in await face.writable_circles())}
-    try:
-        starts_at_login = await run_service_command(face.home, "show")
-        login_problem = ""
-    except DomainError as error:
-        starts_at_login = False
-        login_problem = error.message
     firewall = await asyncio.to_thread(_firewall_advice, peers)
     return face.render(
         request,
@@ -114,10 +109,9 @@ async def _show_settings(
         undelivered=await services.network.deliveries.undelivered(),
         trouble=error_text,
         is_advanced="advanced" in request.query,
-        at_login=starts_at_login,
+        at_login=await asyncio.to_thread(starts_at_login, face.home),
         login_risk=system.login_risk,
         has_usual_port=face.port == PAGE_PORT,
-        no_login=login_problem,
         bookmarklet=_BOOKMARKLET.replace("HOST", request.host),
     )
 

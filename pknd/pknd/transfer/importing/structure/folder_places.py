@@ -11,9 +11,11 @@ from typing import NamedTuple
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.paths import TOP, UNFIT, path_problem, typed_path
 from pkn_protocol.records.rosters import name_in
-from pknd.library.sources.circle_items import find_ended_files, match_files
+from pkn_protocol.records.targets import name_key
+from pknd.library.sources.circle_items import NAMESAKES_SQL, find_ended_files, match_files
 from pknd.social.trust.audiences import AUDIENCES
 from pknd.storage.store.records.items.places import folder_key, path_of_folder_key
+from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.sources.source_files import sources_of
 
 _MAX_GUESSED_PLACES = 3
@@ -57,8 +59,11 @@ class TreePlaces:
 
     def _count_items(self, path: str, limit: int) -> int:
         key = folder_key(path)
-        query = f"SELECT 1 FROM item_state WHERE {self._tree_sql} AND folder >= ? AND folder < ? AND live"  # noqa: S608
-        return len(self._db.execute(f"{query} LIMIT ?", (self._tree, key, key[:-1] + "0", limit)).fetchall())
+        rows = f"SELECT 1 FROM item_state WHERE {self._tree_sql} AND folder >= ? AND folder < ? AND live"  # noqa: S608
+        # Each half has an index of its own.
+        query = f"{rows} AND NOT attached UNION ALL {rows} AND attached LIMIT ?"
+        folders = (self._tree, key, key[:-1] + "0")
+        return len(self._db.execute(query, (*folders, *folders, limit)).fetchall())
 
     def find_free(self, name: str, taken: Container[str]) -> str:
         """Return a new folder with this name, numbered if the tree or `taken` has the name already."""
@@ -84,9 +89,10 @@ class TreePlaces:
         subfolders_by_name = defaultdict[str, set[Sequence[str]]](set)
         for file in files:
             subfolders_by_name[file.name].add(file.subfolders)
-        query = f"SELECT folder, name FROM item_state WHERE {self._tree_sql} AND folder NOT NULL"  # noqa: S608
+        query = f"{NAMESAKES_SQL} AND +{self._tree_sql}"
+        names = [(key,) for key in set(map(name_key, subfolders_by_name))]
         votes = Counter[str]()
-        for key, name in self._db.execute(query, (self._tree,)):
+        for _, key, name, _ in dict.fromkeys(select_from_values(self._db, query, names, self._tree)):
             parts = tuple(filter(None, path_of_folder_key(key).split("/")))
             depths = (
                 depth for depth in range(len(parts) + 1) if parts[depth:] in subfolders_by_name.get(name, ())

@@ -1,0 +1,37 @@
+"""Importing one new note takes as many of SQLite's steps in a larger home."""
+
+from __future__ import annotations
+
+import pytest
+
+from bench import screens
+from pkn_protocol.control.work import IMPORT, ImportRequest
+from tests.support.folders import write
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.steps import counted_work
+
+pytestmark = pytest.mark.slow
+
+
+def steps_in_home(folder, notes):
+    anna = InsideNode("Anna", folder)
+    steps = {}
+    with running(anna):
+        anna.pkn("team", "new", screens.TEAM)
+        screens.import_notes(anna, folder / "notes", notes)
+        settle()
+        for audience in ("private", screens.TEAM):
+            for name in ("first", "second"):
+                new = write(folder / f"new-{audience}", {f"{name}.md": f"# The {name} of {audience}\n"})
+                request = ImportRequest((str(new),), audience, pages=audience == screens.TEAM, own_place=True)
+                with counted_work() as work:
+                    assert anna.control.call(IMPORT, request).imported == 1
+                steps[audience, name] = work["steps"]
+                settle()
+    return steps
+
+
+def test_a_new_note_costs_the_same_in_a_larger_home(tmp_path):
+    small, large = (steps_in_home(tmp_path / str(notes), notes) for notes in (200, 1000))
+    assert {act: (small[act], large[act]) for act in large if large[act] > small[act] + 500} == {}
