@@ -258,6 +258,10 @@ class Processes(ABC):
     def on_stop_signals(self, loop: AbstractEventLoop, handle: Callable[[Signals], None]) -> None:
         """Call `handle` on the loop whenever the process is asked to end."""
 
+    @abstractmethod
+    def exit_on_stop_signals(self) -> None:
+        """Raise SystemExit once at Ctrl-C, a kill or a closed terminal, so that the process cleans up."""
+
     def fork_below_init(self) -> None:
         """As a container's first process, go on in a child, while the parent does the duties of init."""
 

@@ -128,6 +128,20 @@ class Posix(System):
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, handle, number)
 
+    def exit_on_stop_signals(self) -> None:
+        numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+
+        def exit_once(received: int, _: object) -> None:
+            # Both the terminal and the shell send SIGHUP, and the second must not cut the cleaning short.
+            for number in numbers:
+                signal.signal(number, lambda *_: None)
+            raise SystemExit(128 + received)
+
+        for number in numbers:
+            # Under nohup, the work is meant to outlive the terminal.
+            if signal.getsignal(number) is not signal.SIG_IGN:
+                signal.signal(number, exit_once)
+
     def outlive_terminal(self) -> None:
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
 

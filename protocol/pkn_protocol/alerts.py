@@ -616,8 +616,8 @@ class AlertKind(Enum):
     BACKUP_OLD = (
         "backup-old",
         Urgency.INFORMATION,
-        "Your last backup by hand is over a week old, and newer writing is only on this computer.",
-        "make a new backup, or set backup_folder for nightly ones",
+        "Some writing is only on this computer, and no backup of the last week may exist elsewhere.",
+        "back up to another drive or a cloud folder; if you copy it elsewhere yourself, set backup_copied",
     )
     LEFT_OUT = (
         "left-out",

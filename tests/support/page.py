@@ -108,3 +108,10 @@ def read_view(node: InsideNode, path: str) -> html.HtmlElement:
 
 async def published(anna: Inside, text: str, audience: str | None = None) -> str:
     return (await anna.daemon.library.items.publish(PublishRequest(text=text, audience=audience))).item
+
+
+async def downloaded(browser: Browser, path: str) -> bytes:
+    token = re.findall(r'name="token" value="([^"]+)"', (await browser.get("/write"))[1])[0]
+    async with browser.session.post(browser.address + path, data={"token": token}) as answer:
+        assert answer.headers["Content-Disposition"].startswith("attachment")
+        return await answer.read()

@@ -32,8 +32,9 @@ from pkn_protocol.control.backups import RESTORE_NOTE, RestoredNote, RestoreNote
 )
 @click.argument("file", type=click.Path())
 @click.option("--note", metavar="TITLE", help="Get only this note back, as a new private item.")
-@options.yes("Move earlier data aside without asking.")
-def restore(app: App, file: str, note: str | None, yes: bool) -> None:
+@click.option("--new-key", is_flag=True, help="Another computer made the backup: count this one as new.")
+@options.yes("Ask nothing, and move earlier data aside.")
+def restore(app: App, file: str, note: str | None, new_key: bool, yes: bool) -> None:
     """Restore everything from a backup.
 
     For a page in the trash, use pkn trash restore. For one lost note, use --note while your daemon runs;
@@ -46,8 +47,9 @@ def restore(app: App, file: str, note: str | None, yes: bool) -> None:
     passphrase, or reads them from standard input. It needs neither if the secret of your identity is in the
     home. Earlier data in the home moves to a folder there.
 
-    If the computer of the backup still runs, stop its daemon. Otherwise both have the same device key, and
-    each peer connects to only one of them. Nothing is lost by that.
+    A terminal asks which computer made the backup. If it was another, this one gets a key of its own, which
+    needs the words. A script says so with --new-key. Otherwise both have the same device key: each peer
+    connects to only one of them, and you cannot remove the other.
     """
     if not os.path.lexists(file):
         trash_command = typed("trash restore {}", file)
@@ -58,7 +60,10 @@ def restore(app: App, file: str, note: str | None, yes: bool) -> None:
     if note is not None:
         _restore_note(app, path, note)
         return
-    report = call_with_backup_secret(lambda secret: _restore(app, path, replace=yes, secret=secret))
+    if not (new_key or yes) and can_ask():
+        new_key = _ask_whether_another_computer()
+    arguments = ["--file", path, *(["--new-key"] if new_key else [])]
+    report = call_with_backup_secret(lambda secret: _restore(app, arguments, replace=yes, secret=secret))
     if app.json:
         app.print_json(report)
         return
@@ -77,15 +82,22 @@ def restore(app: App, file: str, note: str | None, yes: bool) -> None:
         app.say_wrapped(
             f"You trusted these people then, which may be out of date: {', '.join(report['trusted'])}"
         )
+    if new_key:
+        app.say_wrapped(f"This computer counts as a new one. If the other is lost: {typed('device remove')}")
     app.say(f"Next: {typed('up')} starts your daemon. It makes no nightly backup before your review.")
     print_sharing_paused(app)
 
 
-def _restore(app: App, path: str, *, replace: bool, secret: str) -> JsonObject:
+def _ask_whether_another_computer() -> bool:
+    click.echo("Which computer made the backup?", err=True)
+    click.echo("  1  Another computer, or I am not sure: this one counts as new", err=True)
+    click.echo("  2  This same computer: a passphrase works too", err=True)
+    return bool(click.prompt("Answer", type=click.Choice(["1", "2"]), default="1", err=True) == "1")
+
+
+def _restore(app: App, arguments: list[str], *, replace: bool, secret: str) -> JsonObject:
     try:
-        return run_backup(
-            app, "restore", ["--file", path, *(["--replace"] if replace else [])], secret=secret
-        )
+        return run_backup(app, "restore", [*arguments, *(["--replace"] if replace else [])], secret=secret)
     except Failure as failure:
         if failure.code == "home-in-use":
             hint = f"stop your daemon first with {typed('down')}, or let the repair end"
@@ -93,7 +105,7 @@ def _restore(app: App, path: str, *, replace: bool, secret: str) -> JsonObject:
         if failure.code != "home-not-empty" or not can_ask():
             raise
     confirm(f"{app.home} is not empty. Move its data aside and restore?", otherwise="nothing was restored")
-    return _restore(app, path, replace=True, secret=secret)
+    return _restore(app, arguments, replace=True, secret=secret)
 
 
 def _restore_note(app: App, path: str, note: str) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 import sys
 import time
+from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -80,7 +81,11 @@ def check_keys(home: Path) -> Finding:
 
 def check_clock(home: Path) -> Finding:
     """Check that the clock has not gone back since the daemon last wrote."""
-    last_write = max((path.stat().st_mtime for path in home.iterdir()), default=0)
+    last_write = 0.0
+    for path in home.iterdir():
+        # A running backup deletes its snapshot meanwhile.
+        with suppress(FileNotFoundError):
+            last_write = max(last_write, path.stat().st_mtime)
     now = time.time()  # noqa: TID251
     if last_write > now + _CLOCK_TOLERANCE_SECONDS:
         now_text, last_write_text = (format_time(int(timestamp * 1000)) for timestamp in (now, last_write))

@@ -6,6 +6,7 @@ import faulthandler
 import os
 import signal
 import sys
+import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -93,6 +94,20 @@ class WindowsProcesses(Processes):
                 loop.call_soon_threadsafe(handle, signal_number)
             return True
 
+        win32api.SetConsoleCtrlHandler(on_event, True)
+
+    def exit_on_stop_signals(self) -> None:
+        def exit_once(*_: object) -> None:
+            signal.signal(signal.SIGINT, lambda *_: None)
+            raise SystemExit(1)
+
+        def on_event(event: int) -> bool:
+            signal.raise_signal(signal.SIGINT)
+            # After a closed console, Windows ends the process as soon as this thread returns.
+            threading.main_thread().join()
+            return True
+
+        signal.signal(signal.SIGINT, exit_once)
         win32api.SetConsoleCtrlHandler(on_event, True)
 
     def lower_priority(self, niceness: int) -> None:

@@ -31,7 +31,7 @@ class StorageWing:
         # Upward: the chooser lies below the settings, so it reads them through a callback.
         self.routes = RouteChooser(lambda: config.config.route_settings)
         self.backups = NightlyBackups(env, config)
-        self.safety = SafetyReport(env, self.backups)
+        self.safety = SafetyReport(env, config, self.backups)
         config.check_backup_folder = self.safety.check_new_folder
         # Upward: the network, library and finding wings add their reactions to these listeners.
         self.config_changed = Listeners[[Config]](lambda _: env.store.changes.notify(Topic.SETTINGS))

@@ -73,6 +73,10 @@ class Safety:
     """Whether a passphrase opens this computer's backups too."""
     is_at_risk: bool = False
     """Whether the user has something to lose, and either the words or regular backups are missing."""
+    needs_copy: bool = False
+    """Whether something is only on this computer, and no backup of the last week may exist elsewhere."""
+    is_copied_by_user: bool = False
+    """Whether the user has said that she copies her backups elsewhere herself, which pkn cannot check."""
 
 
 def describe_words(safety: Safety) -> str:
@@ -86,6 +90,8 @@ def describe_backup(safety: Safety, format_time: Callable[[int], str]) -> str:
         return "none that has passed a check"
     text = f"passed its check {format_time(backup.time)}"
     caution = _CAUTION_BY_PLACE.get(backup.place)
+    if safety.is_copied_by_user and backup.place in (SAME_DISK, DOWNLOAD):
+        caution = "you copy it elsewhere yourself"
     return f"{text}; {caution}" if caution else text
 
 

@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 import io
+import json
 import os
 import re
+import signal
+import subprocess
+import sys
+import tempfile
 from datetime import UTC, datetime
 from pathlib import Path
+from subprocess import PIPE
 from typing import Any
 
 import pytest
@@ -14,15 +20,16 @@ from PIL import Image
 
 from pkn_protocol.control.backups import CheckWordsRequest, OnlyHere
 from pknd.base.errors import DomainError
+from pknd.storage.backup.home_files import LAST_BACKUP_FILE_NAME
 from pknd.storage.keys.words import words_state
 from pknd.storage.store.settings import WORDS_FACT
-from tests.support.backups import DAY, alerts, status
+from tests.support.backups import DAY, alerts, back_up_night, lose_computer, status
 from tests.support.chain import on_terminal
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.homes import back_up
-from tests.support.inside import Inside
+from tests.support.inside import Inside, until_so
 from tests.support.machines import another_machine, join, meet, write
-from tests.support.page import Browser, anna, browser, part_of
+from tests.support.page import Browser, anna, browser, downloaded, part_of
 from tests.support.settling import settle
 
 __all__ = ["anna", "browser"]
@@ -52,6 +59,7 @@ async def test_one_notice_leads_to_the_words_and_a_folder(
     assert "safety" not in await home_notices(browser)
     anna.pass_time(15 * DAY)
     assert await home_notices(browser) == ["safety"]
+    anna.pass_time(-15 * DAY)  # The backup's program reads the machine's clock.
 
     assert "Back up to Nextcloud" in (await browser.get("/backup"))[1] and not list(cloud.iterdir())
     assert (await browser.send("/machine/nightly", suggested=str(tmp_path / "elsewhere")))[0] == 422
@@ -81,9 +89,108 @@ def test_the_words_of_a_replaced_identity_prove_nothing(tmp_path: Path) -> None:
         assert words_state(tmp_path, tmp_path / "keys") == state
 
 
-async def test_a_backup_by_hand_counts_for_a_week_and_its_age_is_no_fault(anna: Inside) -> None:
+@pytest.fixture
+def cloud(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    for variable in ("HOME", "USERPROFILE"):
+        monkeypatch.setenv(variable, str(tmp_path))
+    (tmp_path / "Dropbox").mkdir()
+    return tmp_path / "Dropbox"
+
+
+@pytest.mark.parametrize("way", ["download", "folder"])
+async def test_a_backup_on_this_disk_ends_the_notice_only_if_she_copies_it(anna, browser, tmp_path, way):
     await anna.daemon.library.identity.recovery_words()
-    await back_up(anna)
+    await write(anna, "Diary", "private")
+    if way == "download":
+        await downloaded(browser, "/machine/backup")
+    else:
+        await anna.config.set("backup_folder", str(tmp_path))
+    await until_so("the backup", lambda: has_backup(anna), True)
+    assert (await safety(anna)).only_here.items == 1 and await home_notices(browser) == ["safety"]
+    home = (await browser.get("/"))[1]
+    assert "Backup on this disk only" in home and "I copy it elsewhere myself" in home
+    await browser.send("/backup/later", copied="true")
+    anna.pass_time(60 * DAY)
+    assert not (await safety(anna)).is_at_risk
+    await browser.send("/backup/copied", copied="false")
+    assert (await safety(anna)).is_at_risk
+
+
+async def has_backup(person):
+    return (await safety(person)).backup is not None
+
+
+async def test_a_backup_that_is_gone_stops_counting(anna, cloud):
+    await anna.daemon.library.identity.recovery_words()
+    await write(anna, "Diary", "private")
+    file = back_up_night(anna, 0, cloud)
+    assert not (await safety(anna)).is_at_risk
+    file.unlink()
+    state = await safety(anna)
+    assert state.is_at_risk and state.backup is None and state.only_here.items == 1
+
+
+async def test_a_download_that_0_13_noted_stops_counting(anna):
+    await write(anna, "Diary", "private")
+    reach = {"time": anna.now(), "serial": 999, "draft_time": 0}
+    passed = {"time": reach["time"], "file": "", "place": "download"}
+    note = {"time": reach["time"], "file": "", "reach": reach, "passed": passed}
+    (anna.folder / LAST_BACKUP_FILE_NAME).write_text(json.dumps(note))
+    assert (await safety(anna)).only_here.items == 1
+
+
+async def test_a_drive_that_is_away_is_judged_by_the_age_of_its_backup(anna, tmp_path):
+    await anna.daemon.library.identity.recovery_words()
+    await write(anna, "Diary", "private")
+    if not Path("/dev/shm").is_dir() or Path("/dev/shm").stat().st_dev == tmp_path.stat().st_dev:
+        pytest.skip("there is no second drive")
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as drive:
+        await anna.config.set("backup_folder", drive)
+        await until_so("the backup", lambda: has_backup(anna), True)
+        await settle()
+    anna.pass_time(DAY)
+    await anna.config.set("backup_folder", drive)
+    await settle()
+    assert "backup" not in await alerts(anna) and (await safety(anna)).only_here.items == 0
+    anna.pass_time(3 * DAY)
+    assert "is not there; the last one is 4 days old" in (await alerts(anna))["backup"]
+
+
+async def test_a_restored_home_leaves_the_backups_of_the_old_computer(tmp_path):
+    anna = Inside("Anna", tmp_path)
+    async with anna.running():
+        await back_up(anna)
+    earlier = {back_up_night(anna, day) for day in (1, 2)}
+    await lose_computer(anna)
+    later = [back_up_night(anna, day) for day in range(3, 11)]
+    assert set((tmp_path / "drive").iterdir()) == earlier | set(later[1:])
+
+
+@pytest.mark.needs("posix")
+@pytest.mark.parametrize("action", ["check", "restore"])
+def test_a_closed_terminal_leaves_nothing_unpacked(tmp_path, action):
+    ada, borrowed, file = Node("Ada", tmp_path), tmp_path / "borrowed", tmp_path / "ada.backup"
+    (tmp_path / "film.bin").write_bytes(os.urandom(40_000_000))
+    with running(ada):
+        ada.pkn("publish", str(tmp_path / "film.bin"), "--to", "private")
+        ada.pkn("backup", str(file))
+        paper = ada.run("identity", "recovery-words").stdout
+    command = [sys.executable, "-m", "pknd.storage.backup", action, "--home", borrowed, "--file", file]
+    with subprocess.Popen(command, stdin=PIPE, stdout=PIPE, stderr=PIPE, text=True) as process:
+        assert process.stdin and process.stderr
+        process.stdin.write(paper)
+        process.stdin.close()
+        while process.poll() is None and not list(borrowed.glob("*/pkn.db")):
+            pass
+        for _ in ("terminal", "shell"):
+            process.send_signal(signal.SIGHUP)
+        assert process.stderr.read() == ""
+    assert not list(borrowed.glob("*/pkn.db"))
+
+
+async def test_a_backup_by_hand_counts_for_a_week_and_its_age_is_no_fault(anna: Inside, cloud: Path) -> None:
+    await anna.daemon.library.identity.recovery_words()
+    back_up_night(anna, 0, cloud)
     await write(anna, "Diary", "private")
     assert not (await safety(anna)).is_at_risk
     anna.pass_time(8 * DAY)
@@ -147,7 +254,10 @@ def test_commands_show_the_state_and_take_the_words_as_printed(tmp_path: Path) -
         assert ada.pkn("identity")["author_secret_on_disk"]
         ada.pkn("backup", str(file))
     assert new.pkn("backup", "--check", str(file), text=paper)["items"] == 1 and not new.home.exists()
-    assert "1 item of yours restored" in on_terminal(new, "restore", str(file), typed=paper)
+    shown = on_terminal(new, "restore", str(file), typed="\n" + paper)
+    assert "Which computer made the backup?" in shown and "1 item of yours restored" in shown
+    with running(new):
+        assert len(new.pkn("device", "list")["devices"]) == 2
 
 
 def test_a_trial_changes_nothing_and_a_lost_note_comes_back_private(tmp_path: Path) -> None:

@@ -51,10 +51,14 @@ def main() -> int:
     """Run the action that the arguments name. Return the exit status, which is 1 after an error."""
     arguments = _build_parser().parse_args()
     system.keep_new_files_private()
+    # A trial and a restore have private notes in plain text, which they delete on their way out.
+    system.exit_on_stop_signals()
     log.configure(LogLevel.ERROR, LogFormat.LOGFMT, file=None)
     folder = home_folder(arguments.home)
     try:
         _print_event("result", _run_action(Home(folder), arguments))
+    except BrokenPipeError:
+        return 1  # The command has ended, so nobody reads an error.
     except (DomainError, OSError, sqlite3.Error) as error:
         _print_event("error", _error_fields(error, folder))
         return 1
@@ -120,6 +124,9 @@ def _find_last_backup(home: Home) -> str:
     last_backup = read_last_backup(home.folder)
     if not last_backup.file:
         raise DomainError("bad-request", "pkn knows of no backup file", "name the file")
+    if not Path(last_backup.file).exists():
+        problem = f"the last backup, {last_backup.file}, is not there"
+        raise DomainError("bad-request", problem, "connect its drive, or name another file")
     return last_backup.file
 
 
@@ -140,6 +147,7 @@ def _restore(home: Home, arguments: argparse.Namespace) -> dict[str, object]:
             Path(arguments.file),
             secret=secret,
             replace=arguments.replace,
+            new_key=machine.random_bytes if arguments.new_key else None,
             now=machine.now(),
             progress=_ProgressPrinter(),
         )
@@ -208,6 +216,7 @@ def _build_parser() -> argparse.ArgumentParser:
     parser.add_argument("--note")
     parser.add_argument("--into")
     parser.add_argument("--replace", action="store_true")
+    parser.add_argument("--new-key", action="store_true")
     return parser
 
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.amounts import count
+from pkn_protocol.control.backups import OTHER_DRIVE
 from pkn_protocol.control.status import Alert, LogLevel, NightlyBackup
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -16,7 +17,7 @@ from pknd.base.failures import summarise_error
 from pknd.base.version import program_replaced_error
 from pknd.base.wakeup import Wakeup
 from pknd.storage.backup.completeness import incomplete_backup_alerts, read_lacks
-from pknd.storage.backup.places import IN_HOME
+from pknd.storage.backup.places import DRIVE_MISSING, IN_HOME
 from pknd.storage.backup.program import drive_hangs_error, run_backup
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -51,6 +52,8 @@ class NightlyBackups:
         self._config = config
         self._failure: tuple[str, DomainError] | None = None
         """The folder and the error of the last attempt, if that has failed."""
+        self._excused_until = 0
+        """The time until which that error is no fault, since the drive is only away."""
         self._is_running = False
 
     @property
@@ -66,7 +69,10 @@ class NightlyBackups:
 
     @property
     def error(self) -> DomainError | None:
-        return self._failure[1] if self._failure and self._failure[0] == self.folder else None
+        if self._failure is None or self._env.now() < self._excused_until:
+            return None
+        folder, error = self._failure
+        return error if folder == self.folder else None
 
     async def state(self) -> NightlyBackup | None:
         """Return the time of the last backup, and any problem that prevents the next backup.
@@ -121,7 +127,7 @@ class NightlyBackups:
             try:
                 await self._back_up(folder, changed)
             except (DomainError, OSError) as failure:
-                self._note_failure(folder, _explain(failure))
+                await self._note_failure(folder, _explain(failure))
                 if self.folder == folder:
                     await changed.wait(RETRY_SECONDS)
 
@@ -167,14 +173,17 @@ class NightlyBackups:
                 if self.folder != folder or self.awaits_review:
                     return None
                 if is_silent():
-                    self._note_failure(folder, drive_hangs_error(folder))
+                    await self._note_failure(folder, drive_hangs_error(folder))
                     return None
         finally:
             self._is_running = False
             attempt.cancel()
             await asyncio.wait([attempt])
 
-    def _note_failure(self, folder: str, error: DomainError) -> None:
+    async def _note_failure(self, folder: str, error: DomainError) -> None:
+        last_night = await self._read_last_night(folder)
+        is_away = error.code == DRIVE_MISSING and last_night.get("place") == OTHER_DRIVE
+        self._excused_until = last_night["made"] + MAX_AGE_MS if is_away else 0
         self._failure = (folder, error)
         log.event("backup.failed", LogLevel.WARNING, folder=folder, error=error.line())
 

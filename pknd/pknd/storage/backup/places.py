@@ -23,6 +23,8 @@ T = TypeVar("T")
 
 IN_HOME = "home"
 """The place of a backup inside the home, which counts as no backup."""
+DRIVE_MISSING = "drive-missing"
+"""The code of the error for a backup folder that is not there."""
 SUGGESTED_FOLDER_NAME = "pkn backups"
 _MOUNT_PARENTS = ("/media", "/run/media", "/mnt", "/Volumes")
 _CLOUD_FOLDER_PATTERNS = (
@@ -141,7 +143,7 @@ def check_drive(folder: Path, earlier_mount_point: str | None) -> None:
     """
     if not folder.is_dir():
         raise DomainError(
-            ErrorCode.BAD_VALUE, f"the folder {folder} is not there", "connect its drive, or make the folder"
+            DRIVE_MISSING, f"the folder {folder} is not there", "connect its drive, or make the folder"
         )
     if any(folder.glob("pkn-*.backup")):
         return
@@ -155,7 +157,7 @@ def check_drive(folder: Path, earlier_mount_point: str | None) -> None:
     is_unmounted = mount_point in earlier.parents and not Path.home().is_relative_to(earlier)
     if is_bare or is_unmounted:
         raise DomainError(
-            ErrorCode.BAD_VALUE,
+            DRIVE_MISSING,
             f"no drive is mounted at {folder}",
             "connect its drive, or choose another folder",
         )

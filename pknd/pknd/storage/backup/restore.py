@@ -12,6 +12,7 @@ from pathlib import Path
 
 from pkn_protocol.control.backups import DOWNLOAD, CheckedBackup
 from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.base.disk import set_aside
@@ -19,7 +20,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.storage.backup.archive import read_archive, unlock_backup
 from pknd.storage.backup.contents import Progress
-from pknd.storage.backup.envelope import DecryptingReader, Header
+from pknd.storage.backup.envelope import DecryptingReader, Header, read_header
 from pknd.storage.backup.foreign_paths import convert_foreign_paths
 from pknd.storage.backup.home_files import LAST_COPIES_FOLDER, list_last_copies
 from pknd.storage.backup.last_backup import NO_BACKUP, note_backup, save_last_backup
@@ -29,9 +30,11 @@ from pknd.storage.backup.places import IN_HOME, place_of
 from pknd.storage.backup.restored_contents import settle_contents
 from pknd.storage.backup.words_state import carry_over_words
 from pknd.storage.home import Home
+from pknd.storage.keys.secrets import read_author_seed, recover_keys
+from pknd.storage.keys.words import RECOVERY_WORD_COUNT, seed_from_words
 from pknd.storage.store.engine.database import DATABASE_NAME, SCHEMA_VERSION, read_only_uri
 from pknd.storage.store.pause import RESTORE, Rollback, save_rollback
-from pknd.storage.store.settings import OWNER
+from pknd.storage.store.settings import OWNER, RESTORED_AT
 from pknd.storage.store.sources.kept_back import copy_kept_back
 from pknd.storage.store.sources.source_files import copy_retraction_marks
 
@@ -68,9 +71,18 @@ def has_home_data(home: Home) -> bool:
 
 
 def restore(
-    home: Home, source: Path, *, secret: str, replace: bool, now: int, progress: Progress
+    home: Home,
+    source: Path,
+    *,
+    secret: str,
+    replace: bool,
+    now: int,
+    progress: Progress,
+    new_key: Callable[[int], bytes] | None = None,
 ) -> RestoreReport:
     """Restore a backup into a home whose daemon is not running. The caller holds the home's lock.
+
+    With `new_key`, a source of random bytes, the home gets a device key of its own.
 
     Raises:
         DomainError: the secret is missing or wrong, the backup is damaged, or the home has data and `replace`
@@ -78,13 +90,35 @@ def restore(
     """
     finish_restore(home.folder)
     unpacked = home.folder / UNPACKING_FOLDER
-    report = unpack_backup(home, source, unpacked, secret=secret, replace=replace, now=now, progress=progress)
-    old_home = install_restored_home(home.folder, now=now)
+    try:
+        report = unpack_backup(
+            home,
+            source,
+            unpacked,
+            secret=secret,
+            replace=replace,
+            now=now,
+            progress=progress,
+            new_key=new_key,
+        )
+        old_home = install_restored_home(home.folder, now=now)
+    except SystemExit:
+        # No daemon may ever start here. So delete what is unpacked, or install it if that has begun.
+        finish_restore(home.folder)
+        raise
     return with_fields(report, aside=None if old_home is None else str(old_home))
 
 
 def unpack_backup(
-    home: Home, source: Path, unpacked: Path, *, secret: str, replace: bool, now: int, progress: Progress
+    home: Home,
+    source: Path,
+    unpacked: Path,
+    *,
+    secret: str,
+    replace: bool,
+    now: int,
+    progress: Progress,
+    new_key: Callable[[int], bytes] | None,
 ) -> RestoreReport:
     """Check a backup, and unpack it into the new folder `unpacked`.
 
@@ -92,6 +126,8 @@ def unpack_backup(
     """
     with open_regular(source) as file:
         size = os.fstat(file.fileno()).st_size
+        seed = _find_owner_seed(home, read_header(file), secret) if new_key else None
+        file.seek(0)
         header, key = unlock_backup(home, file, secret)
         stream_start_offset = file.tell()
         DecryptingReader(file, header, key).verify_to_end(lambda done: progress(done, size, "checking"))
@@ -117,6 +153,8 @@ def unpack_backup(
             _carry_over_retractions(home, unpacked, header)
             carry_over_words(home, Home(unpacked), header.author, secret)
             _note_as_last_backup(home, source, unpacked, header, is_whole=not contents.lacking)
+            if seed and new_key:
+                recover_keys(Home(unpacked).keys, seed, random_bytes=new_key, in_use=True, new_key=True)
             _flush_folder_to_disk(unpacked)
         except BaseException:
             shutil.rmtree(unpacked, ignore_errors=True)
@@ -133,6 +171,23 @@ def unpack_backup(
         left_out=contents.left_out,
         newer_backups=newer_backups,
     )
+
+
+def _find_owner_seed(home: Home, backup: Header, secret: str) -> bytes:
+    """Return the owner's key seed, which a new device key needs. It is the home's, or the typed one."""
+    seed = read_author_seed(home.keys)
+    if seed is not None and Ed25519Key.from_seed(seed).public == backup.author:
+        return seed
+    if len(secret.split()) <= RECOVERY_WORD_COUNT // 2:
+        raise DomainError(
+            "wrong-words" if secret else "secret-needed",
+            "only your 24 recovery words can make this a new computer",
+            "type them, or choose “This same computer” if no other has your pkn",
+        )
+    seed = seed_from_words(secret)
+    if Ed25519Key.from_seed(seed).public != backup.author:
+        raise DomainError("wrong-words", "these recovery words belong to another person than the backup")
+    return seed
 
 
 def _unpack(stream: DecryptingReader, folder: Path, progress: Callable[[int], None]) -> None:
@@ -175,6 +230,7 @@ def _pause_sharing(folder: Path, header: Header, now: int) -> tuple[str, ...]:
     """
     with contextlib.closing(sqlite3.connect(folder / DATABASE_NAME, isolation_level=None)) as db:
         save_rollback(db, Rollback(RESTORE, header.time, now))
+        RESTORED_AT.put(db, now)
         people = db.execute("SELECT petname, author FROM person WHERE trust = 'trusted' ORDER BY petname")
         return tuple(petname or did_key(author) for petname, author in people)
 

@@ -7,6 +7,7 @@ import shutil
 from collections.abc import Callable, Collection, Mapping
 from contextlib import closing, suppress
 from datetime import UTC, datetime
+from hashlib import blake2b
 from pathlib import Path
 
 from pknd.storage.backup.completeness import (
@@ -21,8 +22,8 @@ from pknd.storage.backup.places import check_drive, explain_drive_error
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import read_author_id, read_device_key
 from pknd.storage.store.engine.readers import open_reader
-from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.settings import NIGHTLY_BACKUP
+from pknd.storage.store.pause import RESTORE, last_rollback
+from pknd.storage.store.settings import NIGHTLY_BACKUP, RESTORED_AT
 
 KEPT_NIGHTLY_BACKUPS = 7
 """Number of one home's backups that the folder keeps, which covers a week."""
@@ -77,14 +78,16 @@ class _BackupSeries:
         self._home = home
         self._folder = folder
         self._now = now
-        device_key = read_device_key(home.keys)
-        self._prefix = f"pkn-{'' if device_key is None else device_key.public.hex()[:8]}-"
-        self.new_path = (
-            folder / f"{self._prefix}{datetime.fromtimestamp(now / 1000, UTC):{_TIME_FORMAT}}.backup"
-        )
         with closing(open_reader(home.database)) as db:
             self._rollback = last_rollback(db)
             last_night = NIGHTLY_BACKUP.get(db) or {}
+            restored_at = RESTORED_AT.get(db)
+        if restored_at is None and self._rollback is not None and self._rollback.cause == RESTORE:
+            restored_at = self._rollback.time  # Releases up to 0.13 noted only the rollback.
+        self._prefix = f"pkn-{_name_series(home, restored_at)}-"
+        self.new_path = (
+            folder / f"{self._prefix}{datetime.fromtimestamp(now / 1000, UTC):{_TIME_FORMAT}}.backup"
+        )
         is_same_folder = last_night.get("folder") == str(folder)
         self.earlier_mount_point: str | None = last_night.get("mount") if is_same_folder else None
         self._needed_bytes = 0
@@ -173,6 +176,15 @@ class _BackupSeries:
             irreplaceable.update(path for _, path in later[:1])
             irreplaceable.update([path for time, path in later if time < missed_at][-1:])
         return irreplaceable
+
+
+def _name_series(home: Home, restored_at: int | None) -> str:
+    """Name a home's series. A restore begins a new one, since the old computer may go on with its own."""
+    device_key = read_device_key(home.keys)
+    name = b"" if device_key is None else device_key.public
+    if restored_at is not None:
+        name = blake2b(b"%s%d" % (name, restored_at)).digest()
+    return name.hex()[:8]
 
 
 def _is_incomplete(backup: Path) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
+from functools import partial
 from pathlib import Path
 
 from pkn_protocol.alerts import AlertKind
@@ -21,11 +22,12 @@ from pkn_protocol.control.backups import (
 from pkn_protocol.control.status import Alert
 from pknd.base.errors import DomainError
 from pknd.storage.backup.home_files import list_last_copies
-from pknd.storage.backup.last_backup import LastBackup, read_last_backup
+from pknd.storage.backup.last_backup import LastBackup, read_last_backup, without_gone_files
 from pknd.storage.backup.nightly import DAY_MS, MAX_AGE_MS, NightlyBackups
 from pknd.storage.backup.places import check_drive, probe
 from pknd.storage.backup.restored_contents import settle_earlier_restore
 from pknd.storage.backup.words_state import note_words, read_words_state, unlock_author_key
+from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import has_backup_passphrase
@@ -43,14 +45,15 @@ from pknd.storage.store.social.people import devices_of
 
 PUT_OFF_DAYS = 14
 _RECENT_BACKUP_MS = 7 * DAY_MS
-"""Age up to which a backup made by hand stands in for nightly ones."""
+"""Age up to which a backup elsewhere ends the notice, although newer writing is only here."""
 
 
 class SafetyReport:
     """Service that derives the `Safety` which every front end shows, and the alerts that follow from it."""
 
-    def __init__(self, env: Environment, nightly: NightlyBackups) -> None:
+    def __init__(self, env: Environment, config: ConfigFile, nightly: NightlyBackups) -> None:
         self._env = env
+        self._config = config
         self._home = Home(env.home)
         self.nightly = nightly
 
@@ -77,7 +80,9 @@ class SafetyReport:
             await store.write(settle)
 
     async def state(self) -> Safety:
-        return await self._env.store.read(self._derive)
+        home = self._home.folder
+        last_backup = await asyncio.to_thread(lambda: without_gone_files(read_last_backup(home), home))
+        return await self._env.store.read(partial(self._derive, last_backup=last_backup))
 
     def do_backups_need_attention(self, safety: Safety) -> bool:
         """Tell whether nightly backups fail, wait for a review, or have long not passed their check."""
@@ -137,15 +142,17 @@ class SafetyReport:
         elif safety.words == WORDS_UNSEEN and len(devices) > 1 and not is_fault:
             text = "your recovery words were never shown, and only your first computer has them"
             alerts.append(AlertKind.WORDS_UNSEEN.note(text))
-        if safety.backup is not None and self._lacks_recent_backup(safety.only_here, safety.backup.time):
-            days = count((self._env.now() - safety.backup.time) // DAY_MS, "day")
-            text = f"your last backup is {days} old, and only this computer has {describe_only_here(safety)}"
+        if safety.needs_copy and safety.backup is not None:
+            age_ms = self._env.now() - safety.backup.time
+            problem = "is not known to exist elsewhere"
+            if age_ms > _RECENT_BACKUP_MS:
+                problem = f"is {count(age_ms // DAY_MS, 'day')} old"
+            text = f"your last backup {problem}, and only this computer has {describe_only_here(safety)}"
             alerts.append(AlertKind.BACKUP_OLD.note(text))
         return alerts
 
-    def _derive(self, db: sqlite3.Connection) -> Safety:
+    def _derive(self, db: sqlite3.Connection, last_backup: LastBackup) -> Safety:
         home = self._home
-        last_backup = read_last_backup(home.folder)
         only_here = OnlyHere(
             self._count_items(db, last_backup),
             count_drafts(db, after=last_backup.reach.draft_time),
@@ -157,13 +164,18 @@ class SafetyReport:
         me = self._env.keys.author
         is_in_use = bool(only_here.total) or has_own_items(db, me) or len(devices_of(db, me)) > 1
         lacks_words = is_in_use and words in (WORDS_UNSEEN, WORDS_UNKNOWN)
-        is_at_risk = lacks_words or self._lacks_recent_backup(only_here, last_backup.time)
-        return Safety(words, last_backup.passed, only_here, has_backup_passphrase(home.keys), is_at_risk)
-
-    def _lacks_recent_backup(self, only_here: OnlyHere, backup_time: int) -> bool:
-        # Nightly backups have alerts of their own.
-        is_old = self._env.now() - backup_time > _RECENT_BACKUP_MS
-        return bool(only_here.total) and is_old and self.nightly.folder is None
+        is_copied_by_user = self._config.config.backup_copied
+        is_old = self._env.now() - last_backup.reach.time > _RECENT_BACKUP_MS
+        needs_copy = bool(only_here.total) and is_old and not is_copied_by_user
+        return Safety(
+            words,
+            last_backup.passed,
+            only_here,
+            has_backup_passphrase(home.keys),
+            is_at_risk=lacks_words or needs_copy,
+            needs_copy=needs_copy,
+            is_copied_by_user=is_copied_by_user,
+        )
 
     def _count_items(self, db: sqlite3.Connection, last_backup: LastBackup) -> int:
         me = self._env.keys.author

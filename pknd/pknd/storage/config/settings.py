@@ -119,6 +119,7 @@ class Config:
     rank_age: float
     rank_half_life: float
     backup_folder: str | None
+    backup_copied: bool
     web: bool
     web_port: str | None
     notifications: bool | None
@@ -457,6 +458,14 @@ SETTINGS: dict[str, SettingRule] = {
         'backup_folder = "~/Nextcloud/backups"',
         "Folder for a nightly backup. The last 7 are kept.",
         has_computed_default=True,
+    ),
+    "backup_copied": SettingRule(
+        _parse_bool,
+        "false",
+        "true or false",
+        "backup_copied = true",
+        "You copy your backups, or this whole computer, elsewhere yourself. pkn then does not ask for a "
+        "backup on another drive.",
     ),
     "web": SettingRule(
         _parse_bool,

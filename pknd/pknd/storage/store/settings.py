@@ -85,6 +85,7 @@ RECOVERY_RECORDS_READ = Setting(
 )  # the first bytes of the ids of recovery records read
 OWN_STATE_RESTORED_AT = Setting("own-state-came-back", DIGITS)  # the time of the last restoration
 ROLLBACK = Setting("rollback", JSON)  # the last restore or repair
+RESTORED_AT = Setting("restored-at", DIGITS)  # the last restore, which began a series of backups
 NIGHTLY_BACKUP = Setting("nightly-backup", JSON)  # the folder and time of the last one
 WORDS_FACT = Setting("words:", BYTES)  # by unseen, shown or confirmed, empty: true of the recovery words once
 PEER_REACHABILITY = Setting("reach", JSON)  # ways to friends and colleagues

@@ -16,17 +16,10 @@ from pknd.storage.backup.program import run_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import open_home
 from tests.support.inside import Inside
-from tests.support.page import Browser, anna, browser, published
+from tests.support.page import Browser, anna, browser, downloaded, published
 from tests.support.settling import settle
 
 __all__ = ["anna", "browser"]
-
-
-async def downloaded(browser: Browser, path: str) -> bytes:
-    token = re.findall(r'name="token" value="([^"]+)"', (await browser.get("/write"))[1])[0]
-    async with browser.session.post(browser.address + path, data={"token": token}) as answer:
-        assert answer.headers["Content-Disposition"].startswith("attachment")
-        return await answer.read()
 
 
 @pytest.mark.slow

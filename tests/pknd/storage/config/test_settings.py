@@ -54,6 +54,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
         lang="de",
         max_disk=10 * 2**30,
         backup_folder=str(Path.home() / "Nextcloud" / "backups"),
+        backup_copied=True,
         web=True,
         web_port="9000",
         notifications=True,

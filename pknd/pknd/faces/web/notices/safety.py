@@ -23,8 +23,12 @@ async def safety_notices(request: web.Request, alert_codes: Collection[str]) -> 
     if not await face.services.safety.is_notice_due(safety):
         return []
     losses = []
-    if safety.only_here.total and face.services.safety.nightly.folder is None:
-        losses.append(f"Only this computer has {describe_only_here(safety)} of yours, with no backup.")
+    answers = [Answer(f"Remind me in {PUT_OFF_DAYS} days")]
+    if safety.needs_copy:
+        lack = "no backup" if safety.backup is None else "no recent backup elsewhere"
+        losses.append(f"Only this computer has {describe_only_here(safety)} of yours, with {lack}.")
+    if safety.needs_copy and safety.backup is not None:
+        answers.append(Answer("I copy it elsewhere myself", "copied", "true"))
     if safety.words == WORDS_UNSEEN:
         losses.append("Your recovery words are on no paper, and you need them if this computer is lost.")
     elif safety.words == WORDS_UNKNOWN:
@@ -34,7 +38,7 @@ async def safety_notices(request: web.Request, alert_codes: Collection[str]) -> 
         Urgency.DECISION,
         " ".join(losses),
         link=StepLink("Set up a way back", "/backup"),
-        answers=(Answer(f"Remind me in {PUT_OFF_DAYS} days"),),
+        answers=tuple(answers),
         answer_address="/backup/later",
     )
     return [notice]

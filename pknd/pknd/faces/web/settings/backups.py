@@ -26,7 +26,8 @@ _MAX_LISTED_NOTES = 100
 def routes() -> list[WebRoute]:
     return [
         get("/backup", _show_backups),
-        post("/backup/later", _put_off_notice, when_removed=True),
+        post("/backup/later", _answer_notice, when_removed=True),
+        post("/backup/copied", _set_copied, when_removed=True),
         post("/backup/words", _check_words, when_removed=True),
         post("/machine/nightly", _set_backup_folder, when_removed=True),
         get("/backup/check", _show_trial),
@@ -73,11 +74,19 @@ async def _backup_folders(face: Face) -> set[Path]:
     return {Path(folder) for folder in folders if folder}
 
 
-async def _put_off_notice(request: web.Request) -> web.StreamResponse:
+async def _answer_notice(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    await face.read_form(request)
-    await face.services.safety.put_off_notice()
+    if form_field(await face.read_form(request), "copied"):
+        await face.social.settings.set("backup_copied", "true")
+    else:
+        await face.services.safety.put_off_notice()
     return redirect_to("/")
+
+
+async def _set_copied(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.social.settings.set("backup_copied", form_field(await face.read_form(request), "copied"))
+    return redirect_to("/backup")
 
 
 async def _check_words(request: web.Request) -> web.StreamResponse:

@@ -35,7 +35,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import read_joining_seed, recover_keys, save_joining_seed
-from pknd.storage.keys.words import RECOVERY_WORD_COUNT, seed_from_words
+from pknd.storage.keys.words import seed_from_words
 from pknd.storage.store.settings import WEB_PORT, WEB_RESTORE_REPORT, WEB_SECRET
 from pknd.storage.store.store import Store
 
@@ -199,7 +199,6 @@ class NextHome:
         if self._upload_folder is None or self.backup is None:
             raise DomainError(ErrorCode.BAD_REQUEST, "choose the backup again")
         env = self._env
-        seed = _owner_seed(restore.secret, self.backup) if restore.new_key else None
         unpacked_backup = unpack_backup(
             Home(env.home),
             self._upload_folder / _UPLOAD_FILE_NAME,
@@ -208,9 +207,8 @@ class NextHome:
             replace=True,
             now=env.now(),
             progress=self._set_progress,
+            new_key=env.random_bytes if restore.new_key else None,
         )
-        if seed is not None:
-            recover_keys(home.keys, seed, random_bytes=env.random_bytes, in_use=True, new_key=True)
         return {
             "made": unpacked_backup.made,
             "count": unpacked_backup.items,
@@ -260,20 +258,6 @@ class NextHome:
 
 
 NEXT_HOME = web.AppKey("next_home", NextHome)
-
-
-def _owner_seed(secret: str, backup: Header) -> bytes:
-    """Check that `secret` is the recovery words of the backup's owner, and return their key seed.
-
-    The seed is needed to make a new device key. This check runs before the backup is unpacked.
-    """
-    if len(secret.split()) <= RECOVERY_WORD_COUNT // 2:
-        hint = "type them, or choose “This same computer” if no other has your pkn"
-        raise DomainError("wrong-words", "only your 24 recovery words can make this a new computer", hint)
-    seed = seed_from_words(secret)
-    if Ed25519Key.from_seed(seed).public != backup.author:
-        raise DomainError("wrong-words", "these recovery words belong to another person than the backup")
-    return seed
 
 
 async def _open_home_before_replacing(home: Home, write: Callable[[sqlite3.Connection], None]) -> None:
