@@ -15,7 +15,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
 from pkn_cli.text_input import text_from_stream
-from pkn_protocol.control.items import ITEM, EditRequest, ItemDetail, TextState
+from pkn_protocol.control.items import ITEM, EditRequest, ItemDetail, ShowOptions, TextState
 
 
 def resolve_source(source: str | None) -> tuple[str | None, str | None]:
@@ -48,14 +48,14 @@ def attachment_base_folder(change: EditRequest) -> str | None:
     return os.getcwd() if any(marker in text for marker in ("![", "<img")) else None  # noqa: PTH109
 
 
-def fetch_editable_item(app: App, item: str, command_name: str) -> ItemDetail:
-    """Fetch an item with its complete text, to open it in the editor.
+def fetch_editable_item(app: App, item: str, command_name: str, *, hidden: bool = True) -> ItemDetail:
+    """Fetch an item with its complete text, to open it in the editor. `hidden` adds its hidden comments.
 
     Raises:
         Failure: the item has no text to edit. The hint suggests giving a file to the command `command_name`.
     """
     with StatusLine("fetching", enabled=not app.json):
-        reply: JsonObject = app.client.json(ITEM.of(item))
+        reply: JsonObject = app.client.json(ITEM.of(item), None if hidden else ShowOptions(hidden=False))
     detail = read(ItemDetail, reply)
     if detail.text is None or detail.text_state is not TextState.WHOLE:
         problem = (

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import re
+from typing import NamedTuple
 
 from pkn_protocol.file_formats import MAIL, MAIL_TYPES, OUTLOOK_MAIL, suffix_of
 from pkn_protocol.patterns import lazy_pattern
 
 SENDER_LABEL = "Mail from"
 """The words with which a mail's page begins."""
+PAGE_OPENING = f"**{SENDER_LABEL}** "
+UNKNOWN_SENDER = "an unknown sender"
+MAIL_FIELD = "mail"
+"""The field of a version that says whether it is a mail's page, and from whom (SPEC, Editing, Mails)."""
 _HEAD_BYTES = 64 * 1024
 _COMPOUND_FILE = b"\xd0\xcf\x11\xe0"
 _OUTLOOK_STREAM = "__substg1.0_".encode("utf-16-le")
@@ -47,11 +52,22 @@ _TRANSPORT_MARKS = {
 """Fields that only a delivered or stored mail has, each with a sign that its value contains."""
 _COMPOSER_FIELDS = frozenset({b"mime-version", b"content-transfer-encoding", b"x-mailer", b"user-agent"})
 _MAIL_BODY = re.compile(rb"(?i)\s*+multipart/(?:mixed|alternative|signed|encrypted|report|digest)")
-_SENDER_ON_PAGE = lazy_pattern(rf"{SENDER_LABEL} (.+?)(?: \([^\s@]++@\S+\)| (?:To|Cc|Date) (?!\())")
-_SENDER_IN_FILE = lazy_pattern(r"From: (.+?)(?: <[^<>]*+>| (?:To|Cc): )")
-_MAX_SENDER_CHARS = 60
+_SENDER_ON_PAGE = lazy_pattern(
+    rf"{SENDER_LABEL} (.{{1,200}}?)"
+    r"(?: \(([^\s@]++@\S+)\)(?= (?:To|Cc|Date) )|(?: (?:To|Cc) (?!\().*?)? Date \d)"
+)
+_SENDER_IN_FILE = lazy_pattern(r"From: (.{1,200}?)(?: <([^<>]*+)>| (?:To|Cc): )")
+_MAX_NAME_CHARS = 60
+_MAX_ADDRESS_CHARS = 254
 _BCC_LINE = lazy_pattern(r"\n[> *]*+\w[\w -]{0,20}+:.*+\n[> *]*+(?:Bcc|BCC|Cci|CCO) ?:[* \t]*+\S")
 _NAME_DIGEST = lazy_pattern(r"-[0-9a-f]{10}(?=(?:\.\w+){0,2}$)")
+
+
+class Sender(NamedTuple):
+    """The sender whom a mail names. Nothing vouches for either field, and the address may be empty."""
+
+    name: str
+    address: str
 
 
 def mail_type(head: bytes, name: str = "") -> str | None:
@@ -108,14 +124,31 @@ def bare_mail(data: bytes) -> bytes:
     return data if envelope is None else data[envelope.end() :]
 
 
+def make_sender(name: str, address: str) -> Sender:
+    """Bound a sender's name and address. Screens set them in quotation marks and brackets."""
+    name, address = (
+        " ".join(re.sub('["“”<>\0-\x1f\x7f-\x9f]', " ", part).split()) for part in (name, address)
+    )
+    if not address and "@" in name and " " not in name:
+        address = name
+    return Sender((name or address)[:_MAX_NAME_CHARS], address[:_MAX_ADDRESS_CHARS])
+
+
+def sender_of(field: object, excerpt: str, media_type: str | None) -> Sender | None:
+    """Return the sender of a mail or its page. Only a record without the `field` is judged by its excerpt."""
+    match field:
+        case [str(name), str(address)]:
+            return make_sender(name, address)
+        case None:
+            sender = (_SENDER_IN_FILE if media_type in MAIL_TYPES else _SENDER_ON_PAGE).match(excerpt)
+            return sender and make_sender(sender[1], sender[2] or "")
+    return None
+
+
 def sender_in(excerpt: str, media_type: str | None) -> str | None:
-    """Return the sender whom the excerpt of a mail, or of its page, names. Nothing vouches for that name."""
-    pattern = _SENDER_IN_FILE if media_type in MAIL_TYPES else _SENDER_ON_PAGE
-    sender = pattern.match(excerpt)
-    if sender is None or len(sender[1]) > _MAX_SENDER_CHARS:
-        return None
-    # Screens set the name in quotation marks, which it must not close.
-    return re.sub('["“”]', "", sender[1])
+    """Return the name that the excerpt of a mail, or of an earlier release's page, gives its sender."""
+    sender = sender_of(None, excerpt, media_type)
+    return None if sender is None else sender.name
 
 
 def name_in_mail(name: str) -> str:

@@ -163,7 +163,8 @@ def remark_json(remark: Comment | ShareBy) -> JsonObject:
     fields = person_json(carrier or writer)
     if carrier:
         fields["original_writer"] = writer.label()
-    fields |= {"by_user": remark.own and not writer.passed_on, "date": format_date(remark.time)}
+    is_by_user = remark.own and not writer.passed_on and not remark.other_writers
+    fields |= {"by_user": is_by_user, "date": format_date(remark.time)}
     if not isinstance(remark, Comment):
         return fields | {"text": remark.note}
     fields["text"] = remark.text

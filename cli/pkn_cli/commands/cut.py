@@ -40,7 +40,7 @@ def cut(app: App, item: str, source: str | None, title: str | None, audience: st
     """
     path, text = resolve_source(source)
     if source is None:
-        detail = fetch_editable_item(app, item, "cut")
+        detail = fetch_editable_item(app, item, "cut", hidden=False)
         item = detail.id
         text = text_from_editor(detail.text or "")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import tempfile
+from dataclasses import replace
 
 import click
 
@@ -81,7 +82,8 @@ def merge(
             raise click.UsageError("--discard keeps the text and the title as they are")
         _discard_unmerged_versions(app, item, others)
         return
-    request = MergeRequest(others, _read_merged_text(source), title)
+    path, text = resolve_source(source)
+    request = MergeRequest(others, text if path is None else text_from_file(path), title, path)
     reply, merged = _request_merge(app, item, request)
     if merged.published is None:
         if app.json:
@@ -125,14 +127,14 @@ def _discard_unmerged_versions(app: App, item: str, others: tuple[str, ...]) -> 
         app.note(f"discarded {count(len(merge_result.merged) - len(detail.shown), 'version')}")
 
 
-def _read_merged_text(source: str | None) -> str | None:
-    path, text = resolve_source(source)
-    return text if path is None else text_from_file(path)
-
-
 def _request_merge(app: App, item: str, request: MergeRequest) -> tuple[object, Merged]:
     with StatusLine("merging", enabled=not app.json):
-        reply = app.client.json(MERGE.of(item), request)
+        try:
+            reply = app.client.json(MERGE.of(item), request)
+        except Failure as failure:
+            if not failure.is_unknown_key("path"):
+                raise
+            reply = app.client.json(MERGE.of(item), replace(request, path=None))
     return reply, read(Merged, reply)
 
 

@@ -70,7 +70,8 @@ from pknd.library.publishing.attachments import is_note_name
 from pknd.library.publishing.consent import current_consent, publishing_consent
 from pknd.library.publishing.drafts import content_warnings, warn_of_unshown
 from pknd.library.publishing.gate import UnsignedRecord
-from pknd.library.publishing.mails import convert_addition
+from pknd.library.publishing.inputs import is_mail
+from pknd.library.publishing.mails import holds_mail_source, quote_mails
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import retry_on_conflict
 from pknd.library.publishing.publisher import Publisher
@@ -106,7 +107,7 @@ from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.files import find_source_path, warn_of_source_file
 from pknd.library.sources.note_pictures import find_pictures, is_picture_due
 from pknd.library.sources.older_copies import warn_of_older_copies
-from pknd.library.sources.publish import UnchangedItem, is_piped_mail, prepare_publication
+from pknd.library.sources.publish import Amendment, UnchangedItem, is_piped_mail, prepare_publication
 from pknd.library.versions.author_view import read_author_payload, with_hidden_comments
 from pknd.library.versions.editors import check_may_edit, check_not_ended, editing_mode, may_correct
 from pknd.library.versions.history import read_history
@@ -214,11 +215,13 @@ class Items:
         self._find_related = related
         self._read_passing = passing
 
-    async def publish(self, request: PublishRequest) -> Published:
+    async def publish(self, request: PublishRequest, amend: Amendment | None = None) -> Published:
         """Publish an item. A file or URL that was published before gets a new version if it has changed."""
+        if not is_piped_mail(request):
+            request = await quote_mails(self._publisher.media, request)
         # `pkn ask` has no --yes.
         with publishing_consent(is_given=request.secret, has_option=request.kind is not Kind.QUESTION):
-            published = await retry_on_conflict(partial(self._publish, request))
+            published = await retry_on_conflict(partial(self._publish, request, amend))
         if request.path is None or request.copy:
             return published
         return await asyncio.to_thread(self._add_file_details, published, Path(request.path))
@@ -251,7 +254,7 @@ class Items:
 
         return store.read_blocking(complete)
 
-    async def _publish(self, request: PublishRequest) -> Published:
+    async def _publish(self, request: PublishRequest, amend: Amendment | None) -> Published:
         default_audience = self._config.config.default_audience
         publisher = self._publisher
         if self._config.is_set("default_audience"):
@@ -275,6 +278,7 @@ class Items:
             request,
             web_page,
             default_audience=default_audience,
+            amend=amend,
         )
         if isinstance(prepared, UnchangedItem):
             if prepared.moved_paths is not None:
@@ -335,19 +339,35 @@ class Items:
         The edit becomes a suggestion if the request asks for that, or if only the owner's machine may publish
         edits to this page. `suggestion` is the reader's comment that the user accepts by this edit.
         """
-        if request.append is not None:
-            # Two lines that are added at once would conflict.
-            async with self._append_lock:
-                detail = await self.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, hidden=True)
-                addition = request.append
-                warnings: tuple[str, ...] = ()
-                if detail.audience != PRIVATE:
-                    addition, warnings = await asyncio.to_thread(
-                        convert_addition, self._publisher.media, addition
-                    )
-                whole_text = expand_append(detail.for_editor(), replace(request, append=addition))
-                reply = await self.edit(detail.id, whole_text, origin=origin)
-                return replace(reply, warnings=(*warnings, *reply.warnings))
+        if shared_edit is None and origin is not ContentOrigin.RELAYED:
+            request = await self._quote_mails(ref, request)
+        if request.append is None:
+            return await self._edit_with_files(ref, request, suggestion, shared_edit, origin)
+        # Two lines that are added at once would conflict.
+        async with self._append_lock:
+            detail = await self.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, hidden=True)
+            whole_text = expand_append(detail.for_editor(), request)
+            return await self._edit_with_files(detail.id, whole_text, None, None, origin)
+
+    async def _quote_mails(self, ref: str, request: EditRequest) -> EditRequest:
+        """Take the text out of a mail, unless an earlier release has stored the item itself as its source."""
+        store = self._env.store
+        if is_mail(request.text or ""):
+            target = (await store.read(lambda db: find_record(db, ref))).record
+            if target.is_item and await asyncio.to_thread(holds_mail_source, store, target.item_id):
+                return replace(request, files_in=None)
+        quoted = await quote_mails(self._publisher.media, request)
+        has_mail = (quoted.text, quoted.append) != (request.text, request.append)
+        return replace(quoted, files_in=None) if has_mail else quoted
+
+    async def _edit_with_files(
+        self,
+        ref: str,
+        request: EditRequest,
+        suggestion: Cid | None,
+        shared_edit: SharedEdit | None,
+        origin: ContentOrigin,
+    ) -> Published:
         change = EditWithFiles(request)
         if request.files_in and await self.attaching.may_embed_files(request):
             target = await self._env.store.read(lambda db: find_record(db, ref))

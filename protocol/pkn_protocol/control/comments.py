@@ -135,6 +135,8 @@ class Comment:
 
     The item's `verdicts` say whether a verdict counts.
     """
+    other_writers: bool = field(default=False, kw_only=True)
+    """Whether it has words that its author did not write, such as a mail's."""
     suggestion: SuggestedChange | None = field(default=None, kw_only=True)
     quote: Quote | None = field(default=None, kw_only=True)
     resolved: bool = field(default=False, kw_only=True)

@@ -301,6 +301,8 @@ class ShareBy:
     own: bool
     time: int
     note: str = ""
+    other_writers: bool = False
+    """Whether the note has words that its author did not write, such as a mail's."""
 
 
 @dataclass(frozen=True, slots=True)

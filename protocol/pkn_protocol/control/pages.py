@@ -21,6 +21,8 @@ class MergeRequest:
     others: tuple[str, ...] = ()
     text: str | None = None
     title: str | None = None
+    path: str | None = None
+    """The file that `text` was read from. Its name and origin may say that it is not for these readers."""
 
 
 @dataclass(frozen=True, slots=True)

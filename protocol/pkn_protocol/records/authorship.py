@@ -5,11 +5,15 @@ from __future__ import annotations
 from pkn_protocol.records.model import Record
 
 OTHERS_FIELD = "others"
-"""The field of a version that takes words from elsewhere. It is false if all of them are the author's."""
+"""The field of a version or remark that takes words from elsewhere. False if all are the author's."""
 ASSISTANT_FIELD = "assistant"
 """The field of a private version that an assistant wrote. Its value says what the assistant could see."""
 SAW_SHARED = "shared"
 SAW_PRIVATE = "private"
+
+
+def has_other_writers(record: Record) -> bool:
+    return record.extra.get(OTHERS_FIELD) is True
 
 
 def is_by_assistant(version: Record) -> bool:

@@ -57,9 +57,14 @@ def patch_of(record: Record) -> Patch | None:
     body = record.body
     if not isinstance(body, Comment) or body.patch is None or not body.base or record.replaces:
         return None
+    return unpack_patch(body.patch)
+
+
+def unpack_patch(packed: bytes) -> Patch | None:
+    """Decode a comment's `patch` field, or return None if it is malformed."""
     stream = zlib.decompressobj()
     try:
-        fields = Fields(decode(stream.decompress(body.patch, UNPACKED_BYTES + 1), most_bytes=UNPACKED_BYTES))
+        fields = Fields(decode(stream.decompress(packed, UNPACKED_BYTES + 1), most_bytes=UNPACKED_BYTES))
         patch = Patch(
             fields.optional_text("diff", UNPACKED_BYTES) or "",
             fields.optional_text("title", limits.TITLE_BYTES),

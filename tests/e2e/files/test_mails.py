@@ -191,9 +191,12 @@ def test_a_mail_s_source_does_not_replace_a_shared_text(anna, bea, tmp_path) -> 
     assert received(bea) == ["Plan"]
 
 
-def test_a_mail_that_is_piped_into_a_comment_counts_as_hidden_content(anna) -> None:
-    done = anna.run("comment", anna.publish("# Plan\n"), "-", text=PRIVATE.decode())
-    assert "a mail's source" in done.stderr
+def test_a_mail_that_is_piped_into_a_comment_loses_its_hidden_headers(anna, bea) -> None:
+    note = anna.publish("# Plan\n")
+    anna.pkn("comment", note, "-", text=str(mail("Kiln", "Close the valve, @Bea.")))
+    assert received(bea) == ["Plan"]
+    [comment] = bea.pkn("show", note)["comments"]
+    assert "Close the valve" in comment["text"] and not comment["mentions"]
 
 
 def test_another_mail_s_header_in_the_text_counts_as_hidden_content(anna) -> None:
@@ -276,11 +279,21 @@ def test_attachments_pass_the_check_one_by_one(anna, bea, tmp_path) -> None:
 
 
 def test_the_file_of_a_mail_is_shared_only_on_request_and_with_a_warning(anna, bea, tmp_path) -> None:
-    sealed = b"Subject: Sealed\nContent-Type: multipart/encrypted; boundary=b\n\n--b\n\nxx\n--b--\n"
+    sealed = b"Subject: Sealed\nMIME-Version: 1.0\n"
+    sealed += b"Content-Type: multipart/encrypted; boundary=b\n\n--b\n\nxx\n--b--\n"
     folder = write(tmp_path / "notes", {"kiln.eml": KILN, "sealed.eml": sealed})
     warning = anna.run("publish", str(folder / "kiln.eml"), "--kind", "file").stderr
     assert "all its headers" in warning and "location" in warning
-    assert "encrypted" in anna.run("import", str(folder), "--yes").stderr
+    path = str(folder / "sealed.eml")
+    refusals = [anna.run("publish", path, "--yes"), anna.run("publish", "-", text=sealed.decode())]
+    refusals.append(anna.run("comment", "Kiln", "-", text=f"From: dora@example.org\n{sealed.decode()}"))
+    report = anna.run("import", str(folder), "--yes").stderr
+    assert "encrypted" in report and "--kind file" in report, report
+    refusals.append(anna.run("move", "Sealed", "--to", "trusted", "--yes"))
+    for refusal in refusals:
+        assert refusal.returncode == 1 and "--kind file" in refusal.stderr, refusal
+    assert listed(anna) == [("Kiln", "file", "trusted"), ("Sealed", "file", "private")]
+    anna.pkn("move", "Sealed", "--to", "trusted", "--kind", "file", "--yes")
     assert listed(anna) == [("Kiln", "file", "trusted"), ("Sealed", "file", "trusted")]
 
 

@@ -20,6 +20,8 @@ from pkn_protocol.control.work import ImportRequest, RetractRequest
 from pkn_protocol.records.limits import TIME_MOST
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.regular_files import refuse_database
+from pknd.library.publishing.consent import current_consent
+from pknd.library.publishing.inputs import list_inputs
 
 # Every request without a text is far smaller than this.
 MAX_BODY_BYTES = 64 * 1024
@@ -76,6 +78,8 @@ async def read_arguments(route: Route[Any, Any], request: web.Request, *switches
         )
         arguments.append(_decode_shape(route.body, _parse_json(body) if body else {}))
         _check_body(arguments[-1])
+        values = {field.name: getattr(arguments[-1], field.name) for field in fields(route.body)}
+        current_consent().inputs += list_inputs(values)
     return arguments
 
 

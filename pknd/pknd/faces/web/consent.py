@@ -8,6 +8,7 @@ from aiohttp.typedefs import Handler
 from pknd.faces.web.face import COOKIE, FACE, TOKEN_FIELD, form_field
 from pknd.faces.web.routing import ROUTES
 from pknd.library.publishing.consent import Consent, ConsentMissing, current_consent, with_consent
+from pknd.library.publishing.inputs import TEXT_FIELDS, list_inputs
 
 _CONSENT_FIELD = "secret"
 _TYPED_FIELDS = ("text", "words", "note", "message", "title", "tag", "right")
@@ -34,6 +35,9 @@ async def ask_for_consent(request: web.Request, handler: Handler) -> web.StreamR
     with with_consent(Consent(can_ask=True, tokens=tokens, covers_all=tokens == {"yes"})) as consent:
         if not is_form:
             return await handler(request)
+        form = await request.post()
+        # A form names no file on this computer. The publisher finds an upload by its record.
+        consent.inputs += list_inputs({name: form_field(form, name) for name in TEXT_FIELDS})
         try:
             response = await handler(request)
         except ConsentMissing as refusal:

@@ -51,7 +51,8 @@ from pknd.library.editing.copies import load_mail
 from pknd.library.items import Items
 from pknd.library.links.mentions import without_petnames
 from pknd.library.links.targets import item_id_in_link
-from pknd.library.publishing.mails import is_stored_mail
+from pknd.library.publishing.inputs import is_mail
+from pknd.library.publishing.mails import is_stored_mail, quote_mails
 from pknd.library.remarks.answer_notes import KEPT_NOTE_AUDIENCES
 from pknd.library.remarks.onward import OtherSide, read_other_side
 from pknd.library.remarks.service import RemarkService, SignedEnclosure
@@ -160,6 +161,7 @@ class NoteAnswers:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "a preview is of a note or of a text", "give one of them"
             )
+        request = await quote_mails(self._media, request)
         text = request.text or ""
         targets: Mapping[str, str] = {}
         source = None
@@ -197,7 +199,7 @@ class NoteAnswers:
             problem = "a note can be for the readers only of a question to a team or to trusted people"
             raise DomainError(ErrorCode.CONFLICT, problem, f"send it for {addressee.name} only")
         note = await self._clean_note(request.enclosure, {})
-        if note.text != request.enclosure:
+        if note.text != request.enclosure or is_mail(request.enclosure):
             problem = "the text or its pictures differ from the preview, so nothing was sent"
             raise DomainError(ErrorCode.UNCONFIRMED, problem, "look at a new preview")
         source = self._previewed_sources.get(_preview_key(addressee, note.text))
@@ -221,7 +223,10 @@ class NoteAnswers:
         name = "".join(char for char in addressee.public_name if char not in "[]\\`<%@")
         label = "An invitation" if enclosed.introduces else "A note"
         link = f"[{label} for {name}](pkn:{cid_text(enclosed.note)})"
-        request = CommentRequest(f"{text.strip()}\n\n{link}", onward=addressee.other_side is not None)
+        request = await quote_mails(
+            self._media, CommentRequest(text, onward=addressee.other_side is not None)
+        )
+        request = replace(request, text=f"{request.text.strip()}\n\n{link}")
         return await self._remarks.comment(ref, request, enclosed)
 
     def find_addressee(self, db: sqlite3.Connection, ref: str) -> Addressee:

@@ -8,6 +8,7 @@ from hashlib import blake2b
 from pathlib import Path
 from sys import getsizeof
 
+from pkn_protocol.mails import Sender
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.audience import PRIVATE, Guess, GuessedLine
@@ -122,6 +123,8 @@ class ParsedContent:
     """Whether the file keeps something back by a mark that releases up to 0.9.0 did not know."""
     is_from_mail: bool = False
     """Whether it is a mail's page or one of its files, which the user may never have opened."""
+    sender: Sender | None = None
+    """For a mail's page, the sender whom the mail names."""
     is_inert: bool = False
     """Whether no link in its text leads to an item."""
     stays_whole: bool = False

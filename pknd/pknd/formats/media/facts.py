@@ -64,6 +64,8 @@ class Facts:
     asides: tuple[Aside, ...] = ()
     left_out: tuple[str, ...] = ()
     """The names of a mail's attachments that are missing from `pictures`."""
+    sender: tuple[str, ...] = ()
+    """The name and the address of a mail's first sender."""
     heading_lines: tuple[int, ...] = ()
     """The numbers, from 0, of the lines of `text` that are headings. An empty one ends a section."""
     library_failure: str = ""
@@ -134,13 +136,14 @@ def decode_facts(data: bytes) -> Facts:
     for number in map(fields.get, ("width", "height", "duration_ms", "pages", "dated", "lost_pictures")):
         if number is not None and (type(number) is not int or not 0 <= number < 2**48):
             raise ValueError(f"{number!r} is no size or duration")
-    for key in ("hidden", "asides", "pictures", "lost_words", "covered", "left_out", "heading_lines"):
+    name_keys = ("pictures", "lost_words", "covered", "left_out", "sender")
+    for key in ("hidden", "asides", "heading_lines", *name_keys):
         if not isinstance(fields[key], list):
             raise ValueError(f"{key} is no list")
         fields[key] = tuple(fields[key])
     if not all(type(number) is int for number in fields["heading_lines"]):
         raise ValueError("headings are given by the numbers of their lines")
-    names = fields["pictures"] + fields["lost_words"] + fields["covered"] + fields["left_out"]
+    names = [name for key in name_keys for name in fields[key]]
     texts = (fields["title"], fields["text"], fields["html"], *names)
     if not all(isinstance(text, str) for text in texts) or type(fields["cover"]) is not bool:
         raise ValueError("title and text are texts, and cover is true or false")

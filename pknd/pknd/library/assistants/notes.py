@@ -20,6 +20,7 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.hashtags import hashtags
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.editing.edit import append_text
+from pknd.library.publishing.mails import quote_mails
 from pknd.library.publishing.preconditions import retry_on_conflict, same_heads
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.revisions import draft_next_version
@@ -49,6 +50,7 @@ class AssistantNotes:
         """Write a new note, or add to one. Raises DomainError if an assistant's note has the new title."""
         if not (request.title.strip() and request.text.strip()):
             raise DomainError(ErrorCode.BAD_REQUEST, "a note needs a title and a text")
+        request = await quote_mails(self._publisher.media, request)
         async with self._lock:
             return await retry_on_conflict(partial(self._write, request))
 

@@ -11,7 +11,7 @@ from pknd.formats.capture.parsed_content import ItemKind
 from pknd.formats.media.pages.mails import MailPage, UnreadableMail, convert_mail, is_mail_file
 from pknd.library.audience_changes.plan import AudienceChangePlan, OriginalFate, ReplacedItem
 from pknd.library.editing.copies import load_mail
-from pknd.library.publishing.mails import is_stored_mail
+from pknd.library.publishing.mails import check_may_stay_whole, is_stored_mail
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.social.trust.audiences import widens_audience
@@ -35,7 +35,8 @@ def convert_mails(
             return whole
         try:
             page = convert_mail(publisher.media, mail)
-        except UnreadableMail:
+        except UnreadableMail as error:
+            check_may_stay_whole(error)
             return whole
         fate = OriginalFate.STAYS if replaced.fate is OriginalFate.NOTICE else replaced.fate
         return replace(replaced, page=page, fate=fate)

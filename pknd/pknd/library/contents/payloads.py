@@ -25,6 +25,7 @@ from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.capture.traces.removal import may_reveal_location, plan_cleaning, strip_camera_metadata
 from pknd.library.contents.hidden_comments import strip_hidden_comments
+from pknd.library.contents.inline_photos import without_inline_metadata
 from pknd.library.contents.media_texts import open_content
 from pknd.storage.store.contents.own_pieces import Piece, content_length, read_content
 
@@ -95,7 +96,7 @@ def is_content_of(parsed: ParsedContent, payload: Payload, *, verbatim: bool) ->
     try:
         # Unless `verbatim` is set, camera metadata and hidden comments do not count.
         plan = plan_payload(
-            parsed if verbatim else strip_hidden_comments(parsed)[0],
+            parsed if verbatim else without_inline_metadata(strip_hidden_comments(parsed)[0]),
             sealed=key is not None,
             random_bytes=lambda count: key or bytes(count),
             keep_metadata=verbatim,

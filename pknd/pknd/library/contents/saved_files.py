@@ -114,13 +114,9 @@ class SavedFiles:
         if parsed.text is not None and not self._origins_by_digest:
             return None
         try:
-            with open_content(parsed) as (read_range, size):
-                first_bytes = read_range(0, _DIGESTED_PREFIX_BYTES)
+            first_bytes, origins = self._find_origins(parsed)
         except OSError:
             return PRIVATE
-        origins = self._origins_by_digest.get(_digest(first_bytes, size)) or self._fingerprints.find_matches(
-            parsed.text
-        )
         if not origins and not first_bytes.startswith(MAGIC) and not first_bytes.startswith(_CAR_HEADER, 1):
             return None
         widest_audience = clamp_audience(PUBLIC, [audience for audience, _ in origins])
@@ -132,6 +128,21 @@ class SavedFiles:
             if is_original or widens_audience(widest_audience, audience_of_source(db, source) or PRIVATE)
             else widest_audience
         )
+
+    def find_items(self, parsed: ParsedContent) -> set[Cid]:
+        """Find the items that a file may have been saved from. Blocking."""
+        with suppress(OSError):
+            return {item for _, item in self._find_origins(parsed)[1]}
+        return set()
+
+    def find_items_like(self, text: str) -> set[Cid]:
+        return {item for _, item in self._fingerprints.find_matches(text)}
+
+    def _find_origins(self, parsed: ParsedContent) -> tuple[bytes, list[tuple[str, Cid]]]:
+        with open_content(parsed) as (read_range, size):
+            first_bytes = read_range(0, _DIGESTED_PREFIX_BYTES)
+        origins = self._origins_by_digest.get(_digest(first_bytes, size))
+        return first_bytes, origins or self._fingerprints.find_matches(parsed.text)
 
 
 def _digest(first_bytes: bytes, size: int) -> str:

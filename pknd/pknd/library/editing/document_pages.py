@@ -54,7 +54,13 @@ from pknd.library.sources.canonical_paths import canonical_path
 from pknd.library.sources.converted_files import is_converted
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.files import snapshot_file
-from pknd.library.sources.publish import PublishInput, UnchangedItem, apply_request_fields, plan_publication
+from pknd.library.sources.publish import (
+    PublishInput,
+    UnchangedItem,
+    apply_request_fields,
+    may_widen,
+    plan_publication,
+)
 from pknd.social.circles.members.offered_teams import check_team_offer
 from pknd.social.circles.members.read_only import has_reader_role
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -168,6 +174,7 @@ class DocumentConverter:
         )
         # A document may be anybody's, also as a page.
         draft = replace(draft, read_from=Path(request.path), other_writers=OtherWriters(has_unknown=True))
+        draft = replace(draft, may_widen=may_widen(request))
         if draft.item is None:
             check_team_offer(people, request, draft.audience, file_content.audience)
         warnings = covered_picture_warnings(page.losses.covered_pictures)

@@ -30,6 +30,7 @@ from pknd.library.editing.merge import PlannedMerge, draft_merge, find_discarded
 from pknd.library.editing.restating import draft_current_text
 from pknd.library.publishing.drafts import content_warnings
 from pknd.library.publishing.guessed_lines import may_overrule, read_as_prose
+from pknd.library.publishing.mails import quote_mails
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
@@ -88,6 +89,7 @@ class EditingService:
         """Merge versions of an item, or accept a suggested edit. If the texts conflict, write nothing."""
         me = self._env.keys.author
         store = self._env.store
+        request = await quote_mails(self._publisher.media, request)
         kept_refs, discarded_refs = await store.read(
             lambda db: find_discarded_versions(db, store.files, ref, request, me)
         )
@@ -182,6 +184,7 @@ class EditingService:
         """Publish an excerpt of an item as the user's own item, with a link to its origin."""
         store = self._env.store
         default_audience = self._config.config.default_audience
+        request = await quote_mails(self._publisher.media, request)
         original, state = await store.read(lambda db: find_with_state(db, ref))
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))

@@ -15,13 +15,13 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
+from pknd.library.publishing.inputs import Input
 
 
 class ConsentMissing(DomainError):
     """Refusal to share something unless the user agrees. The same request with `token` is that yes."""
 
-    def __init__(self, message: str, token: str, step: Step = Step.SEND_ANYWAY) -> None:
-        advice = "take that out, or replace most of an example with xxxx" if step is Step.SEND_ANYWAY else ""
+    def __init__(self, message: str, token: str, step: Step = Step.SEND_ANYWAY, advice: str = "") -> None:
         super().__init__(ErrorCode.CONFIDENTIAL, message, Notice(advice, NextStep(step, {"consent": token})))
         self.token = token
         self.step = step
@@ -29,13 +29,14 @@ class ConsentMissing(DomainError):
 
 @dataclass(slots=True)
 class Consent:
-    """What the user of one request has agreed to, and what the check has to tell them."""
+    """What the user of one request has sent and agreed to, and what the check has to tell them."""
 
     can_ask: bool = False
     tokens: frozenset[str] = frozenset()
     covers_all: bool = False
     reads_as_prose: bool = False
     """Whether the user overrules the lines of prose that look like a mark for private notes."""
+    inputs: list[Input] = field(default_factory=list)
     refusal: ConsentMissing | None = None
     warnings: dict[str, str] = field(default_factory=dict)
     """Warnings about what was shared without a yes, each with the words that name it."""

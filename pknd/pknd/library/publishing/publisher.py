@@ -10,7 +10,6 @@
 A record without content, such as a comment, skips the first step. `commit` takes it as an `UnsignedRecord`.
 
 Whatever other people get passes `SharingCheck`: a version in the first step, and a remark in the second.
-A mail gets readers only as a page (`mails.py`).
 """
 
 from __future__ import annotations
@@ -21,8 +20,9 @@ from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from weakref import WeakValueDictionary
 
-from pkn_protocol.mails import SENDER_LABEL
+from pkn_protocol.mails import MAIL_FIELD, PAGE_OPENING, SENDER_LABEL
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.authorship import OTHERS_FIELD
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Body, Item, Record
 from pkn_protocol.records.reader_sets import is_reader_set
@@ -30,11 +30,14 @@ from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.html_documents import escape_inert_text
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.media.reader import MediaReader
 from pknd.library.contents.hidden_comments import find_legacy_comments, was_hidden_by_user
+from pknd.library.contents.inline_photos import has_inline_files
 from pknd.library.contents.media_texts import add_media_metadata
 from pknd.library.contents.payloads import PlannedPayload, plan_payload, reuse_payload
+from pknd.library.contents.stored_findings import words_of_remark
 from pknd.library.links.mentions import with_known_mentions, with_mentions
 from pknd.library.publishing.analysis import TextAnalysis, analyse_items
 from pknd.library.publishing.drafts import analysis_input_of, item_body
@@ -44,7 +47,7 @@ from pknd.library.publishing.gate import (
     check_writable,
     sign_draft,
 )
-from pknd.library.publishing.mails import refuse_mail_file
+from pknd.library.publishing.mails import find_sender, has_mail_words, sender_of_record
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import Precondition, retry_on_conflict
 from pknd.library.publishing.sharing_check import SharingCheck, has_own_words
@@ -90,7 +93,7 @@ class Publisher:
         self._announce_stored_records = announce  # called with records once they are on disk
         self.check_free_bytes = check_room  # called from threads; raises DomainError if the disk is too full
         self.media = media
-        self.sharing = SharingCheck(env, media)
+        self.sharing = SharingCheck(env, media, lambda: people.view)
         # Weak, so that the files of a refused text are forgotten.
         self._deferred_files = WeakValueDictionary[Cid, _DeferredFile]()
 
@@ -159,9 +162,10 @@ class Publisher:
         Raises CaptureError if the file cannot be read, and DomainError if the record would be invalid.
         """
         check_writable(self.people, draft.audience)
-        refuse_mail_file(self._env.store, draft)
-        if self._would_reveal_hidden(draft):
-            draft = replace(draft, uses_legacy_hiding=True)
+        cleaning_draft = self._with_photo_cleaning(draft)
+        reveals_hidden = self._would_reveal_hidden(draft)
+        if reveals_hidden or cleaning_draft is not draft:
+            draft = replace(cleaning_draft, uses_legacy_hiding=reveals_hidden or draft.uses_legacy_hiding)
             [analysis] = self._analyse([draft])
         draft = self._with_other_writers(draft)
         content, hidden_comments = draft.split_hidden()
@@ -209,14 +213,27 @@ class Publisher:
     def _analyse(self, drafts: Sequence[UnsignedVersion]) -> Sequence[TextAnalysis]:
         return analyse_items([analysis_input_of(draft.content, self.default_lang) for draft in drafts])
 
+    def _with_photo_cleaning(self, draft: UnsignedVersion) -> UnsignedVersion:
+        """Let the photos within a text be cleaned, unless all computers must arrive at the same text."""
+        is_own_text = draft.is_typed or draft.origin is ContentOrigin.PLANNED
+        if draft.cleans_photos or not is_own_text or self._keeps_metadata(draft):
+            return draft
+        return replace(draft, cleans_photos=True) if has_inline_files(draft.parsed.text or "") else draft
+
+    def _keeps_metadata(self, draft: UnsignedVersion) -> bool:
+        return draft.keep_metadata or draft.audience == PRIVATE or self.keep_metadata
+
     def _with_other_writers(self, draft: UnsignedVersion) -> UnsignedVersion:
         """Find the writers of the words that a draft takes in, whose source may be deleted. Blocking."""
         is_prepared = draft.origin is ContentOrigin.PREPARED
-        if not (draft.copied_from or is_prepared):
+        is_new_text = draft.is_typed or draft.origin is ContentOrigin.PLANNED
+        has_mail = is_new_text and (draft.parsed.is_from_mail or has_mail_words(draft.parsed.text or ""))
+        if not (draft.copied_from or is_prepared or has_mail):
             return draft
         sources = (*draft.copied_from, *filter(None, [draft.item]))
         writers = self._env.store.read_blocking(lambda db: find_other_writers(db, sources, self.people.me))
-        return replace(draft, other_writers=writers | OtherWriters(has_assistant=is_prepared))
+        writers |= OtherWriters(has_assistant=is_prepared, has_unknown=has_mail)
+        return replace(draft, other_writers=writers | (draft.other_writers or OtherWriters()))
 
     def _would_reveal_hidden(self, draft: UnsignedVersion) -> bool:
         """Tell whether readers would get a passage that an earlier release hid from them. Blocking."""
@@ -234,12 +251,11 @@ class Publisher:
         """Cut the content into blocks, or reuse the blocks of an existing version. Blocking."""
         if draft.same_content_as is not None:
             return reuse_payload(draft.same_content_as)
-        keep_metadata = draft.keep_metadata or draft.audience == PRIVATE or self.keep_metadata
         return plan_payload(
             _mark_upload_for_copy(content),
             sealed=draft.audience != PUBLIC,
             random_bytes=self._env.random_bytes,
-            keep_metadata=keep_metadata,
+            keep_metadata=self._keeps_metadata(draft),
         )
 
     def _add_mentions(self, body: Item, draft: UnsignedVersion, content: ParsedContent) -> Item:
@@ -284,7 +300,8 @@ class Publisher:
         if not preconditions:
             _require_edit_preconditions(versions)
         for draft in filter(has_own_words, drafts):
-            await asyncio.to_thread(self.sharing.check_remark, draft)
+            await asyncio.to_thread(self.sharing.check_remark, draft, keeps_metadata=self.keep_metadata)
+        drafts = list(map(_with_mail_writer, drafts))
         linked_ids = _linked_ids(versions) if self._deferred_files else ()
         versions += self._deferred_files_among(linked_ids)
         versions += [file for version in versions for file in version.files]
@@ -350,16 +367,28 @@ class Publisher:
 
 
 def _unsigned_record(draft: UnsignedVersion, kind: ItemKind, body: Item) -> UnsignedRecord:
+    extra = draft.extra
+    if (sender := find_sender(draft)) is not None:
+        extra[MAIL_FIELD] = list(sender)
+    elif body.excerpt.startswith(SENDER_LABEL):
+        extra[MAIL_FIELD] = False
     return UnsignedRecord(
         kind.value,
         draft.audience,
         item=draft.item,
         replaces=draft.replaces,
-        extra=draft.extra or None,
+        extra=extra or None,
         expires=draft.expires,
         body=body,
         preconditions=(),
     )
+
+
+def _with_mail_writer(draft: UnsignedRecord) -> UnsignedRecord:
+    """Mark a remark that has the words of a mail."""
+    if has_own_words(draft) and has_mail_words(words_of_remark(draft.body)):
+        return replace(draft, extra={**(draft.extra or {}), OTHERS_FIELD: True})
+    return draft
 
 
 def _with_text(parsed: ParsedContent, text: str) -> ParsedContent:
@@ -400,8 +429,12 @@ def _linked_ids(versions: Sequence[SignedDraft]) -> set[Cid]:
 
 
 def _is_subject_of_mail(draft: UnsignedVersion, title: str) -> bool:
-    """Tell whether a draft continues a mail's page, and keeps the title that the mail's sender wrote."""
-    earlier = draft.base or draft.words_from
-    if earlier is None or not isinstance(earlier.body, Item):
+    """Tell whether a draft has a title that the sender of a mail wrote."""
+    text = draft.parsed.text or ""
+    if "@" not in title or PAGE_OPENING not in text:
         return False
-    return earlier.body.title == title and earlier.body.excerpt.startswith(SENDER_LABEL)
+    earlier = draft.base or draft.words_from
+    is_kept = (
+        earlier is not None and body_of(earlier).title == title and sender_of_record(earlier) is not None
+    )
+    return is_kept or escape_inert_text(title) in text

@@ -20,6 +20,7 @@ from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.hidden_comments import strip_hidden_comments
+from pknd.library.contents.inline_photos import without_inline_metadata
 from pknd.library.contents.payloads import PlannedPayload
 from pknd.library.links.tables import Targets
 from pknd.library.publishing.origins import ContentOrigin
@@ -75,6 +76,10 @@ class UnsignedVersion:
     """The targets of the text's links, if an import has already resolved them. They are added to `links`."""
     files: Mapping[str, ParsedContent] = field(default_factory=dict)
     """New attachments, by the links to them. They are signed and stored with this version."""
+    may_widen: bool | None = None
+    """Whether the user agrees to more readers for a saved file. None if the entrance has no such option."""
+    cleans_photos: bool = False
+    """Whether the photos within its text lose their camera metadata. The publisher decides that."""
     link_base_path: Path | None = None
     """The file that relative links start from, if that is not the item's source file."""
     is_attached: bool = False
@@ -103,6 +108,11 @@ class UnsignedVersion:
         return replace(self, origin=origin)
 
     @property
+    def is_typed(self) -> bool:
+        """Whether the user sends these words alone. Those of a live draft may be anybody's."""
+        return self.origin in (ContentOrigin.TYPED, ContentOrigin.PREPARED) and self.fields.draft is None
+
+    @property
     def extra(self) -> dict[str, Value]:
         """The record's fields outside its body."""
         fields: dict[str, Value] = {}
@@ -126,7 +136,8 @@ class UnsignedVersion:
         """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
         if self.audience == PRIVATE:
             return self.parsed, ()
-        return strip_hidden_comments(self.parsed, legacy_rules=self.uses_legacy_hiding)
+        content, comments = strip_hidden_comments(self.parsed, legacy_rules=self.uses_legacy_hiding)
+        return without_inline_metadata(content) if self.cleans_photos else content, comments
 
     @property
     def content(self) -> ParsedContent:

@@ -20,6 +20,7 @@ from pkn_protocol.naming import name_author
 from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records import limits
+from pkn_protocol.records.authorship import OTHERS_FIELD, has_other_writers
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, sent_from_fields
@@ -52,6 +53,7 @@ from pknd.library.publishing.bookmarks import is_feed_entry, read_bookmark_note
 from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.drafts import hidden_comments_notice
 from pknd.library.publishing.gate import UnsignedRecord, retraction_draft
+from pknd.library.publishing.mails import quote_mails
 from pknd.library.publishing.preconditions import WriteConflict, not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.version_drafts import SignedDraft
@@ -143,6 +145,7 @@ class RemarkService:
         The comment can also resolve or reopen a thread, or give a verdict such as "out of date". If the
         comment gives a verdict, `extra_records` are stored in the same commit.
         """
+        request = await quote_mails(self._publisher.media, request)
         if request.link is not None:
             request = await self._env.store.read(partial(self._with_link, ref=ref, request=request))
         text = request.text if request.mark is None else _prefix_with_mark(request.text, request.mark)
@@ -400,6 +403,7 @@ class RemarkService:
 
     async def share(self, ref: str, request: ShareRequest) -> Remark:
         """Recommend another person's public item to an audience, with an optional note."""
+        request = await quote_mails(self._publisher.media, request)
         audience = find_audience(self._people.view, request.audience)
         if audience == PRIVATE:
             raise DomainError(
@@ -541,6 +545,8 @@ class RemarkService:
         draft = UnsignedRecord(
             kind, readers, state.item, replaces, body=body, hidden=hidden, preconditions=preconditions
         )
+        if previous is not None and has_other_writers(previous):
+            draft = replace(draft, extra={OTHERS_FIELD: True})
         try:
             *_, (record, _) = await self._publisher.commit([*extra_records, draft])
         except WriteConflict:

@@ -16,6 +16,7 @@ from pkn_protocol.control.items import (
 )
 from pkn_protocol.control.verdicts import MARK_TEXTS
 from pkn_protocol.records import model
+from pkn_protocol.records.authorship import has_other_writers
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.quotes import is_resolved, text_without_quote
 from pknd.library.links.mention_names import mentions_in
@@ -111,6 +112,7 @@ def describe_comments(
             item=cid_text(record.item_id),
             tells=record.body.tells is not None,
             named_reader=author in named_people,
+            other_writers=has_other_writers(record),
         )
         described.append(comment)
     described = add_conversation_details(db, view, newest.values(), described)
@@ -197,6 +199,7 @@ def describe_shares(shares: Sequence[StoredRecord], view: PeopleView) -> tuple[S
             share.record.author == view.me,
             share.record.time,
             share.record.body.note,
+            has_other_writers(share.record),
         )
         for share in shares
         if isinstance(share.record.body, model.Share)

@@ -47,6 +47,7 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.restating import draft_current_text
 from pknd.library.links.mentions import without_petnames
 from pknd.library.publishing.gate import UnsignedRecord
+from pknd.library.publishing.mails import quote_mails
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
@@ -282,6 +283,7 @@ class SignOffService:
     async def ask_to_read(self, ref: str, request: AskRequest) -> SignOffWritten:
         """Ask members to read an item's current text."""
         due = self._validate_due_date(request.due)
+        request = await quote_mails(self._publisher.media, request)
         note = self._validate_note(request.note)
 
         def check(ledger: SignOffLedger) -> tuple[tuple[Cid, ...], tuple[AuthorId, ...]]:

@@ -12,7 +12,6 @@ from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.items import MAX_COPIED_BYTES, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.mails import mail_type
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item, Record
@@ -31,7 +30,6 @@ from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
 from pknd.formats.capture.secrets.addresses import IN_PRIVATE_NETWORK, private_url_reason
 from pknd.formats.media.pages.mails import UnreadableMail, convert_mail, is_mail_file
 from pknd.library.contents.hidden_comments import restore_hidden_comments
-from pknd.library.contents.saved_files import SavedFiles
 from pknd.library.links.targets import aliases_of
 from pknd.library.publishing.attachments import plan_attachments
 from pknd.library.publishing.bookmarks import (
@@ -44,7 +42,8 @@ from pknd.library.publishing.bookmarks import (
 )
 from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.guessed_lines import read_as_prose, settle_guess, warn_of_narrowing
-from pknd.library.publishing.mails import is_stored_mail, with_mail_files
+from pknd.library.publishing.inputs import is_mail
+from pknd.library.publishing.mails import check_may_stay_whole, is_stored_mail, with_mail_files
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.page_checks import reason_to_refuse_page
 from pknd.library.publishing.publisher import Publisher
@@ -83,6 +82,9 @@ from pknd.storage.store.records.lookup import StoredRecord, get_record
 from pknd.storage.store.sources.source_files import Source, SourceFile, audience_of_source, source_at
 from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
+
+Amendment = Callable[[UnsignedVersion], UnsignedVersion]
+"""Function that gives a draft the facts for which a request has no fields."""
 
 
 @value_class
@@ -144,10 +146,14 @@ def capture_input(request: PublishRequest) -> PublishInput:
     raise DomainError(ErrorCode.BAD_REQUEST, "give either a path, a text or a url")
 
 
+def may_widen(request: PublishRequest) -> bool:
+    return request.secret if request.widen is None else request.widen
+
+
 def is_piped_mail(request: PublishRequest) -> bool:
     """Tell whether the text of a request is a whole mail, as a mail program pipes it."""
     is_text = request.path is None and request.url is None and request.kind is not Kind.QUESTION
-    return is_text and mail_type((request.text or "").encode(errors="replace")) is not None
+    return is_text and is_mail(request.text or "")
 
 
 def _resolve_stated_audience(
@@ -189,6 +195,7 @@ def prepare_publication(
     default_audience: str,
     is_attached: bool = False,
     origin: ContentOrigin = ContentOrigin.TYPED,
+    amend: Amendment | None = None,
 ) -> UnchangedItem | tuple[PlannedWrite, SignedDraft]:
     """Turn a publish request into (planned write, signed version), without storing anything.
 
@@ -235,7 +242,8 @@ def prepare_publication(
     warnings = (*planned.warnings, *dropped_property_notices(publish_input.parsed))
     planned = PlannedWrite(with_source_hash(planned.draft), warnings)
     read_from = None if request.path is None else Path(request.path)
-    [signed_draft] = publisher.sign_all([replace(planned.draft, read_from=read_from, origin=origin)])
+    draft = replace(planned.draft, read_from=read_from, origin=origin, may_widen=may_widen(request))
+    [signed_draft] = publisher.sign_all([amend(draft) if amend else draft])
     return planned, signed_draft
 
 
@@ -255,6 +263,8 @@ def _plan_mail(
     try:
         page = convert_mail(publisher.media, mail.file_content or mail.parsed)
     except UnreadableMail as error:
+        if draft.audience != PRIVATE:
+            check_may_stay_whole(error)
         return PlannedWrite(as_file, (error.message, *planned.warnings))
     except OSError as error:
         raise unreadable_error(Path(request.path or ""), error) from error
@@ -297,7 +307,7 @@ def plan_publication(
         check_widening,
         people,
         repr(publish_input.parsed.title),
-        confirmed=request.secret if request.widen is None else request.widen,
+        confirmed=may_widen(request),
         as_copy=current_consent().can_ask,
     )
     parsed = publish_input.parsed
@@ -318,8 +328,6 @@ def plan_publication(
                 return outcome
             return _new_bookmark(publish_input, request, people, default_audience, default_lang)
         audience = choose_audience(request.audience, parsed.audience, default_audience)
-        if request.path is not None:
-            check_audience(SavedFiles(db).audience_limit(db, parsed, None) or PUBLIC, audience)
         return PlannedWrite(
             UnsignedVersion(parsed, audience, keep_metadata=request.keep_metadata),
             warn_of_narrowing(parsed, request.audience or default_audience, audience, people),
@@ -339,7 +347,7 @@ def plan_publication(
     )
     if file_plan.current_id is None:
         check_audience(
-            file_plan.left or SavedFiles(db).audience_limit(db, file_content, source) or PUBLIC,
+            file_plan.left or PUBLIC,
             file_plan.audience,
             candidates=_list_movable_item(db, file_plan, file_content, people),
         )

@@ -17,6 +17,8 @@ from typing import NamedTuple
 
 from pkn_protocol.amounts import summarise_names
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.mails import MAIL_FIELD, sender_of
+from pkn_protocol.records.authorship import has_other_writers
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
@@ -282,6 +284,12 @@ def _find_note(versions: list[_Version], note: str) -> _Version:
     return matches[0]
 
 
+def _has_other_writers(db: sqlite3.Connection, version: Record) -> bool:
+    rows = db.execute("SELECT block FROM record WHERE item = ?1 OR id = ?1", (version.item_id,))
+    versions = [record for (block,) in rows if (record := decode_stored(block)).is_item]
+    return any(record.author != OWNER.get(db) or has_other_writers(record) for record in versions)
+
+
 def _write_content(
     db: sqlite3.Connection, files: BlockFiles, version: _Version, folder: Path
 ) -> dict[str, object]:
@@ -291,6 +299,9 @@ def _write_content(
         "title": item.title,
         "tags": item.tags,
         "summary": "\n\n".join(filter(None, (item.url, item.excerpt))) or item.title,
+        "is_file": version.record.kind == "file" and not item.links,
+        "has_others": _has_other_writers(db, version.record),
+        "sender": sender_of(version.record.extra.get(MAIL_FIELD), item.excerpt, None),
         "path": None,
         "is_lacking": False,
     }

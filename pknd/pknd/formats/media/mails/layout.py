@@ -16,7 +16,7 @@ from urllib.parse import unquote
 from lxml import etree
 
 from pkn_protocol.file_formats import MAIL, FileFormat, suffix_of
-from pkn_protocol.mails import SENDER_LABEL
+from pkn_protocol.mails import SENDER_LABEL, UNKNOWN_SENDER
 from pkn_protocol.media_types import suffix_for
 from pknd.base.worker import MAX_REPLY_BYTES
 from pknd.formats.capture.fields.dates import parse_date
@@ -75,6 +75,7 @@ def lay_out_mail(file_format: FileFormat, file: BinaryIO) -> tuple[Facts, list[b
         html=etree.tostring(layout.root, encoding="unicode", method="html"),
         pictures=tuple(layout.names),
         left_out=tuple(layout.left_out),
+        sender=tuple(next(iter(people_in(mail, "From")), ())),
         lost_pictures=layout.lost_pictures,
     )
     return facts, layout.files
@@ -127,7 +128,7 @@ class _Layout:
             "Date": date_text(mail),
         }
         if any(lines.values()) and not lines[SENDER_LABEL]:
-            lines[SENDER_LABEL] = "an unknown sender"
+            lines[SENDER_LABEL] = UNKNOWN_SENDER
         for label, value in lines.items():
             if value:
                 add_element(head, "b", label).tail = f" {value}"

@@ -11,7 +11,14 @@ from urllib.parse import quote
 
 from pkn_protocol.amounts import count
 from pkn_protocol.file_formats import MAIL_TYPES, NOTE_SUFFIXES, suffix_of
-from pkn_protocol.mails import has_several_mails, has_source_in_text, mail_type, name_in_mail
+from pkn_protocol.mails import (
+    UNKNOWN_SENDER,
+    has_several_mails,
+    has_source_in_text,
+    mail_type,
+    make_sender,
+    name_in_mail,
+)
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
 from pknd.formats.capture.exports.archive_privacy import is_archive_or_export
@@ -102,6 +109,7 @@ def convert_mail(media: MediaReader, mail: ParsedContent, *, with_files: bool = 
         credentials=credentials_in_document(text),
         hidden=(HiddenContent.MAIL_SOURCE,) if has_source_in_text(data) else (),
         is_from_mail=True,
+        sender=make_sender(*facts.sender) if len(facts.sender) == 2 else make_sender(UNKNOWN_SENDER, ""),
     )
     return MailPage(page, files)
 

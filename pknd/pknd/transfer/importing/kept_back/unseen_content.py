@@ -227,6 +227,8 @@ class ContentCheck:
 
     def _lacks_consent(self, scanned: ScannedFile) -> bool:
         request = self._job.request
+        if self._scan.converted.conversions.is_unreadable_mail(self._scan.path(scanned.number)):
+            return not self._is_agreed(scanned)
         if self._job.allows_secrets or self._is_agreed(scanned):
             return False
         return request.unshown is not None or (self._may_wait(scanned) and not request.everything)

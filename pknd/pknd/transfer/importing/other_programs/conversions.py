@@ -45,6 +45,7 @@ from pknd.formats.media.pages.dokuwiki import AccessControlList, find_data_folde
 from pknd.formats.media.pages.mails import UnreadableMail, capture_attachment, convert_mail
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.pandoc import NoPandoc
+from pknd.library.publishing.mails import WHOLE_MAIL_ADVICE
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.converted_files import is_converted
 from pknd.storage.environment import Environment
@@ -184,7 +185,7 @@ class PageConversions:
             page = convert_mail(media, capture_file(path))
         except UnreadableMail as error:
             self._unreadable_mails.add(path)
-            self._warnings[path] = error.message
+            self._warnings[path] = f"{error.message}; {WHOLE_MAIL_ADVICE}"
             return []
         # Raw or converted, it is the same file: it does not come back after a retraction, and can move.
         self._pages[path] = replace(page.parsed, file_digests=(file.digest, file.content))
@@ -195,6 +196,9 @@ class PageConversions:
         self._make_temp_folder(env)
         self._add_attachments(path, ConvertedPage(page.parsed, page.files))
         return new_paths
+
+    def is_unreadable_mail(self, path: Path) -> bool:
+        return path in self._unreadable_mails
 
     def _make_temp_folder(self, env: Environment) -> None:
         if self._temp_folder is None:

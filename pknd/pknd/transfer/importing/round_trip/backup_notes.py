@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import replace
+from functools import partial
 from pathlib import Path, PurePosixPath
 from typing import Any
 from urllib.parse import unquote
@@ -11,13 +13,18 @@ from urllib.parse import unquote
 from pkn_protocol.control.backups import RestoredNote, RestoreNoteRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Published, PublishRequest
+from pkn_protocol.mails import Sender
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.publishing.attachments import is_note_name
 from pknd.library.publishing.uploads import linked_file_names, replace_names_with_ids
+from pknd.library.publishing.version_drafts import UnsignedVersion
+from pknd.library.sources.publish import Amendment
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.backup.contents import Progress
 from pknd.storage.backup.program import run_backup, scratch_folder
+from pknd.storage.store.records.items.other_writers import OtherWriters
 
 
 @value_class
@@ -25,7 +32,7 @@ class BackupNotes:
     """Service that copies notes out of backups."""
 
     home: Path
-    publish: Callable[[PublishRequest], Awaitable[Published]]
+    publish: Callable[[PublishRequest, Amendment], Awaitable[Published]]
 
     async def restore_note(
         self, request: RestoreNoteRequest, progress: Progress | None = None
@@ -67,12 +74,21 @@ class BackupNotes:
             copy=True,
         )
         try:
-            return await self.publish(request)
+            return await self.publish(request, partial(_keep_origin, entry))
         except DomainError as error:
             if error.code != ErrorCode.TOO_LARGE:
                 raise
             problem = f'"{entry["title"]}" is too large to copy it out of a backup'
             raise DomainError(error.code, problem, "restore the whole backup into a spare home") from None
+
+
+def _keep_origin(entry: dict[str, Any], draft: UnsignedVersion) -> UnsignedVersion:
+    """Let a copy stay the words of those who wrote them. A stranger's file is no note with tags and links."""
+    parsed = replace(draft.parsed, sender=Sender(*entry["sender"]) if entry["sender"] else None)
+    if entry["is_file"]:
+        parsed = replace(parsed, kind=ItemKind.FILE, tags=tuple(entry["tags"]), is_inert=True)
+    has_others = entry["has_others"] or parsed.sender is not None
+    return replace(draft, parsed=parsed, other_writers=OtherWriters(has_unknown=True) if has_others else None)
 
 
 def _relink(note: Path, ids_by_name: Mapping[str, str], copies: Mapping[str, Published]) -> None:
