@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from pkn_cli.context import App
 from pkn_cli.output.command_hints import typed
-from pkn_cli.output.people import print_person
+from pkn_cli.output.people import note_ties, print_person
 from pkn_cli.output.references import person_argument
 from pkn_protocol.control.people import Person
 from pkn_protocol.control.routes import Request, Route
@@ -26,6 +26,7 @@ def run_person_action(
     """
     person = app.call_for_result(route, request)
     print_person(person, show_key=False)
+    note_ties(app, person)
     if person.vouch_withdrawn:
         app.note("you no longer vouch for them")
         undo = dict.fromkeys((*undo, "trust", "vouch"))

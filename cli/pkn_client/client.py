@@ -63,11 +63,16 @@ class Client(Caller):
         tags = (tags,) if isinstance(tags, str) else tuple(tags)
         return self.call(PUBLISH, PublishRequest(text=text, title=title, audience=to, tags=tags))
 
-    def query(self, words: str, *, limit: int = DEFAULT_HITS, local: bool = False) -> QueryResult:
-        """Search for `words`, which have the syntax of `pkn query`. With `local`, no peers are asked."""
-        return self.call(
-            QUERY, QueryRequest(words, limit=limit, scope=Scope.LOCAL if local else Scope.HORIZON)
-        )
+    def query(
+        self, words: str, *, limit: int = DEFAULT_HITS, local: bool = False, scope: Scope | str | None = None
+    ) -> QueryResult:
+        """Search for `words`, which have the syntax of `pkn query`. With `local`, no peers are asked.
+
+        `scope` is `local`, `teams`, `horizon` or `everyone`. Without it, the setting `search_scope` decides.
+        """
+        if local:
+            scope = Scope.LOCAL
+        return self.call(QUERY, QueryRequest(words, limit=limit).within(Scope(scope) if scope else None))
 
     def show(self, item: str, *, fetch: bool = True, page: int = 0) -> ItemDetail:
         """Return an item with its text and comments.

@@ -22,8 +22,11 @@ from pkn_protocol.control.people import BLOCK, PERSON, Trust
 def block(app: App, person: str, yes: bool) -> None:
     """Block a person, and delete their items here.
 
-    Your daemon refuses their devices from now on, and you no longer vouch for them. On a terminal you are
-    asked first.
+    Your daemon refuses their devices from now on, which they can notice, and you no longer vouch for them.
+    On a terminal you are asked first.
+
+    They leave the teams that you alone manage. In other teams they go on reading you, and their past edits of
+    common pages stay. The command lists what still joins you.
 
     Undo: pkn unblock; then pkn trust and pkn vouch, if you trusted or vouched for them.
     """

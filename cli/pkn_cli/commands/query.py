@@ -22,7 +22,7 @@ from pkn_cli.output.hits import preview_hits
 from pkn_cli.output.items import listed_id
 from pkn_cli.output.looking import describe_beginning, offer_looking
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.output.query_report import describe_outcome, report_lines
+from pkn_cli.output.query_report import describe_outcome, report_lines, wants_advice
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import can_ask, is_piped
 from pkn_cli.query_words import advice_lines, check_query_words, join_query_words, repeat_new_conditions
@@ -77,6 +77,8 @@ def _document_filters(function: Callable[..., None]) -> Callable[..., None]:
     help="Show the best results first (default), or the newest good ones.",
 )
 @click.option("--local", is_flag=True, help="Search only this computer; ask no peers.")
+@click.option("--teams", is_flag=True, help="Ask only your colleagues, who forward nothing.")
+@click.option("--horizon", is_flag=True, help="Ask friends and colleagues, whatever search_scope says.")
 @click.option("--everyone", is_flag=True, help="Ask strangers too.")
 @click.option("--keep-looking", is_flag=True, help="For seven days, ask those who did not answer.")
 @click.option("--all", "each", is_flag=True, help="Show copies and cuttings as separate results.")
@@ -95,6 +97,8 @@ def query(
     limit: int,
     sort: str,
     local: bool,
+    teams: bool,
+    horizon: bool,
     everyone: bool,
     keep_looking: bool,
     each: bool,
@@ -116,6 +120,7 @@ def query(
 
     Your own disk answers first. Then your daemon asks the people within your horizon of trust, and
     your colleagues (see pkn team searches). They ask their friends. With --team only its readers are asked.
+    To ask fewer from now on: pkn config set search_scope teams, or local.
 
     Without --timeout it waits only 2 seconds once it has results. It names all who did not answer.
     Items with the same text are one result. The best matching comment or answer stands below its item.
@@ -124,7 +129,7 @@ def query(
     they connect, but no strangers. Good results come to pkn news, and pkn watch list NAME has all.
     """
     check_query_words(app, words)
-    scope = _choose_scope(local=local, everyone=everyone)
+    scope = _choose_scope(local=local, teams=teams, horizon=horizon, everyone=everyone)
     text = join_query_words(words)
     typed_query = read_query(text)
     for line in advice_lines(typed_query):
@@ -133,7 +138,6 @@ def query(
         query=text,
         newest_first=sort == "newest",
         limit=limit,
-        scope=scope,
         explain=explain,
         each=each,
         words_only=words_only,
@@ -141,25 +145,29 @@ def query(
         timeout_ms=max(round(timeout * 1000), 1),
         patient=timeout * 1000 == DEFAULT_TIMEOUT_MS and _is_given("timeout"),
     )
-    request = repeat_new_conditions(filters, typed_query).applied_to(request)
+    request = repeat_new_conditions(filters, typed_query).applied_to(request.within(scope))
     team = typed_query.required("team") or filters.circle
     search = None
     if keep_looking:
         result, search = _keep_looking(app, request)
     else:
         result = app.read_result(QueryResult, _wait_for_final_result(app, request))
-    has_nobody_to_ask = scope is Scope.HORIZON and team is None and not result.peers_asked
+    # An older daemon has no setting, and does not name the scope.
+    used_scope = Scope(result.scope or scope or Scope.HORIZON)
+    has_nobody_to_ask = used_scope is Scope.HORIZON and team is None and not result.peers_asked
     trust_advice = _fetch_advice_on_strangers(app) if has_nobody_to_ask and result.peers_known else ""
     is_filtered = filters != Filters() or bool(typed_query.conditions)
     report = report_lines(
         result,
         app.home,
-        local=local,
+        local=used_scope is Scope.LOCAL,
         timeout=timeout,
         trust_advice=trust_advice,
         is_filtered=is_filtered,
         offer=_take_model_offer(app),
     )
+    if scope is None and used_scope is not Scope.HORIZON and wants_advice(result):
+        report.append(f"the setting search_scope is {used_scope}; to ask friends this once, add --horizon")
     report += describe_beginning(search) if search else offer_looking(result)
     _print_result(app, result, report, fits_screen=not _is_given("limit"))
     if not result.hits and team is None:
@@ -170,12 +178,12 @@ def query(
         _ask_to_search_teams(app, result.offered_teams)
 
 
-def _choose_scope(*, local: bool, everyone: bool) -> Scope:
-    if local and everyone:
-        raise click.UsageError("--local and --everyone cannot be used together")
-    if local:
-        return Scope.LOCAL
-    return Scope.EVERYONE if everyone else Scope.HORIZON
+def _choose_scope(**flags: bool) -> Scope | None:
+    """Return the scope whose flag is given, if any."""
+    given = [name for name, is_given in flags.items() if is_given]
+    if len(given) > 1:
+        raise click.UsageError(f"--{given[0]} and --{given[1]} cannot be used together")
+    return Scope(given[0]) if given else None
 
 
 def _take_model_offer(app: App) -> str:

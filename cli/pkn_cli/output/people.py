@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pkn_cli.context import App
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.piped import wording
-from pkn_cli.output.references import claimed_name, distance_label, key_ref, person_name
+from pkn_cli.output.references import claimed_name, distance_label, key_ref, person_argument, person_name
 from pkn_cli.output.relationships import describe_their_trust
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields
 from pkn_cli.output.terminal import is_piped
 from pkn_protocol.control.discovering import Expert
-from pkn_protocol.control.people import Peer, PeerState, Person, Trust
+from pkn_protocol.control.people import Peer, PeerState, Person, Ties, Trust
+from pkn_protocol.tie_words import describe_ties
 
 
 def print_person(person: Person, *, show_key: bool = True) -> None:
@@ -34,6 +36,18 @@ def print_person(person: Person, *, show_key: bool = True) -> None:
             ),
         ]
     )
+
+
+def note_ties(app: App, person: Person) -> None:
+    """Say how a blocked or untrusted person still reads the user, and what would end that."""
+    for clause in describe_ties(person, known_name(person) or key_ref(person.id)):
+        app.note(sanitized(clause))
+    ties = person.ties or Ties()
+    reference = person_argument(person.id, person.petname)
+    if ties.own_teams:
+        app.note(f"to remove them: {typed('team remove {} {}', ties.own_teams[0], reference)}")
+    elif ties.searched_teams:
+        app.note(f"to send that team no searches: {typed('team searches {} off', ties.searched_teams[0])}")
 
 
 def known_name(person: Person | Peer) -> str:
@@ -80,7 +94,10 @@ def relationship_label(person: Person | Peer | Expert) -> str:
 def advice_on_strangers(peers: Sequence[Peer]) -> str:
     """Return the advice to run `pkn trust` if strangers are online, or else an empty text."""
     online_stranger_peers = [
-        peer for peer in peers if peer.state is PeerState.ONLINE and relationship_label(peer) == "stranger"
+        peer
+        for peer in peers
+        if peer.state is PeerState.ONLINE and relationship_label(peer) == "stranger"
+        if not peer.untrusted
     ]
     strangers = {peer.author: peer for peer in online_stranger_peers if peer.author}
     if not strangers:

@@ -65,8 +65,9 @@ def note_missing_trust(app: App) -> None:
 
 
 def is_awaiting_trust(peer: Peer) -> bool:
-    """Tell whether a connected person has trusted the user, who has not trusted them."""
-    return bool(peer.trusted_you) and peer.trust is Trust.NONE and peer.state is PeerState.ONLINE
+    """Tell whether a connected person has trusted the user, who has never trusted them."""
+    is_undecided = peer.trust is Trust.NONE and not peer.untrusted
+    return bool(peer.trusted_you) and is_undecided and peer.state is PeerState.ONLINE
 
 
 def advice_on_trusting_back(peers: Sequence[Peer]) -> str:

@@ -127,6 +127,7 @@ from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.own_sets import notices_on_readers
 from pknd.social.trust.references import find_person
+from pknd.social.trust.ties import describe_blocked_readers
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -838,6 +839,7 @@ class Items:
                 warnings += warn_of_outdated_copies(db, self._people.view, record)
             if not unchanged:
                 warnings += warn_of_lost_key(db, self._people.view, record.audience, online)
+                warnings += describe_blocked_readers(self._people.view, record.audience, record.author)
             if record.item is None and not unchanged:
                 warnings += notices_on_readers(self._people.view, audience)
             return warnings if unchanged else warnings + self.mentions.check_published(db, record)

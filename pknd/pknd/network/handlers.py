@@ -15,6 +15,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.values import value_class
 from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.invitations.joining import ANSWER_TIMEOUT_SECONDS
+from pknd.network.peers.call_rule import is_refused
 from pknd.network.peers.dial_outcome import is_refusal
 from pknd.network.sync.service import REMOVED_BY_OWNER
 from pknd.network.wiring import NetworkWing
@@ -51,6 +52,9 @@ class PeerHandlers:
 
     def check_peer(self, peer: PeerAuthenticated) -> None:
         view = self.people.view
+        if is_refused(view, peer.author, peer.device):
+            # The device may be new here. Its announcement is now recognised, and leads to no call.
+            self.wing.candidates.add_device(peer.device, peer.author)
         if view.trust(peer.author) is Trust.BLOCKED:
             raise ChannelError(CloseCode.BLOCKED, "not welcome here")
         if (peer.author, peer.device) in view.removed_devices:

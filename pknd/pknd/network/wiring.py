@@ -14,7 +14,7 @@ from functools import partial
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.invitations.devices import GUEST_AGENT
 from pkn_protocol.invitations.invitation import Kind
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.settings import ADDRESS
 from pkn_protocol.trust.leads import lead_texts_room
@@ -35,6 +35,7 @@ from pknd.network.deliveries.service import Deliveries
 from pknd.network.devices.catching_up import caught_up_with_devices
 from pknd.network.devices.exchange import StateExchange
 from pknd.network.devices.inviting import DeviceInvitations
+from pknd.network.devices.refusals import RefusalDelivery
 from pknd.network.devices.servers import InvitedServers
 from pknd.network.devices.stray_records import StrayRecords
 from pknd.network.invitations.accepting import JoinService
@@ -51,7 +52,9 @@ from pknd.network.parcels.courier import Courier
 from pknd.network.parcels.dependencies import ParcelDependencies
 from pknd.network.parcels.keeper import ParcelKeeper
 from pknd.network.peers.ban_list import BanList
+from pknd.network.peers.call_rule import CallScope, call_scope
 from pknd.network.peers.clocks import ClockMonitor
+from pknd.network.peers.dial_plan import Key
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.interfaces import discovery_addresses
@@ -129,6 +132,7 @@ class NetworkWing:
         self.deliveries = Deliveries(
             self._env.store, self._people, channel, self.receipts, self.mailboxes, self.courier
         )
+        self.refusals = RefusalDelivery(self._env, self._people, channel)
         self.readership = ReadershipReports(self._env, self._people, channel)
         self._add_listeners(storage)
         self.loops = self._background_loops()
@@ -157,10 +161,15 @@ class NetworkWing:
             random_bytes=env.random_bytes,
             is_needed=partial(expects_others, env, self._people),
         )
-        self.candidates = NeighbourCandidates(
-            self._people, self.sync, self.channel, lambda: self.changes.uninformed_members
+        self.candidates = NeighbourCandidates(self._people, self.sync, self.channel)
+        self._network_watch = NetworkWatch(
+            wall_clock=lambda: env.now() / 1000,
+            monotonic_clock=env.monotonic,
+            list_addresses=discovery_addresses,
+            on_change=self._on_network_changed,
+            open_event_socket=system.address_events,
         )
-        # The two lambdas use services that are created later, because those need the dialer.
+        # The call scope and the lambda use services that are created later, because those need the dialer.
         self.dialer = Dialer(
             env.keys.device,
             self.channel,
@@ -168,7 +177,8 @@ class NetworkWing:
             random=env.random,
             known_devices=self.candidates.devices,
             describe=self.candidates.describe,
-            is_excluded=lambda key: self._hiding.is_shut_out(self.candidates.author_of(key)),
+            call_scope=self._call_scope,
+            has_moved=self._network_watch.has_pending_change,
             wall_clock=env.now,
             on_wrong_device=lambda *found: self.background_writes.begin(
                 self.directory.reassign_address(*found)
@@ -383,7 +393,7 @@ class NetworkWing:
             "redate": writing_loop(self._people, self.redating.run),
             "lookout": partial(self._discovery_timer.run, self._search_for_peers, self._expects_guests),
             "listen": self._listen_when_possible,
-            "watch": self._watch_network,
+            "watch": self._network_watch.run,
             "maintain": self._run_maintenance,
             "mdns": self._restart_discovery,
         }
@@ -430,7 +440,21 @@ class NetworkWing:
     async def choose_neighbours(self) -> None:
         """Tell the dialer which people's machines to connect to."""
         await self.changes.update_disputes()
-        self.dialer.on_people_changed(self._people.view.neighbours | self.changes.uninformed_members)
+        uninformed = self.changes.uninformed_members | await self.seats.find_uninformed_admins()
+        self.candidates.uninformed_people = uninformed
+        self.dialer.on_people_changed(self._people.view.neighbours | uninformed)
+
+    def _call_scope(self, key: Key) -> CallScope:
+        author = self.candidates.author_of(key)
+        if self._hiding.is_shut_out(author):
+            return CallScope.NOWHERE
+        return call_scope(
+            self._people.view,
+            author,
+            DeviceId(key) if isinstance(key, bytes) else None,
+            uninformed=self.candidates.uninformed_people,
+            introducers=self.reach.memory.introducers,
+        )
 
     async def _exchange_circle_changes(self, circle: str) -> set[AuthorId]:
         """Exchange a circle's changes with peers and its mailbox.
@@ -467,20 +491,11 @@ class NetworkWing:
                 await self.channel.listen(address)
                 await self._on_network_changed("listening")
 
-    async def _watch_network(self) -> None:
-        """Reconnect whenever the machine wakes from sleep or its addresses change."""
-        watch = NetworkWatch(
-            wall_clock=lambda: self._env.now() / 1000,
-            monotonic_clock=self._env.monotonic,
-            list_addresses=discovery_addresses,
-            on_change=self._on_network_changed,
-            open_event_socket=system.address_events,
-        )
-        await watch.run()
-
     async def _on_network_changed(self, reason: str) -> None:
         """Check the connections, and look for peers again by every means."""
         log.event("network.changed", reason=reason)
+        # Before anything waits, so that no stranger of the last network is called from this one.
+        self.dialer.forget_network()
         self.count_discarded_object()
         if self.clocks.has_jumped():
             # Both ends of a connection remember the old time, and vouches count by the clock.
@@ -491,7 +506,7 @@ class NetworkWing:
         self.port_mapper.refresh()
         await self.reach.tor.on_network_changed(has_slept=reason == REASON_SLEPT)
         self._discovery_timer.renew()
-        self.dialer.retry_all(has_moved=True)
+        self.dialer.retry_all()
         self.joining.retry_all()
         await self._restart_discovery()
         self.mailboxes.retry_now()
@@ -537,6 +552,7 @@ class NetworkWing:
     async def _on_people_changed(self) -> None:
         """Adjust the connections and the sync to a change of trust or membership."""
         await self.sync.on_people_changed()
+        await self.recovery_writer.on_people_changed(self._people.view)
         # A person who was blocked until now was refused, and would dial again only minutes later.
         self.dialer.retry_all()
         self._discovery_timer.wake.set()  # Another admin may have made a link.

@@ -538,6 +538,10 @@ class ItemDetail:
     """`kept_by` and `carrier` are as in `ItemSummary`."""
     sent_copies: tuple[SentCopy, ...] = field(default=(), kw_only=True)
     """The copies of this note that the user has sent as answers."""
+    has_blocked_readers: bool = field(default=False, kw_only=True)
+    """Whether a blocked person is known to read the item and its comments. `other_readers` then says who."""
+    missing_edits: str = field(default="", kw_only=True)
+    """A clause that names the blocked members whose edits of this page are no longer fetched."""
     other_readers: str = field(default="", kw_only=True)
     """A clause on the people outside `audience` who may read the item's answers, or a copy of the item."""
     through: str | None = field(default=None, kw_only=True)

@@ -84,7 +84,8 @@ class Peer:
     the peer is connected, `way` is `direct` or `relayed`. `through` names the friend who relays the
     connection.
 
-    `items`, `circles`, `member_name`, `former_circles`, `met_in` and `trusted_you` are as in `Person`.
+    `items`, `circles`, `member_name`, `former_circles`, `met_in`, `trusted_you` and `untrusted` are as in
+    `Person`.
     """
 
     device: str
@@ -117,6 +118,7 @@ class Peer:
     """Whether the peer is connected, and both have the same records of all that they share."""
     last_in_step: int | None = None
     """The time of the last comparison that found no difference, in ms since the epoch."""
+    untrusted: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,6 +149,20 @@ class ConnectRequest:
 
     address: str
     id: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Ties:
+    """The ways in which a blocked or untrusted person still reads the user. All entries are names.
+
+    The user is an admin of the `own_teams`, and sends searches to the `searched_teams`. Both are among the
+    common `teams`. The `friends` are known to share with that person, and others may do so too.
+    """
+
+    teams: tuple[str, ...] = ()
+    own_teams: tuple[str, ...] = ()
+    searched_teams: tuple[str, ...] = ()
+    friends: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -202,6 +218,12 @@ class Person:
 
     It stays true after an untrust, which is not announced.
     """
+    untrusted: bool = False
+    """Whether the user has ceased to trust or to block the person."""
+    ties: Ties | None = None
+    """Set for blocked and untrusted people."""
+    removed_from: tuple[str, ...] = ()
+    """The teams from which a block has removed the person. Only the reply to that block has them."""
 
 
 @dataclass(frozen=True, slots=True)

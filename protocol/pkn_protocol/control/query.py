@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from enum import StrEnum
 
 from pkn_protocol.aliases import add_aliases
@@ -24,13 +25,15 @@ MAX_TIMEOUT_MS = 60_000
 class Scope(StrEnum):
     """The peers that a query asks after searching this computer.
 
-    `local` asks no peer. `horizon` asks colleagues, and people whom the user trusts or who are vouched for.
-    `everyone` asks strangers too.
+    `local` asks no peer. `teams` asks the colleagues in teams that get the user's searches, who forward
+    nothing. `horizon` also asks people whom the user trusts or who are vouched for. `everyone` asks strangers
+    too.
     """
 
     LOCAL = "local"
     HORIZON = "horizon"
     EVERYONE = "everyone"
+    TEAMS = "teams"
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +54,7 @@ class QueryRequest:
     since: int | None = None
     limit: int = between(1, MAX_HITS, DEFAULT_HITS)
     scope: Scope = Scope.HORIZON
+    """The peers to ask. The setting `search_scope` narrows `horizon`, unless `ignores_setting` is set."""
     explain: bool = False
     each: bool = False
     timeout_ms: int = between(1, MAX_TIMEOUT_MS, DEFAULT_TIMEOUT_MS)
@@ -84,6 +88,12 @@ class QueryRequest:
     hides_private: bool = False
     """The client will drop private hits, so these lower no other hit. New clients set `private_items`."""
     private_items: PrivateItems = PrivateItems.ALL
+    ignores_setting: bool = False
+    """The user has named the `scope` for this search, so that `horizon` is more than the default."""
+
+    def within(self, scope: Scope | None) -> QueryRequest:
+        """Return this request for a scope that the user has named. None leaves it to the setting."""
+        return replace(self, scope=scope or Scope.HORIZON, ignores_setting=scope is Scope.HORIZON)
 
 
 @dataclass(frozen=True, slots=True)
@@ -301,6 +311,8 @@ class QueryResult:
     """Whether one of the first hits is known to have all the words together, or probably answers."""
     searched_teams: tuple[str, ...] = ()
     """The teams whose notes were all searched on this computer, as a comparison with a member has shown."""
+    scope: str = ""
+    """The `Scope` of the search, as the request or the setting chose it. Only a final result has it."""
 
     def has_good_hit(self) -> bool:
         """Tell whether the user has probably found the answer, so that advice would only take room."""

@@ -147,6 +147,10 @@ def read_time(fields: Fields, name: str) -> int | None:
     return value
 
 
+def _is_speaker_hash_size(size: int) -> bool:
+    return size == limits.SPEAKER_HASH_BYTES
+
+
 def _read_lenient_bytes(fields: Fields, name: str, is_valid_size: Callable[[int], bool]) -> bytes | None:
     # Earlier programs accept any value here. One of another type or size stays an unknown field.
     value = fields.rest.get(name)
@@ -204,6 +208,7 @@ def _read_comment(fields: Fields) -> Comment:
             lambda fields, name, maximum: fields.integer(name, 1, maximum),
             limits.MAX_SPEAKER_NUMBER,
         ),
+        speaker_hash=_read_lenient_bytes(fields, "speaker_hash", _is_speaker_hash_size),
         status=fields.added(_STATUS_FIELD, Fields.text, limits.NAME_BYTES),
         tells=fields.added("tells", _read_key, KEY_BYTES),
     )
@@ -248,6 +253,7 @@ def _write_comment(body: Comment) -> dict[str, Value]:
         for_readers=body.for_readers or None,
         via=None if body.via is None else CidLink(body.via),
         speaker_number=body.speaker_number,
+        speaker_hash=body.speaker_hash,
         tells=body.tells,
     )
 
@@ -365,6 +371,7 @@ _ITEM_FIELDS = {
         _lenient_reader(lambda fields, name, _: fields.record(name)), CidLink, is_inherited=True
     ),
     "speaker": _FieldCodec(_lenient_reader(Fields.text, limits.MAX_REFERRAL_NAME_BYTES), is_inherited=True),
+    "speaker_hash": _bytes_codec(_is_speaker_hash_size)._replace(is_inherited=True),
 }
 """The codec for each attribute of `Item` except the title.
 

@@ -52,6 +52,7 @@ VECTOR_BYTES = 1024
 MODEL_BYTES = 64
 TEXT_BYTES = 8 * 1024
 """The limit for a comment, or the note of a share. Longer texts are items."""
+SPEAKER_HASH_BYTES = 24
 MAX_SPEAKER_NUMBER = 65_535
 """Limit on the number by which a go-between tells the writers of copied answers apart."""
 MAX_REFERRAL_NAME_BYTES = 64

@@ -136,6 +136,8 @@ class Item:
     """True if a person chose the title, so that it does not change with the text."""
     episode: bytes | None = None
     """For a bookmark, a digest that tells its episode from the others that link to the same `url`."""
+    speaker_hash: bytes | None = None
+    """For a referral or a copy of an enclosure, a salted hash of the key of the original's writer."""
 
 
 @value_class
@@ -193,6 +195,8 @@ class Comment:
     """A go-between's progress report. A record with a status is not shown as a comment."""
     tells: AuthorId | None = None
     """The item's owner, if the writer agrees that a common partner names the writer to that owner."""
+    speaker_hash: bytes | None = None
+    """For a forwarded copy, a salted hash of the key of the original's writer."""
 
 
 @value_class

@@ -185,7 +185,7 @@ async def test_the_search_form_sends_every_filter_again(anna):
         for filters in WITH_OPTIONS, replace(EVERY_FILTER, kind=None):
             _, page = await browser.get(saved_search_address(filters.applied_to(WATCH)))
             controls = part_of(page, "query").xpath("//*[@id='query']//*[@name] | //*[@form='query'][@name]")
-            sent = urlencode([(control.name, control.value) for control in controls])
+            sent = urlencode([(field.name, field.value) for field in controls if field.tag != "button"])
             assert parse_params(sent, anna.now()).filters == filters
 
 

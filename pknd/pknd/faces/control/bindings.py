@@ -137,10 +137,10 @@ def _bind_daemon_routes(router: Router, services: Services) -> None:
 
     async def shut_down() -> status.Stopping:
         try:
-            undelivered = await services.network.deliveries.drain_before_shutdown()
-            return status.Stopping(
-                True, os.getpid(), undelivered, tuple(services.network.mailboxes.list_problems())
-            )
+            network = services.network
+            undelivered = await network.deliveries.drain_before_shutdown()
+            warnings = (*await network.refusals.drain_before_shutdown(), *network.mailboxes.list_problems())
+            return status.Stopping(True, os.getpid(), undelivered, warnings)
         finally:
             services.stop()
 
@@ -363,7 +363,8 @@ def _bind_search_news_routes(router: Router, services: Services) -> None:
     async def find_experts(request: discovering.WhoRequest) -> discovering.Experts:
         experts = await services.finding.expert_search.find_experts(request)
         team = None if request.question else read_query(request.query).required("team")
-        recipients = services.finding.queries.choose_recipients(query.Scope.HORIZON, team)
+        queries = services.finding.queries
+        recipients = queries.choose_recipients(queries.default_scope, team)
         return replace(experts, query_would_ask=recipients.likely_recipient_names(request.query))
 
     router.bind_untyped(discovering.WHO, find_experts, shielded=False)

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from aiohttp import web
-from cachetools import FIFOCache
+from cachetools import FIFOCache, TTLCache
 from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescape
 from multidict import MultiMapping
 
@@ -76,7 +76,8 @@ from pknd.faces.web.routing import ROUTES
 from pknd.formats.html.directions import direct_view
 from pknd.formats.html.renderer import Renderer, renderer_fingerprint
 from pknd.social.circles.members.offered_teams import list_offered_teams
-from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.audiences import audience_label, circle_label
+from pknd.social.trust.ties import describe_blocked_readers
 from pknd.storage.store.changes import ChangeNotifier, Topic
 
 COOKIE = web.RequestKey("cookie", str)
@@ -105,6 +106,9 @@ IN_PLACE_HEADER = "Pkn-View"
 static/workplace/navigation.js sends this header when the user follows a link.
 """
 _MAX_DIGITS = 9
+_MAX_WIDENED_SEARCHES = 32
+_WIDENING_MS = 10 * 60_000
+"""Time for which a widened search stays so, while the user opens its results and comes back."""
 _MAX_OPENED_INVITATIONS = 16
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 
@@ -326,6 +330,8 @@ class Face:
 
         The join form's URL has that key in place of the text.
         """
+        self.widened_searches = TTLCache[str, None, int](_MAX_WIDENED_SEARCHES, _WIDENING_MS, now)
+        """Digests of the searches that the user has just sent further than the setting `search_scope`."""
         self._flash_messages_by_cookie: dict[str, dict[str, Any]] = {}
         self._cached_people: tuple[int, KnownPeople] | None = None
         self._templates = _TemplateEnvironment(
@@ -387,6 +393,8 @@ class Face:
             "language": self._name_language,
             "drafted": services.library.drafts.drafted_items,
             "circle_names": services.library.collections.circle_names,
+            "blocked_readers": self._describe_blocked_members,
+            "search_scope": lambda: services.finding.queries.default_scope,
             "notifications": services.notifications,
             "left_teams": self.left_teams,
             "may_remark": self.may_remark,
@@ -428,6 +436,14 @@ class Face:
     def _name_language(self, text: str | None, recorded: str | None = None) -> str:
         """Return the value of a text's attribute `lang`. `recorded` is the language that its record names."""
         return known_language(text or "", recorded, self.library.publisher.default_lang)
+
+    def _describe_blocked_members(self, team: str) -> str:
+        """Say which blocked people read a team, for a text that is not yet an item."""
+        view = self.social.people.view
+        audience = next(
+            (circle.id for circle in view.circles.values() if circle_label(view, circle) == team), None
+        )
+        return " ".join(map(as_sentence, describe_blocked_readers(view, audience, view.me)))
 
     def left_teams(self) -> list[str]:
         """List the teams and sections that the user is no longer in, by the names that their pages show."""

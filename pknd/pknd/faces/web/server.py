@@ -48,7 +48,7 @@ from pknd.faces.web.pages import (
 from pknd.faces.web.phone import settings as phone_settings
 from pknd.faces.web.questions import asking, enclosures, listing
 from pknd.faces.web.routing import ROUTES, RouteTable, WebRoute, get
-from pknd.faces.web.search import further, looking, model_offer, searching, typing_help
+from pknd.faces.web.search import further, looking, model_offer, scopes, searching, typing_help
 from pknd.faces.web.sent_forms import FormDeduplicator
 from pknd.faces.web.settings import backups, devices, machine, own_data, restoring, review, tor, welcome
 from pknd.faces.web.teams import circles, collections, folders, invitations, mailboxes, people
@@ -147,6 +147,7 @@ def all_routes() -> list[WebRoute]:
         shelf,
         watching,
         looking,
+        scopes,
         sidebar,
         sources,
         trash,

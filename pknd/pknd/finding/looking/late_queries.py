@@ -118,7 +118,7 @@ class LateQueries:
             if search.device != self._env.keys.device or not search.is_looking(self._env.now()):
                 continue
             people = people_of(db, search.number)
-            askable = people_to_ask(view, search.filters.circle)
+            askable = people_to_ask(view, search.filters.circle, search.scope)
             awaited = {entry.person for entry in people if entry.is_awaited} & askable
             asked_before = {entry.person for entry in people if entry.attempts}
             due_connections = [connection for connection in connections if connection.peer.author in awaited]
@@ -130,7 +130,7 @@ class LateQueries:
                     search.nodes_left,
                     len(view.trusted & awaited - {person}),
                     is_friend=person in view.trusted,
-                    may_forward=search.filters.circle in (None, PUBLIC),
+                    may_forward=search.filters.circle in (None, PUBLIC) and not search.only_teams,
                     is_retry=person in asked_before,
                 )
                 if budget:
@@ -177,7 +177,9 @@ class LateQueries:
         search = await store.read(partial(search_by_number, number=query.search.number))
         if search is None or store.pause.is_active:
             return False
-        return query.connection.peer.author in people_to_ask(self._people.view, search.filters.circle)
+        return query.connection.peer.author in people_to_ask(
+            self._people.view, search.filters.circle, search.scope
+        )
 
     def _build_message(self, query: _LateQuery, state: QueryState) -> m.Ask | None:
         if state.sent_to_peers is None:

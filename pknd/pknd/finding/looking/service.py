@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import count
@@ -15,7 +15,7 @@ from pkn_protocol.control.looking import MAX_LOOKING, OngoingSearch, SearchResul
 from pkn_protocol.control.news import MAX_WATCHES, WATCH_NAME_CHARS, WatchRequest
 from pkn_protocol.control.query import MAX_HITS, Hit, QueryRequest, QueryResult, Scope
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, cid_text, parse_cid
+from pkn_protocol.records.ids import Cid, DeviceId, cid_text, parse_cid
 from pkn_protocol.search.ongoing import FIRST_RESULTS
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -43,6 +43,7 @@ from pknd.storage.store.news.ongoing_searches import (
     end_search,
     erase_search,
     follow_clock,
+    limit_to_teams,
     live_versions,
     mark_searches_seen,
     ongoing_searches,
@@ -100,12 +101,12 @@ class OngoingSearches:
         await store.read(partial(self._find_place, words=words, filters=filters))
         last_searched_doc = await store.read(last_document)
         context = QueryContext()
-        result = await final_result(self._queries.query(request, context=context))
-        people = set() if request.scope is Scope.LOCAL else people_to_ask(self._people.view, filters.circle)
+        scope = self._queries.scope_of(request)
+        result = await final_result(self._queries.query(request.within(scope), context=context))
         shown = result.hits[:_MAX_SHOWN_RESULTS]
 
         def save(db: sqlite3.Connection) -> int:
-            number = self._save_search(db, words, filters, people)
+            number = self._save_search(db, words, filters, scope)
             record_answers(db, number, context.answered)
             _add_shown_results(db, number, shown)
             queue_documents_after(db, last_searched_doc)
@@ -146,16 +147,20 @@ class OngoingSearches:
             raise DomainError(ErrorCode.TOO_MANY, message, advice)
         return same
 
-    def _save_search(
-        self, db: sqlite3.Connection, words: str, filters: Filters, people: Collection[AuthorId]
-    ) -> int:
+    def _save_search(self, db: sqlite3.Connection, words: str, filters: Filters, scope: Scope) -> int:
         device = self._env.keys.device
         now = self._env.now()
         same = self._find_place(db, words, filters)
         number = same.number if same else add_search(db, _unused_name(db, words), words, filters, device, now)
-        if same and not (same.is_looking(now) and same.device == device):
+        goes_on = same is not None and same.is_looking(now) and same.device == device
+        if same and not goes_on:
             restart_search(db, number, device, now)
-        add_people(db, number, people)
+        is_wide = scope in (Scope.HORIZON, Scope.EVERYONE)
+        if is_wide or not goes_on:
+            limit_to_teams(db, number, only_teams=not is_wide)
+        add_people(
+            db, number, people_to_ask(self._people.view, filters.circle, Scope.HORIZON if is_wide else scope)
+        )
         return number
 
     async def open(self, ref: str | int, *, marks_seen: bool = True) -> SearchResults:
@@ -244,7 +249,11 @@ class OngoingSearches:
         """Let the overdue searches judge what was written meanwhile. Return False if nobody has connected."""
         view = self._people.view
         overdue = filter(self._is_overdue, searches)
-        people = {person for search in overdue for person in people_to_ask(view, search.filters.circle)}
+        people = {
+            person
+            for search in overdue
+            for person in people_to_ask(view, search.filters.circle, search.scope)
+        }
         return not people - {view.me} or await self._first_sync.wait(people - {view.me})
 
     def _is_overdue(self, search: StoredSearch) -> bool:

@@ -40,7 +40,7 @@ class SearchDescriber:
     def describe(self, db: sqlite3.Connection, search: StoredSearch) -> OngoingSearch:
         audience = search.filters.circle
         people = people_of(db, search.number)
-        askable = people_to_ask(self.view, audience)
+        askable = people_to_ask(self.view, audience, search.scope)
         unanswered = [entry for entry in people if entry.answered_by is None and entry.person in askable]
         states = results_of(db, search.number)
         reported = [item for item, state in states.items() if state is ResultState.REPORTED]

@@ -29,10 +29,13 @@ The limit is needed because any peer can claim to trust the user, under any numb
 
 
 def new_trusters(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[Truster, ...]:
-    """List the people who began to trust the user after the time `after` (ms), the latest first."""
+    """List the people who began to trust the user after the time `after` (ms), the latest first.
+
+    People of whom the user has an opinion are left out, also a withdrawn one: this news invites trust.
+    """
     rows = db.execute(
         "SELECT author, min(made) AS first FROM epoch WHERE author <> ? AND circle = ?"
-        " AND author NOT IN (SELECT author FROM person WHERE trust <> 'none')"
+        " AND author NOT IN (SELECT author FROM person)"
         " GROUP BY author HAVING first > ? ORDER BY first DESC LIMIT ?",
         (view.me, TRUSTED, after, MAX_NEW_TRUSTERS),
     )

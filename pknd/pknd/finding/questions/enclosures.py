@@ -11,6 +11,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.media_types import suffix_for
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import ATTACHED_FIELD
+from pkn_protocol.questions.speakers import hash_speaker, speaker_hash_of
 from pkn_protocol.questions.thread import ThreadEntry
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
@@ -123,16 +124,15 @@ class Enclosures:
         self, note: Cid, writer: AuthorId, reader: AuthorId, question: Cid
     ) -> list[SignedDraft]:
         """Sign a copy of an enclosure for relaying to `reader`. Return [] if it is deleted or too large."""
-        return await self._sign_copy(note, writer, circle_of_one(reader), question, speaker=None)
+        return await self._sign_copy(note, writer, circle_of_one(reader), question, copied_answer=None)
 
     async def sign_kept_copy(
         self, note: Cid, answer: ThreadEntry, audience: str, preconditions: tuple[Precondition, ...]
     ) -> list[SignedDraft]:
         """Sign a copy of a received enclosure for the readers of its question. Raises DomainError."""
         post = answer.post
-        signed_drafts = await self._sign_copy(
-            note, post.author, audience, post.record.item_id, stated_speaker(post.record)
-        )
+        copied_answer = post.record if stated_speaker(post.record) else None
+        signed_drafts = await self._sign_copy(note, post.author, audience, post.record.item_id, copied_answer)
         if not signed_drafts:
             raise DomainError(
                 ErrorCode.CONFLICT, "the note was deleted or is too large, so nothing was written"
@@ -192,12 +192,12 @@ class Enclosures:
         await self._store.write(ENCLOSING_COMMENT.of(note).remove)
 
     async def _sign_copy(
-        self, note: Cid, writer: AuthorId, audience: str, question: Cid, speaker: str | None
+        self, note: Cid, writer: AuthorId, audience: str, question: Cid, copied_answer: Record | None
     ) -> list[SignedDraft]:
         """Sign a copy of a note that `writer` sealed for the user. Return [] if it is deleted or too large.
 
-        Without a `speaker`, a line that credits the writer is added. With one, the note has that line
-        already.
+        A line that credits the writer is added, unless the note came with a go-between's `copied_answer`. It
+        then has that line already.
         """
         text = await self.read_received_text(note, writer)
         if text is None:
@@ -208,10 +208,14 @@ class Enclosures:
         # The writer may go offline soon, so all downloads begin at once.
         for picture in pictures.values():
             await self._contents.download(picture, 0)
-        if speaker is None:
+        fields = Item("", derived_from=note, links=(note,), answers=question)
+        if copied_answer is None:
             speaker = public_name(self._publisher.people, writer)
+            fields = replace(fields, speaker=speaker, speaker_hash=hash_speaker(writer, note))
             text += f"\n\n*Written by {speaker}.*"
-        fields = Item("", derived_from=note, links=(note,), answers=question, speaker=speaker)
+        else:
+            speaker_hash = speaker_hash_of(copied_answer)
+            fields = replace(fields, speaker=stated_speaker(copied_answer), speaker_hash=speaker_hash)
         return await self._sign_with_pictures(text, pictures, audience, fields, ContentOrigin.RELAYED)
 
     async def _sign_with_pictures(

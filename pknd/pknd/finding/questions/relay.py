@@ -17,6 +17,7 @@ from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.questions.duties import CopyDuty, Duty, ForbidDuty, ReportDuty, RetractDuty, plan_duties
 from pkn_protocol.questions.facts import Post
+from pkn_protocol.questions.speakers import hash_speaker
 from pkn_protocol.questions.state import kept_reports
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Comment
@@ -287,6 +288,7 @@ class Relay:
             for_readers=comment.for_readers and not is_reply,
             via=duty.via,
             speaker_number=duty.speaker_number,
+            speaker_hash=hash_speaker(original.author, _ids_of(original)[0]),
         )
 
     def _draft_copy(self, db: sqlite3.Connection, duty: CopyDuty, question: Cid) -> UnsignedRecord:

@@ -20,6 +20,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.questions.duties import ReportDuty, find_binding
 from pkn_protocol.questions.facts import Side
+from pkn_protocol.questions.speakers import hash_speaker
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import Record, Referral
@@ -246,6 +247,7 @@ class Referrals:
             derived_from=record.id,
             referral=Referral(asker, audience_kind_of(record.audience)),
             relays=True,
+            speaker_hash=hash_speaker(record.author, record.id),
         )
 
     def _own_referrals(self, db: sqlite3.Connection, question: Cid) -> dict[str, Record]:

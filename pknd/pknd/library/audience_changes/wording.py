@@ -39,6 +39,7 @@ from pknd.social.circles.legacy.older_members import erasure_undo_warnings, olde
 from pknd.social.trust.audiences import describe_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.own_sets import notices_on_readers
+from pknd.social.trust.ties import describe_blocked_readers
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.discussion.sign_offs import sign_offs_on
@@ -101,6 +102,7 @@ def describe_item_change(
             "along, under your name"
         )
     yield from notices_on_readers(people, plan.audience)
+    yield from describe_blocked_readers(people, plan.audience, people.me)
     yield from _describe_attachments(db, plan, people)
     if plan.unreadable_links:
         yield (

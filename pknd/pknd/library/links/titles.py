@@ -30,7 +30,12 @@ from pknd.storage.store.records.items.item_names import (
 )
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
-from pknd.storage.store.records.visibility import by_known_sql, no_feed_entry_sql, visible_sql
+from pknd.storage.store.records.visibility import (
+    by_known_sql,
+    no_feed_entry_sql,
+    not_hidden_by_block_sql,
+    visible_sql,
+)
 from pknd.storage.store.rows import select_in
 
 _MAX_LOOKUPS_PER_TEXT = 2000
@@ -52,7 +57,7 @@ _NAME_MATCH_QUERY = (
     # Only an item with later records can have moved. `_matches_path` checks its folder.
     " AND (instr(coalesce(item_name.folder, '/'), :above) OR state NOT NULL AND filed"
     " AND item_name.folder IS NOT lower(replace(replace(item_state.folder, '-', ' '), '_', ' ')))"
-    " AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
+    f" AND {not_hidden_by_block_sql()}"
     " AND (live OR coalesce(trashed, ended) NOT NULL"
     " OR EXISTS (SELECT 1 FROM moved WHERE old = record.item))"
     " AND (author IN (:author, :owner) OR audience = :circle"

@@ -39,6 +39,7 @@ from pknd.storage.store.records.lookup import (
     get_by_rowid,
     get_record,
 )
+from pknd.storage.store.records.visibility import not_blocked_sql, not_hidden_by_block_sql
 
 ADDED = "added"
 EDITED = "edited"
@@ -53,7 +54,6 @@ _BATCH_EDGE = (
     " AND batch = total.batch AND attached = 0 AND {in_collection})"
 )
 """SQL for the least or greatest value of a column among the items of the batch `total`."""
-_NOT_BLOCKED = "author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 
 
 class Change(NamedTuple):
@@ -126,7 +126,7 @@ def list_recent_changes(
     # An edit stays news, even if its folder has been in the trash since.
     is_single_item = f"live AND NOT attached AND {'batch IS NULL' if since is None else f'NOT {IS_IMPORTED}'}"
     columns = "record.item, time, record.rowid AS row"
-    is_news = f"received > ? AND author <> ? AND {_NOT_BLOCKED}"
+    is_news = f"received > ? AND author <> ? AND {not_blocked_sql()}"
     max_time = now + REFUSED_AHEAD_MS
     texts_query = " UNION ALL ".join(
         f"SELECT *, 1 AS pages, NULL AS first, NULL AS last FROM (SELECT {columns} FROM item_state"
@@ -257,7 +257,8 @@ def _latest_records(
 ) -> list[Record]:
     rows = db.execute(
         "SELECT block FROM record WHERE rowid IN (SELECT rowid FROM record WHERE item = ?"
-        f" AND +kind IN ({ITEM_KIND_LIST}, '{PLACE}') AND understood AND {_NOT_BLOCKED} AND {condition}"
+        f" AND +kind IN ({ITEM_KIND_LIST}, '{PLACE}') AND understood AND {condition}"
+        f" AND {not_hidden_by_block_sql()}"
         " ORDER BY time > ?, time DESC, id DESC LIMIT ?) ORDER BY time > ?, time DESC, id DESC",
         (item, value, max_time, limit, max_time),
     )

@@ -74,6 +74,7 @@ from pknd.library.versions.editors import is_own
 from pknd.library.versions.item_text import load_versions, merged_text
 from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.ties import describe_blocked_readers
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.discussion.remarks import first_version_id, remarks_by_author
@@ -603,6 +604,9 @@ class RemarkService:
             readers = join_with_and(others) if others else "the page's readers"
             text = f"{view.label(author)} gets it, and passes it on with your name to {readers}"
             warnings.append(Notice(text, code=NoticeCode.PASSED_ON))
+        if record.kind != "retraction" and not unchanged:
+            read_as = target.record if is_relayed_by_author else record
+            warnings += describe_blocked_readers(view, read_as.audience, read_as.author)
         return Remark(
             id=cid_text(record.id),
             kind=record.kind,

@@ -34,6 +34,7 @@ from pknd.library.versions.history import identify_commenter, identify_person
 from pknd.library.versions.item_text import load_versions
 from pknd.library.versions.suggestion_views import with_suggestions
 from pknd.library.versions.suggestions import find_open_suggestions
+from pknd.social.trust.ties import describe_blocked_readers, describe_missing_edits
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.deleting.drops import dropped_versions
@@ -157,6 +158,8 @@ def with_remark_details(
     sent_copies = list_sent_copies(db, view, state.item) if state.owner == view.me else ()
     speaker = speaker_of(db, version)
     kept_by, carrier = keeper_and_carrier(db, view, version)
+    blocked_readers = describe_blocked_readers(view, version.audience, state.owner or version.author)
+    other_readers = (describe_other_readers(db, view, version, sent_copies), *blocked_readers)
     return replace(
         detail,
         conversation=describe_conversation(db, view, read_side(db, state.item)) if is_question else None,
@@ -166,7 +169,9 @@ def with_remark_details(
         kept_by=kept_by,
         carrier=carrier,
         sent_copies=sent_copies,
-        other_readers=describe_other_readers(db, view, version, sent_copies),
+        other_readers="; ".join(filter(None, other_readers)),
+        has_blocked_readers=bool(blocked_readers),
+        missing_edits=describe_missing_edits(db, view, version),
         mentions=mentions_in(view, detail.text, mentioned_people, shown_versions[0].record.audience),
         verdicts=verdicts_on(db, shown_versions[0], view, [stored.record.id for stored in shown_versions]),
     )

@@ -41,7 +41,12 @@ from pknd.storage.store.social.teams import (
     circle_people,
 )
 
-_SAFE_FALLBACK_SETTINGS = {"default_audience": b"private", "give_leads": b"false", "leave_parcels": b"false"}
+_SAFE_FALLBACK_SETTINGS = {
+    "default_audience": b"private",
+    "give_leads": b"false",
+    "leave_parcels": b"false",
+    "search_scope": b"local",
+}
 """Safe values for settings whose last value came from a removed, perhaps stolen, device.
 
 A setting from such a device that is not listed here goes back to its default.

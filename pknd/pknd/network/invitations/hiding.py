@@ -34,13 +34,12 @@ class HiddenModeGate:
             return False
         view = self.people.view
         # Former members must hear of removals, and an inviter's friend may be the only way to the inviter.
-        introducers = {friend for _, friend in self.reach_memory.inviters}
         known_people_sets = (
             view.neighbours,
             view.all_time_colleagues,
             view.past_shared_circles,
             self.changes.uninformed_members,
-            introducers,
+            self.reach_memory.introducers,
         )
         return not any(author in people for people in known_people_sets)
 

@@ -442,6 +442,10 @@ class Joiner:
         The inviter's machines that are already connected are asked first. If none of them knows the
         invitation, the machine that made the invitation is dialled.
         """
+        if any(map(attempt.content.is_by, self._people.view.blocked)):
+            raise InviterNotReached(
+                (Unreached("", "you have blocked the inviter, so pkn does not call them"),)
+            )
         for connection in connected_inviters(self._network, attempt.content):
             is_issuer = is_at_invitation_address(connection, attempt.content)
             try:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import sqlite3
+from contextlib import suppress
 from weakref import WeakKeyDictionary
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.invitations.links import pin_of
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.teams.disputes import WITNESS_PERIOD_MS
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
@@ -20,6 +22,8 @@ from pknd.social.circles.membership import membership
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.errors import DiskFull
+from pknd.storage.store.settings import LEAVING_SINCE
 from pknd.storage.store.social.circles import circle_choices
 from pknd.storage.store.social.invitations import saved_invitations
 from pknd.storage.store.social.teams import (
@@ -101,6 +105,22 @@ class MembershipRequests:
                         versions[circle.id] = version
                     await self.notify_admins(circle, m.Seat(circle.id))
 
+    async def find_uninformed_admins(self) -> frozenset[AuthorId]:
+        """Return the admins to call, because they have yet to hear that the user has left their circle.
+
+        The calls end after the period of a dispute, since each shows a former colleague where the user is.
+        """
+        store = self._env.store
+        now = self._env.now()
+        circles = await store.read(self._circles_to_leave)
+        saved_times = await store.read(LEAVING_SINCE.get) or {}
+        times = {circle.id: saved_times.get(circle.id, now) for circle in circles}
+        if times != saved_times:
+            with suppress(DiskFull):  # The period then begins later.
+                await store.write(lambda db: LEAVING_SINCE.put(db, times))
+        recent_circles = [circle for circle in circles if abs(now - times[circle.id]) <= WITNESS_PERIOD_MS]
+        return frozenset[AuthorId]().union(*(membership(circle).approvers() for circle in recent_circles))
+
     def _connections_to_admins(self, circle: AnyCircle) -> list[Connection]:
         admins = membership(circle).approvers() - {self._env.keys.author}
         return [
@@ -112,7 +132,7 @@ class MembershipRequests:
     def _circles_to_leave(self, db: sqlite3.Connection) -> list[AnyCircle]:
         choices = circle_choices(db)
         me = self._env.keys.author
-        if not choices:
+        if all(choices.values()):
             return []
         # A leaver who uses an invitation is on the roster a moment before their choice changes.
         invitations = [

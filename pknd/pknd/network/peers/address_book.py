@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from pkn_protocol.reach.onions import is_onion
 from pkn_protocol.values import value_class
+from pknd.network.peers.call_rule import CallScope
 from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
 
 Address = tuple[str, int]
@@ -25,6 +26,8 @@ _PINNED_ORIGIN_RANKS = {PUBLIC: 1, INVITATION: 2, "manual": 3}
 
 An address that was learned from several origins keeps the origin with the highest rank.
 """
+_GIVEN_ORIGINS = (INVITATION, "manual")
+"""The origins of the addresses that the user gave."""
 
 
 @value_class
@@ -58,6 +61,10 @@ class AddressBook:
         self.wrong_addresses: set[Address] = set()
         """Learned addresses at which another device answered. They are skipped until added again."""
         self.public_address: Address | None = None
+        self.announced_addresses: tuple[Address, ...] = ()
+        """The addresses that the peer announces in the network that this machine is in now."""
+        self._addresses_met_here: set[Address] = set()
+        """The addresses at which the peer was met since this machine came into that network."""
         self._preferred_address: Address | None = None
         """The address at which the peer was last announced or reached."""
 
@@ -65,8 +72,31 @@ class AddressBook:
     def has_pinned_address(self) -> bool:
         return any(entry.is_pinned for entry in self.entries)
 
-    def addresses_to_dial(self) -> tuple[Address, ...]:
-        return tuple(entry.address for entry in self.entries if entry.address not in self.wrong_addresses)
+    def addresses_to_dial(self, scope: CallScope = CallScope.ANYWHERE) -> tuple[Address, ...]:
+        return tuple(
+            entry.address
+            for entry in self.entries
+            if entry.address not in self.wrong_addresses and self._is_within(entry, scope)
+        )
+
+    def _is_within(self, entry: AddressEntry, scope: CallScope) -> bool:
+        match scope:
+            case CallScope.ANYWHERE:
+                return True
+            case CallScope.HERE_OR_GIVEN:
+                is_here = (
+                    entry.address in self.announced_addresses or entry.address in self._addresses_met_here
+                )
+                return is_here or entry.origin in _GIVEN_ORIGINS
+            case CallScope.WHERE_ANNOUNCED:
+                return entry.address in self.announced_addresses
+            case CallScope.NOWHERE:
+                return False
+
+    def forget_network(self) -> None:
+        """Forget what held only in the network that this machine may have left."""
+        self.announced_addresses = ()
+        self._addresses_met_here.clear()
 
     def add(self, entries: Iterable[AddressEntry]) -> bool:
         """Add addresses, the best first. Return whether there is a new one to dial."""
@@ -89,6 +119,7 @@ class AddressBook:
     def add_announced(self, addresses: tuple[Address, ...]) -> None:
         """Add the addresses of an mDNS announcement, in place of earlier ones that never worked."""
         self._preferred_address = addresses[0]
+        self.announced_addresses = addresses
         self._rank_and_trim(
             entry
             for entry in self.entries
@@ -120,6 +151,7 @@ class AddressBook:
 
     def record_success(self, address: Address, now: int) -> None:
         self._preferred_address = address
+        self._addresses_met_here.add(address)
         self._rank_and_trim(
             replace(entry, last_success=now, is_failing=False) if entry.address == address else entry
             for entry in self.entries
@@ -149,4 +181,5 @@ class AddressBook:
         surplus_entries += [entry for entry in learned if not entry.last_success][MAX_LEARNED_ADDRESSES:]
         ranked.sort(key=lambda entry: entry.is_failing and entry.address != self._preferred_address)
         self.entries = tuple(entry for entry in ranked if entry not in surplus_entries)
+        self._addresses_met_here &= {entry.address for entry in self.entries}
         self.wrong_addresses &= {entry.address for entry in self.entries if not entry.is_pinned}

@@ -15,6 +15,7 @@ from dataclasses import field
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import dataclass, value_class
 from pknd.network.peers.address_book import Address, AddressBook, AddressEntry
+from pknd.network.peers.call_rule import CallScope
 from pknd.network.peers.dial_outcome import DialFailure, DialOutcome, backoff_seconds
 
 Key = DeviceId | str
@@ -110,9 +111,19 @@ class Target:
 
 
 class DialPlan:
-    """Targets with their addresses, failures and next dials. `random` spreads dials in time."""
+    """Targets with their addresses, failures and next dials.
 
-    def __init__(self, own_device: DeviceId, *, random: Callable[[], float]) -> None:
+    `random` spreads dials in time. `call_scope` says at which of its addresses a target may be dialled.
+    """
+
+    def __init__(
+        self,
+        own_device: DeviceId,
+        *,
+        random: Callable[[], float],
+        call_scope: Callable[[Key], CallScope] = lambda key: CallScope.ANYWHERE,
+    ) -> None:
+        self._call_scope = call_scope
         self._own_device = own_device
         self._random = random
         self.targets: dict[Key, Target] = {}
@@ -124,6 +135,10 @@ class DialPlan:
             self._evict_target_if_full()
             self.targets[key] = Target(found_by, now + JITTER_SECONDS * self._random())
         return self.targets[key]
+
+    def addresses_to_dial(self, key: Key) -> tuple[Address, ...]:
+        target = self.targets.get(key)
+        return () if target is None else target.address_book.addresses_to_dial(self._call_scope(key))
 
     def add_addresses(self, key: Key, entries: Iterable[AddressEntry], found_by: str, now: float) -> bool:
         """Add addresses of a target. Return whether any is new, which resets its backoff."""
@@ -162,7 +177,9 @@ class DialPlan:
     def identify_instance(self, name: str, device: DeviceId, now: float) -> None:
         """Merge an unknown instance into the device that it turned out to be."""
         if (target := self.targets.pop(name, None)) is not None:
-            self.ensure_target(device, target.found_by, now).instance = name
+            device_target = self.ensure_target(device, target.found_by, now)
+            device_target.instance = name
+            device_target.address_book.announced_addresses = target.address_book.announced_addresses
             self.add_addresses(device, target.address_book.entries, target.found_by, now)
 
     def forget_instance(self, name: str) -> None:
@@ -174,6 +191,12 @@ class DialPlan:
         for target in self.targets.values():
             if target.instance == name:
                 target.forget_announcement()
+                target.address_book.announced_addresses = ()
+
+    def forget_network(self) -> None:
+        """Forget who was announced or met in the network that this machine may have left."""
+        for target in self.targets.values():
+            target.address_book.forget_network()
 
     def due_unknown_instances(self, now: float) -> list[str]:
         """List the mDNS instances that are due for a dial, and whose devices are unknown.
@@ -236,7 +259,7 @@ class DialPlan:
             for key, target in self.targets.items()
             if key not in self._addresses_being_dialled
             and not _is_connected(key, is_connected)
-            and target.address_book.addresses_to_dial()
+            and self.addresses_to_dial(key)
         }
 
     def _list_non_busy_addresses(self, key: Key, now: float) -> tuple[Address, ...]:
@@ -252,7 +275,7 @@ class DialPlan:
         ]
         addresses = tuple(
             address
-            for address in target.address_book.addresses_to_dial()
+            for address in self.addresses_to_dial(key)
             if not any(address in busy_addresses for busy_addresses in busy_address_sets)
         )
         if not addresses:
@@ -363,7 +386,7 @@ class DialPlan:
     def is_untried(self, device: DeviceId, now: float) -> bool:
         """Tell whether a dial is in progress or due soon, and the device is not known to be unreachable."""
         target = self.targets.get(device)
-        if target is None or target.has_failed or not target.address_book.addresses_to_dial():
+        if target is None or target.has_failed or not self.addresses_to_dial(device):
             return False
         return target.due_at <= now + SHORT_CONNECTION_SECONDS
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import Protocol
@@ -18,6 +18,7 @@ from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.dial import AwaitTurn
 from pknd.network.peers.address_book import Address, AddressBook, AddressEntry
+from pknd.network.peers.call_rule import CallScope
 from pknd.network.peers.dial_outcome import DialFailure, DialOutcome
 from pknd.network.peers.dial_plan import Dial, DialPlan, Key, Target
 from pknd.network.peers.dial_race import race_dials
@@ -67,7 +68,8 @@ class Dialer:
         known_devices: Callable[[], list[DeviceId]],
         describe: Callable[[DeviceId], NeighbourCandidate[Key]] = NeighbourCandidate,
         limits: ViewLimits | None = None,
-        is_excluded: Callable[[Key], bool] = lambda key: False,
+        call_scope: Callable[[Key], CallScope] = lambda key: CallScope.ANYWHERE,
+        has_moved: Callable[[], Awaitable[bool]] | None = None,
         wall_clock: Callable[[], int] = int,
         on_wrong_device: Callable[[DeviceId, Address, DeviceId], object] = lambda device, address, other: (
             None
@@ -78,13 +80,15 @@ class Dialer:
         `clock` returns seconds. `wall_clock` returns ms since 1970. `random` returns a number from 0 to 1.
 
         `known_devices` lists the devices that were met before. `describe` returns the facts about a device by
-        which neighbours are chosen. A target is never dialled while `is_excluded` is true for it.
+        which neighbours are chosen. `call_scope` says at which of its addresses a target may be dialled.
+        `has_moved` tells whether this machine is in another network, before `forget_network` reports it.
 
         `on_wrong_device` is called when another device answers at an address that only an invitation vouched
         for. Its arguments are the expected device, the address, and the device that answered.
         """
         self._on_wrong_device = on_wrong_device
-        self._is_excluded = is_excluded
+        self._call_scope = call_scope
+        self._has_moved = has_moved
         self.found_by: dict[DeviceId, str] = {}
         """How each dialled device was found, such as "mdns" or "manual"."""
         self._own_device = own_device
@@ -95,7 +99,7 @@ class Dialer:
         self._clock = clock
         self._known_devices = known_devices
         self._describe_device = describe
-        self._plan = DialPlan(own_device, random=random)
+        self._plan = DialPlan(own_device, random=random, call_scope=call_scope)
         self._neighbour_selector: Neighbourhood[Key] = Neighbourhood(chance=random, limits=limits)
         self._devices_to_disconnect: dict[DeviceId, None] = {}
         self._newly_dialled_devices: set[DeviceId] = set()
@@ -165,15 +169,16 @@ class Dialer:
         if entries and self._plan.add_addresses(device, entries, found_by, self._clock()):
             self._wake.set()
 
-    def retry_all(self, *, has_moved: bool = False) -> None:
-        """Dial all targets soon.
-
-        `has_moved` means that this machine is on a new network. The dials in progress are then cancelled.
-        """
+    def retry_all(self) -> None:
+        """Dial all targets soon."""
         self._plan.retry_all(self._clock())
-        for key in self._dial_timers if has_moved else ():
-            self._expire_dial(key)
         self._wake.set()
+
+    def forget_network(self) -> None:
+        """Note that this machine may be in a new network, and cancel the dials in progress."""
+        self._plan.forget_network()
+        for key in self._dial_timers:
+            self._expire_dial(key)
 
     def retry_now(self) -> None:
         """Dial some friends and colleagues before their backoff is over, since the user is waiting."""
@@ -205,6 +210,7 @@ class Dialer:
             key: target
             for key, target in targets
             if target.announced_at is not None and target.failures and self._is_unreached(key)
+            if self._call_scope(key) is not CallScope.NOWHERE
         }
 
     def on_connected(self, device: DeviceId) -> None:
@@ -266,9 +272,7 @@ class Dialer:
 
     async def dial_now(self, device: DeviceId) -> None:
         """Dial a device regardless of its backoff, even if it has a relayed connection."""
-        await self._race_addresses(
-            Dial(device, self.address_book(device).addresses_to_dial(), device, ""), set()
-        )
+        await self._race_addresses(Dial(device, self._plan.addresses_to_dial(device), device, ""), set())
 
     async def wait_for_dials(self, devices: Collection[DeviceId]) -> None:
         """Wait until each of `devices` is connected or has proved unreachable.
@@ -307,7 +311,6 @@ class Dialer:
                 await self._wait_until_due(now)
 
     def _choose_targets(self, ready: list[Key], in_progress: list[Key], later_count: int) -> list[Key]:
-        ready = [key for key in ready if not self._is_excluded(key)]
         # A device that somebody waits for is dialled even if there are enough neighbours.
         awaited = [key for key in ready if any(key in devices for devices in self._awaited_devices)]
         return awaited + self._neighbour_selector.choose(
@@ -369,6 +372,10 @@ class Dialer:
                 reason=failure.problem,
             )
 
+        # After waking, a dial may be due before the new network has been noticed.
+        depends_on_network = self._call_scope(dial.key) is not CallScope.ANYWHERE
+        if depends_on_network and self._has_moved is not None and await self._has_moved():
+            return None
         attempts = {
             address: partial(self._network.dial, *address, expected=dial.expected_device)
             for address in dial.addresses

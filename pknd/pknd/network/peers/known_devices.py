@@ -58,15 +58,9 @@ class KnownDevices:
 class NeighbourCandidates:
     """Facts about known devices, by which the dialer chooses neighbours."""
 
-    def __init__(
-        self,
-        people: People,
-        sync: Sync,
-        network: Network,
-        uninformed_members: Callable[[], frozenset[AuthorId]] = frozenset,
-    ) -> None:
-        self._uninformed_members = uninformed_members
-        """Function that returns the members of the user's former teams who may not know of a removal yet."""
+    def __init__(self, people: People, sync: Sync, network: Network) -> None:
+        self.uninformed_people: frozenset[AuthorId] = frozenset()
+        """The members of the user's former teams who have yet to hear of a removal, or that the user left."""
         self._people = people
         self._sync = sync
         self._network = network
@@ -106,7 +100,7 @@ class NeighbourCandidates:
         return NeighbourCandidate(
             device,
             trusted=view.trust(author) in (Trust.SELF, Trust.TRUSTED),
-            near=author in view.neighbours or author in self._uninformed_members(),
+            near=author in view.neighbours or author in self.uninformed_people,
             holds=stored_authors,
             sections=view.shared_sections.get(author, frozenset()),
             is_newly_added=author in view.new_section_members,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import ExitStack, suppress
+from copy import copy
 from socket import socket
 
 from pkn_protocol.control.status import LogLevel
@@ -77,6 +78,7 @@ class NetworkWatch:
         self._on_change = on_change
         self._poll_seconds = poll_seconds
         self._last_addresses: list[str] = []
+        self._state: NetworkState | None = None
         self._open_event_socket = open_event_socket
         self._wake = Wakeup()
 
@@ -89,27 +91,38 @@ class NetworkWatch:
                 stack.callback(loop.remove_reader, event_socket)
             await self._watch(must_poll=event_socket is None)
 
+    async def has_pending_change(self) -> bool:
+        """Tell whether there is a change that `on_change` is yet to hear of."""
+        addresses = await self._read_addresses()
+        if self._state is None or self._detect_change(copy(self._state), addresses) is None:
+            return False
+        self._wake.set()
+        return True
+
     def _on_system_event(self, event_socket: socket) -> None:
         with suppress(OSError):  # An overflow means a change too.
             event_socket.recv(1)
         self._wake.set()
 
     async def _watch(self, *, must_poll: bool) -> None:
-        state = NetworkState(
+        self._state = NetworkState(
             await self._read_addresses(), wall=self._wall_clock(), monotonic=self._monotonic_clock()
         )
         while True:
             if is_reported := await self._wake.wait(self._poll_seconds):
                 await asyncio.sleep(_DELAY_AFTER_CHANGE_SECONDS)
             addresses = await self._read_addresses() if is_reported or must_poll else self._last_addresses
-            reason = state.detect_change(
-                addresses,
-                wall=self._wall_clock(),
-                monotonic=self._monotonic_clock(),
-                expected_seconds=self._poll_seconds,
-            )
+            reason = self._detect_change(self._state, addresses)
             if reason is not None:
                 await self._on_change(reason)
+
+    def _detect_change(self, state: NetworkState, addresses: list[str]) -> str | None:
+        return state.detect_change(
+            addresses,
+            wall=self._wall_clock(),
+            monotonic=self._monotonic_clock(),
+            expected_seconds=self._poll_seconds,
+        )
 
     async def _read_addresses(self) -> list[str]:
         try:

@@ -40,6 +40,7 @@ from pknd.network.channel.network import Network
 from pknd.network.channel.route import RouteKind
 from pknd.network.channel.tunnels import ProxyFailed
 from pknd.network.peers.address_book import INVITATION, PUBLIC, AddressBook, AddressEntry
+from pknd.network.peers.call_rule import is_refused
 from pknd.network.peers.dial_outcome import explain_failure
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.discovery_timer import RECHECK_SECONDS, USER_WAIT_SECONDS, DiscoveryTimer
@@ -178,7 +179,7 @@ class PeerDirectory:
         for key, target in self._dialer.unreached_targets().items():
             author = self._neighbour_candidates.author_of(key)
             is_near = author and (author in (view.me, *view.trusted) or view.circles_with(author))
-            if author not in view.blocked and ((is_near and target.is_blocked) or not only_faults):
+            if (is_near and target.is_blocked) or not only_faults:
                 seen_at = self._env.now() - round(1000 * (self._env.monotonic() - (target.announced_at or 0)))
                 device = key.hex() if isinstance(key, bytes) else None
                 name = view.label(author) if author else None
@@ -228,6 +229,10 @@ class PeerDirectory:
     async def connect(self, request: ConnectRequest) -> Peer:
         host, port = parse_address(request.address)
         device, author = await self._parse_expected_peer(request.id)
+        owner = author or (None if device is None else self._neighbour_candidates.author_of(device))
+        if is_refused(self._people.view, owner, device):
+            problem = f"{request.address} is not called: you have blocked that person, or it was removed"
+            raise DomainError(ErrorCode.UNREACHABLE, problem, NextStep(Step.LIST_PEOPLE))
         try:
             connection = await self._dial_typed_address(host, port, device, author)
         except ChannelError as error:
@@ -389,6 +394,7 @@ class PeerDirectory:
                 rtt_ms=connection.rtt_ms,
                 bytes_in=connection.bytes_in,
                 bytes_out=connection.bytes_out,
+                is_helper=connection.is_helper,
             )
 
         await self._env.store.write(save_disconnection)
@@ -529,6 +535,7 @@ def _with_owner(peer: Peer, author: AuthorId, view: PeopleView, note_counts: Map
         former_circles=view.circles_left_by(author),
         met_in=view.past_shared_circles.get(author, ()),
         items=note_counts.get(author, 0),
+        untrusted=author in view.untrusted,
     )
 
 

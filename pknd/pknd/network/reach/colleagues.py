@@ -12,6 +12,7 @@ from pkn_protocol.reach.hashes import lookup_hash
 from pkn_protocol.records.ids import AuthorId
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.route import RouteKind, contact_of
+from pknd.network.peers.call_rule import may_meet
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.reach.memory import ReachMemory
@@ -173,8 +174,7 @@ class ColleagueAddresses:
             (contact, listener)
             for contact, listener in colleagues
             if contact.device != connection.peer.device
-            and (contact.author, contact.device) not in view.removed_devices
-            and contact.author not in view.blocked
+            and may_meet(view, contact)
             and any(contact.author in people for people in shared_circles)
             and is_beside(listener, connection.address)
         ]

@@ -96,6 +96,8 @@ class SocketOpener:
             route = Route(RouteKind.PUNCHED, contact_of(connection.peer))
         else:
             is_invited = request.handle in self._friends.handles_for(connection)
+            if self._friends.is_refused(request.caller):
+                raise Declined
             is_allowed = is_invited or self._friends.may_introduce(connection, request.caller)
             route = Route(RouteKind.RELAYED, request.caller, contact_of(connection.peer))
         if not is_allowed:

@@ -13,8 +13,9 @@ from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.reach.hashes import invitation_handle, lookup_hash
 from pkn_protocol.records.ids import AuthorId
 from pknd.network.channel.connection import Connection
+from pknd.network.peers.call_rule import is_refused, may_meet
 from pknd.network.reach.memory import ReachMemory
-from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import saved_invitations
@@ -42,7 +43,6 @@ class Friends:
 
         Each value is the time (ms) until which the invitation admits a guest, and the circle that it is for.
         """
-        self._wanted_people_cache: tuple[PeopleView | None, frozenset[AuthorId]] = (None, frozenset())
         self._reports: dict[Connection, m.Present] = {}
         self._wanted_people_hash_cache: dict[Connection, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
         """Cache of the people whom each peer is asked to introduce, and of the hashes that name them.
@@ -90,17 +90,14 @@ class Friends:
 
     def is_trusted_or_colleague(self, connection: Connection) -> bool:
         """Tell whether a peer is trusted or a colleague."""
-        return self.trusts(connection) or bool(self._people.view.circles_with(connection.peer.author))
+        return connection.peer.author in self._people.view.friends_and_colleagues
+
+    def is_refused(self, contact: m.Contact) -> bool:
+        return is_refused(self._people.view, contact.author, contact.device)
 
     def wanted_people(self) -> frozenset[AuthorId]:
         """Return the people to meet: the user, trusted people, and those in a circle with the user."""
-        if not self.allows_introductions:
-            return frozenset()
-        view = self._people.view
-        if self._wanted_people_cache[0] is not view:
-            people = view.trusted.union({view.me}, *(circle.people for circle in view.circles.values()))
-            self._wanted_people_cache = view, people - view.blocked
-        return self._wanted_people_cache[1]
+        return self._people.view.friends_and_colleagues if self.allows_introductions else frozenset()
 
     def wanted_through(self, connection: Connection) -> frozenset[AuthorId]:
         """Return the people to whom a peer may introduce this machine.
@@ -125,16 +122,11 @@ class Friends:
         return bool(self._introducible_contacts(connection, {contact}))
 
     def _introducible_contacts(self, connection: Connection, contacts: set[m.Contact]) -> list[m.Contact]:
-        """Select those of `contacts` to which a peer may introduce this machine.
-
-        Removed devices are left out, since a stolen device must not learn this machine's address.
-        """
+        """Select those of `contacts` to which a peer may introduce this machine."""
         wanted_authors = self.wanted_through(connection)
-        removed_devices = self._people.view.removed_devices
+        view = self._people.view
         return [
-            contact
-            for contact in contacts
-            if contact.author in wanted_authors and (contact.author, contact.device) not in removed_devices
+            contact for contact in contacts if contact.author in wanted_authors and may_meet(view, contact)
         ]
 
     def may_bring_guests(self, connection: Connection, circle: str | None) -> bool:

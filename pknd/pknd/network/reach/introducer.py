@@ -12,16 +12,16 @@ from hmac import compare_digest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.reach.addresses import as_observed, is_public
 from pkn_protocol.reach.hashes import handle_proof, lookup_hash
-from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import contact_of
+from pknd.network.peers.call_rule import may_meet
 from pknd.network.reach.own_addresses import OwnAddresses
 from pknd.network.reach.pipes import Pipe, Pipes
 from pknd.network.reach.requests import Declined, RateLimit, RequestLimiter
-from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 
@@ -68,7 +68,6 @@ class Introducer:
         self._addresses = addresses
         self._requests = requests
         self._tasks = tasks
-        self._eligible_people_cache: tuple[PeopleView | None, frozenset[AuthorId]] = None, frozenset()
         self._seek_requests: dict[Connection, _SeekRequest] = {}
         self._peer_pair_rate_limit = RateLimit(PAIR_BURST, PAIR_RATE, env.monotonic)
 
@@ -175,12 +174,7 @@ class Introducer:
 
     def _is_eligible_for_help(self, connection: Connection) -> bool:
         """Tell whether this machine introduces and relays for a peer: the user, a friend or a colleague."""
-        if (connection.peer.author, connection.peer.device) in self._people.view.removed_devices:
-            return False
-        view = self._people.view
-        if self._eligible_people_cache[0] is not view:
-            self._eligible_people_cache = view, view.trusted.union({view.me}, *view.colleagues.values())
-        return self._config.config.reach != "off" and connection.peer.author in self._eligible_people_cache[1]
+        return self._config.config.reach != "off" and may_meet(self._people.view, contact_of(connection.peer))
 
     def _may_meet(self, connection: Connection, other: Connection) -> bool:
         if connection is other or not (

@@ -45,6 +45,11 @@ class ReachMemory:
         Nothing is saved while this is None, since that would erase the stored facts.
         """
 
+    @property
+    def introducers(self) -> set[AuthorId]:
+        """The friends who can introduce the user's inviters."""
+        return {friend for _, friend in self.inviters}
+
     async def load(self) -> None:
         saved = await self._env.store.read(PEER_REACHABILITY.get)
         self._last_saved_state = facts = saved or self._encode()

@@ -92,6 +92,7 @@ class DiskShares:
         view = self._people.view
         if (
             author == view.me
+            or author in view.blocked  # Only their part in the teams' pages is left.
             or author in view.former_contacts
             or author in view.all_time_colleagues
             or author in view.leads

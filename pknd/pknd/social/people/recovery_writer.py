@@ -20,13 +20,17 @@ from pkn_protocol.records.model import Record, Retraction
 from pkn_protocol.records.recovery import (
     KIND,
     MAX_PARTS,
+    TRUSTED,
     SelfState,
     recovery_records,  # noqa: TID251 - stored by OwnRecords
 )
+from pknd.base.errors import ComputerRemoved
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.own_records import OwnRecords, sign_own
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.admission.ingest import scope_of
 from pknd.storage.store.settings import OWN_STATE
 from pknd.storage.store.social.circles import epoch_of
@@ -67,6 +71,7 @@ class RecoveryWriter:
         self._announce = announce
         self._wakeup = env.store.changes.wakeup(Topic.PEOPLE)
         self._wakeup.set()
+        self._refused_people: tuple[frozenset[AuthorId], ...] = (frozenset(), frozenset())
         self._published_scopes: set[bytes] = set()
         """Scopes of the records that were published since the last check.
 
@@ -77,6 +82,17 @@ class RecoveryWriter:
         """Remember the scopes of newly published records, and wake the writer."""
         self._published_scopes.update(map(scope_of, records))
         self._wakeup.set()
+
+    async def on_people_changed(self, view: PeopleView) -> None:
+        """Write a block or an untrust now. Only this record takes it to other own computers by a helper."""
+        refused_people = (view.blocked, view.untrusted)
+        if refused_people == self._refused_people:
+            return
+        self._refused_people = refused_people
+        if await self._env.store.read(lambda db: self._seconds_until_due(db, False)) == 0:
+            # The loop tries again, and reports these.
+            with contextlib.suppress(ComputerRemoved, DiskFull):
+                self._announce(await self._env.store.write(self._write_state))
 
     async def run(self) -> None:
         """Write recovery records whenever they are due, as long as the daemon runs."""
@@ -100,7 +116,7 @@ class RecoveryWriter:
         self._announce(await self._env.store.write(self._write_state))
 
     async def _wait_unless_urgent(self, seconds: float) -> None:
-        """Wait for `seconds`, but return early if the user has a new key that must be saved at once."""
+        """Wait for `seconds`, but return early if a new key or a refusal must be saved at once."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while await self._env.store.read(lambda db: self._seconds_until_due(db, False)) != 0:
@@ -122,7 +138,8 @@ class RecoveryWriter:
         digest = _state_digest(own_state(db, me))
         written_digest = OWN_STATE.get(db)
         if written_digest is None or written_digest[:KEY_BYTES] != digest[:KEY_BYTES]:
-            # Without its key a sealed publication can never be read again.
+            # Without its key a sealed publication can never be read again. Without a refusal, the
+            # user's other computers go on sharing.
             return 0.0
         recent_records = db.execute(
             "SELECT count(*) FROM record WHERE kind = ? AND author = ? AND time > ?",
@@ -185,7 +202,8 @@ def is_state_backed_up(db: sqlite3.Connection, me: AuthorId) -> bool:
 
 
 def _state_digest(state: SelfState) -> bytes:
-    """Return a hash of the user's keys, followed by a hash of their trust and petnames."""
-    keys = encode([epoch.secret + epoch.readers for epoch in state.epochs])
+    """Return a hash of the user's keys and refusals, followed by a hash of all their trust and petnames."""
+    refusals = [person.author + person.trust.encode() for person in state.people if person.trust != TRUSTED]
+    keys = encode([*(epoch.secret + epoch.readers for epoch in state.epochs), *refusals])
     people = encode([[person.author, person.trust, person.petname or ""] for person in state.people])
     return b"".join(blake2b(part, digest_size=KEY_BYTES).digest() for part in (keys, people))

@@ -44,12 +44,14 @@ from pknd.social.trust.own_circles import (
     write_grants,
 )
 from pknd.social.trust.references import find_person, is_known_key_prefix
+from pknd.social.trust.ties import common_teams, remaining_ties
 from pknd.social.trust.view import PeopleView, read_view
 from pknd.storage.environment import Environment
 from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.admission.ingest import scope_of
+from pknd.storage.store.records.admission.passed_on_words import has_misjudged_words, judge_passed_on_words
 from pknd.storage.store.records.admission.relayed import relayed_name_of
 from pknd.storage.store.records.items.places import count_notes_by_author
 from pknd.storage.store.records.items.versions import set_near_authors
@@ -77,6 +79,7 @@ from pknd.storage.store.social.people import (
     withdraw_opinion,
 )
 from pknd.storage.store.social.reader_sets import end_set_epochs
+from pknd.storage.store.social.refusals import note_refusal
 
 
 class People:
@@ -99,6 +102,8 @@ class People:
         self.changed = Listeners[[]](lambda: env.store.changes.notify(Topic.PEOPLE))
         """Listeners for changes of trust, names or circles. A command returns only after they have run."""
         self._removal_learnt = asyncio.Event()
+        self._judged_blocks: frozenset[AuthorId] | None = None
+        """The blocked people by whom passed-on words were last judged, or None before the first time."""
         self.view = PeopleView(env.keys.author, {}, {}, {env.keys.author: 0}, {}, {}, {})
 
     def set_dependencies(self, publisher: RecordWriter, *, online: Callable[[], frozenset[AuthorId]]) -> None:
@@ -170,6 +175,7 @@ class People:
         if grants and self._publisher is not None:
             self._publisher.announce_stored(grants)
         await self._record_member_changes()
+        await self._judge_passed_on_words()
         self._env.store.changes.notify(Topic.PEOPLE)
         if view.trust_network != old_network:
             # The trust network decides whose versions of other people's pages count.
@@ -204,6 +210,16 @@ class People:
 
         if await self._env.store.read(find_changes):
             await self._write_or_wait_for_room(lambda db: save_member_changes(db, find_changes(db)))
+
+    async def _judge_passed_on_words(self) -> None:
+        """Hide or show what friends have passed on, after a block or an unblock on any own computer."""
+        blocked = self.view.blocked
+        if blocked == self._judged_blocks:
+            return
+        if await self._env.store.read(has_misjudged_words):
+            await self._write_or_wait_for_room(judge_passed_on_words)
+        else:
+            self._judged_blocks = blocked
 
     async def _write_or_wait_for_room(self, work: Callable[[sqlite3.Connection], object]) -> None:
         """Do a write of a refresh. On a full disk, the refresh goes on and is repeated when there is room."""
@@ -329,6 +345,8 @@ class People:
                 lambda db: queue_newest_as_news(db, author, after=trust_ended_at, now=now)
             )
         await self.changed.notify()
+        if old_key is not None:
+            await self.note_refusal()
         return await self._describe(author)
 
     async def untrust(self, ref: str) -> Person:
@@ -345,7 +363,12 @@ class People:
         was_vouch_withdrawn = await self._write_and_withdraw_vouch(author, withdraw_trust)
         await self.refresh()
         await self.changed.notify()
+        await self.note_refusal()
         return replace(await self._describe(author), vouch_withdrawn=was_vouch_withdrawn)
+
+    async def note_refusal(self) -> None:
+        """Note a block, an untrust or a device's removal, so that a shutdown can tell whether it has left."""
+        await self._write_or_wait_for_room(lambda db: note_refusal(db, self._env.now()))
 
     def _withdraw_trust(self, db: sqlite3.Connection, author: AuthorId) -> None:
         remember_acquaintances(db, acquaintances(db, self.view.me))
@@ -363,6 +386,7 @@ class People:
         author = await self._resolve_person(ref)
         self._check_not_self(author, "block")
         petname = self.view.petname(author)
+        teams_before = common_teams(self.view, author)
         grants: list[Record] = []
 
         def store_block(db: sqlite3.Connection) -> None:
@@ -377,7 +401,15 @@ class People:
 
         was_vouch_withdrawn = await self._write_and_withdraw_vouch(author, store_block)
         await self.on_circles_changed(grants)
-        return replace(await self._describe(author), vouch_withdrawn=was_vouch_withdrawn)
+        await self.note_refusal()
+        teams_after = common_teams(self.view, author)
+        return replace(
+            await self._describe(author),
+            vouch_withdrawn=was_vouch_withdrawn,
+            removed_from=tuple(
+                team.name for circle, team in teams_before.items() if circle not in teams_after
+            ),
+        )
 
     async def unblock(self, ref: str) -> Person:
         author = await self._resolve_person(ref)
@@ -562,4 +594,6 @@ def _describe_person(
         doubted=author in view.doubted_authors,
         granted=has_trusted.get(author, False),
         trusted_you=has_trusted.get(author),
+        untrusted=author in view.untrusted,
+        ties=remaining_ties(view, author) if author in view.blocked or author in view.untrusted else None,
     )

@@ -82,13 +82,17 @@ def with_leads(db: sqlite3.Connection, view: PeopleView, give_leads: bool | None
         if (lead_list.partner, lead_list.device) not in view.removed_devices
     )
     excluded_authors = (leads_left_out_by_quota(db) - view.known_people) | view.blocked
-    leads_by_partner = {
-        partner: authors - excluded_authors
-        for partner, authors in current_lead_lists(valid_lists, partner_ids, now).items()
+    whole_lists = current_lead_lists(valid_lists, partner_ids, now)
+    leads_by_partner = {partner: authors - excluded_authors for partner, authors in whole_lists.items()}
+    refused_leads = {
+        person: frozenset(partner for partner, authors in whole_lists.items() if person in authors)
+        for person in view.blocked | view.untrusted
     }
     own_friends = friends_given_as_leads(db, view, give_leads)
     partners = Partners(partner_ids, own_friends, leads_by_partner, readers_to_name(db, view, give_leads))
-    return replace(view, partners=partners, leads=partners.leads(view.known_people))
+    return replace(
+        view, partners=partners, leads=partners.leads(view.known_people), refused_leads=refused_leads
+    )
 
 
 def lead_quota(view: PeopleView, max_disk: int) -> LeadQuota:

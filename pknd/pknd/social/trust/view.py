@@ -10,6 +10,7 @@ from typing import Protocol
 
 from pkn_protocol.channel.messages import REMOVAL_BYTES
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.query import Scope
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.naming import PersonName, name_with_key
 from pkn_protocol.records.circles import circle_of_one, only_member
@@ -41,7 +42,14 @@ from pknd.storage.store.settings import (
 from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import participations, recorded_circles, recorded_members
 from pknd.storage.store.social.circles import circle_choices
-from pknd.storage.store.social.people import Claims, Opinion, chosen_petnames, opinions, read_claims
+from pknd.storage.store.social.people import (
+    Claims,
+    Opinion,
+    chosen_petnames,
+    opinions,
+    read_claims,
+    untrust_times,
+)
 from pknd.storage.store.social.reader_sets import reader_sets
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
 
@@ -91,6 +99,8 @@ class PeopleView:
 
     Their items stay on this machine.
     """
+    untrusted: frozenset[AuthorId] = frozenset()
+    """People whom the user has ceased to trust or to block. A friend's vouch does not outweigh that."""
     teams: Mapping[str, Team] = field(default_factory=dict)
     """The circles that have a change log, and so can have several admins.
 
@@ -126,6 +136,8 @@ class PeopleView:
     """The friends and close colleagues with whom the user exchanges lists of friends, and those lists."""
     leads: Mapping[AuthorId, tuple[AuthorId, ...]] = field(default_factory=dict)
     """The strangers whom `partners` have named as their friends. Each maps to the partners who did so."""
+    refused_leads: Mapping[AuthorId, frozenset[AuthorId]] = field(default_factory=dict)
+    """For each blocked or untrusted person, the `partners` who have named that person as their friend."""
     leads_by_default: bool = False
     """Whether an unset `give_leads` setting means yes, so that `partners` are told the user's friends."""
     parcels_by_default: bool = False
@@ -321,6 +333,11 @@ class PeopleView:
         blocked_and_me = self.blocked | {self.me}
         return {audience: self.members(audience) - blocked_and_me for audience in self.circles}
 
+    @cached_property
+    def friends_and_colleagues(self) -> frozenset[AuthorId]:
+        """The user, the trusted people, and the members of the user's circles who are not blocked."""
+        return self.trusted.union({self.me}, *self.colleagues.values())
+
     def circles_with(self, author: AuthorId | None) -> tuple[str, ...]:
         """List the names of the circles that the user shares with another person."""
         if author is None or self.trust(author) in (Trust.SELF, Trust.BLOCKED):
@@ -366,16 +383,27 @@ class PeopleView:
 
     @cached_property
     def queried_colleagues(self) -> frozenset[AuthorId]:
-        """The colleagues who get the user's search queries.
+        """The colleagues who get the user's search queries."""
+        return frozenset[AuthorId]().union(*map(self.queried_members, self.circles.values()))
 
-        Members with the reader role get no queries, since they are often guests.
+    def queried_members(self, team: AnyCircle) -> frozenset[AuthorId]:
+        """Return the members who get the user's queries. Readers get none, since they are often guests."""
+        if not self.queried_teams.get(team.id) or followed_team(team):
+            return frozenset()
+        return self.members(team.id) - readers_of(team)
+
+    def may_ask(self, person: AuthorId, scope: Scope) -> bool:
+        """Tell whether a person may get the words of a search. This is the one rule of whom pkn asks.
+
+        A team that gets the user's searches outweighs an untrust, but a friend's vouch does not.
         """
-        teams = (
-            team
-            for team in self.circles.values()
-            if self.queried_teams.get(team.id) and not followed_team(team)
-        )
-        return frozenset[AuthorId]().union(*(self.members(team.id) - readers_of(team) for team in teams))
+        if scope is Scope.LOCAL or person in self.blocked:
+            return False
+        if person == self.me or person in self.queried_colleagues:
+            return True
+        if scope is Scope.TEAMS or person in self.untrusted:
+            return False
+        return scope is Scope.EVERYONE or person in self.trust_network
 
     @cached_property
     def neighbours(self) -> frozenset[AuthorId]:
@@ -456,6 +484,7 @@ def read_view(
         introducers=reusable_view.introducers if reusable_view else introducers(trust_distances, vouches),
         circles=own_circles,
         joinable_circles=joinable,
+        untrusted=frozenset(untrust_times(db)),
         teams=dict(sorted(teams(db).items(), key=lambda pair: pair[1].followed_team_id is not None)),
         stale_members=stale_members,
         left_circles=left_circles,
@@ -485,8 +514,8 @@ def read_view(
 def is_participant(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
     """Tell whether the user takes part in a circle, and is not merely listed as a member.
 
-    The user takes part if they joined the circle, or trust the admin who added them. The user also takes part
-    in a section of their team if an admin of the team added them to that section.
+    The user takes part if they joined the circle, or trusted the admin who added them. The user also takes
+    part in a section of their team if an admin of the team added them to that section.
     """
     if _has_consented(db, me, circle):
         return True
@@ -503,10 +532,10 @@ def is_participant(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> b
 def _has_consented(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
     if (choice := circle_choices(db).get(circle.id)) is not None:
         return choice
-    sponsors = circle.added_by(me)
-    # Untrusting one admin, who may have left, does not take the user out of the other admins' circle.
-    if circle.admins - sponsors and participations(db, me).get(circle.id):
+    # Ceasing to trust the admin who added the user does not take the user out of the circle.
+    if participations(db, me).get(circle.id):
         return True
+    sponsors = circle.added_by(me)
     trust_query = "SELECT 1 FROM person WHERE author = ? AND trust = ?"
     return me in sponsors or any(
         db.execute(trust_query, (sponsor, TRUSTED)).fetchone() for sponsor in sponsors

@@ -105,6 +105,7 @@ class Config:
     relay_per_second: int | None
     relay_per_day: int | None
     default_audience: str
+    search_scope: str
     keep_metadata: bool
     lang: str
     max_disk: int | None
@@ -369,6 +370,15 @@ SETTINGS: dict[str, SettingRule] = {
         "Experimental: meet friends through Tor where no direct way exists. Both need the program tor. "
         "It gives no anonymity, and employers may forbid it. An edit of config.toml does not turn it on.",
     ),
+    "search_scope": SettingRule(
+        _choice_parser("local", "teams", "horizon"),
+        "horizon",
+        "one of local, teams, horizon",
+        'search_scope = "local"',
+        "Who gets the words of a search, unless it names a scope. With local, nobody. With teams, the "
+        "colleagues in teams that get your searches. With horizon, also your friends and those whom they "
+        "vouch for, who forward the words without your name.",
+    ),
     "give_leads": SettingRule(
         _parse_bool,
         "true; after an upgrade false, until you are asked",
@@ -597,6 +607,7 @@ SETTINGS: dict[str, SettingRule] = {
 PERSONAL_SETTINGS = (
     "name",
     "default_audience",
+    "search_scope",
     "keep_metadata",
     "give_leads",
     "leave_parcels",

@@ -375,7 +375,8 @@ CREATE TABLE peer (
     violations INTEGER NOT NULL DEFAULT 0,
     refused_until INTEGER NOT NULL DEFAULT 0,
     address_book TEXT NOT NULL DEFAULT '{}',
-    public_address TEXT
+    public_address TEXT,
+    is_helper INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
 
 CREATE TABLE person (
@@ -1408,7 +1409,8 @@ CREATE TABLE ongoing_search (
     checked INTEGER NOT NULL,
     nodes_left INTEGER NOT NULL,
     has_ended INTEGER NOT NULL DEFAULT 0,
-    end_seen INTEGER
+    end_seen INTEGER,
+    only_teams INTEGER NOT NULL DEFAULT 0
 );
 
 CREATE TABLE ongoing_person (
@@ -1742,5 +1744,6 @@ SELECT 'pkn', column1, datetime() FROM (VALUES
     ('0090_authorship'),
     ('0091_parcels'),
     ('0092_totals'),
-    ('0093_source_hashes')
+    ('0093_source_hashes'),
+    ('0094_refusals')
 );

@@ -113,6 +113,7 @@ DISCARDED_BATCHES = Setting(
 # People
 ACQUAINTANCE = Setting("acquaintance:", BYTES)  # by author: the same author, if no other table shows them
 UNTRUSTED_AT = Setting("untrusted:", DIGITS)  # by author: when trust ended, if `person` has forgotten it
+LAST_REFUSAL = Setting("refusal:", JSON)  # by team, or empty for trust and devices: its serial and time
 CHOSEN_NAME = Setting("chosen:", TEXT)  # by author: the petname that the user typed last
 GRANTED_DEVICES = Setting("granted:", BYTES)  # by an epoch's tag: the devices that its key was last given to
 OWN_READER_SET = Setting("reader-set:", BYTES)  # by an own set's audience: the keys of its readers
@@ -140,6 +141,7 @@ ROSTER_CORRECTED_AT = Setting(
 )  # by circle: the latest time of a roster that was signed again
 LEFT_ROSTER_SEAT = Setting("given-up:", BYTES)  # by circle: the place on the roster that the user has left
 LEFT_TEAM_SEATS = Setting("leaving:", TEXT)  # by team: the seats that the user has left
+LEAVING_SINCE = Setting("leaving-since", JSON)  # for each circle whose admins have yet to hear it: a time
 MAILBOX_OFF = Setting("mailbox-off:", TEXT)  # by team: the hint of the mailbox that the user does without
 MAILBOX_STATUS = Setting("findings:", CBOR)  # by mailbox: what its last rounds found
 UNREAD_WORK = Setting("unread:", CBOR)  # by mailbox: circle, id, author, kind, item and title of each record

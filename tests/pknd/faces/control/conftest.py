@@ -245,6 +245,7 @@ def services(script: Script, home: Home) -> Services:
 
     class Wing:
         deliveries, settings, copies = AllDelivered(), ConfigFile(home.config, {}), NoCopies()
+        refusals = deliveries
 
         def __getattr__(self, name: str) -> object:
             return every

@@ -45,6 +45,7 @@ def test_every_example_is_a_file_that_works(tmp_path: Path) -> None:
         give_leads=False,
         leave_parcels=False,
         lead_texts=False,
+        search_scope="local",
         tor=True,
         helper=True,
         relay_per_second=4 * 2**20,

@@ -25,6 +25,7 @@ from pknd.faces.web.notices.board import NoticeBoard, PageNotice
 from pknd.faces.web.notices.computer import delivery_notice, start_page_notices
 from pknd.faces.web.questions.listing import questions_digest, urgent_questions
 from pknd.faces.web.routing import WebRoute, get, post
+from pknd.faces.web.search.addresses import ONLY_VALUES
 from pknd.faces.web.search.model_offer import offer_for_home
 
 _MAX_NEWS_LINES = 12
@@ -96,9 +97,9 @@ async def show_personal_home(request: web.Request) -> web.StreamResponse:
         strangers=[
             person
             for person in known_people.people
-            if person.distance is None and person.online and not person.circles
+            if person.distance is None and person.online and not (person.circles or person.untrusted)
         ],
-        search_readers=_describe_search_readers(_list_query_recipient_names(face)),
+        search_readers={value: _describe_search_readers(face, scope) for scope, value in ONLY_VALUES.items()},
     )
 
 
@@ -115,7 +116,7 @@ async def _gather_notices(
     notices = await start_page_notices(request)
     has_notes = any(person.items for person in known_people.people)
     is_colleague_online = any(person.online and person.circles for person in known_people.people)
-    is_alone = not (is_colleague_online or _list_query_recipient_names(request.app[FACE]))
+    is_alone = not (is_colleague_online or _list_query_recipient_names(request.app[FACE], Scope.HORIZON))
     if undelivered:
         notices.append(delivery_notice(undelivered, _NOBODY_ONLINE.text if is_alone else ""))
     elif has_notes and is_alone:
@@ -130,21 +131,24 @@ def _news_heading(looked: int | None, now: int, *, has_news: bool) -> str:
     return f"Since {time}" if has_news else f"Nothing new since {time}"
 
 
-def _describe_search_readers(names: list[str]) -> str:
+def _describe_search_readers(face: Face, scope: Scope) -> str:
     """Say who gets the words of a search. Return "" if no other computer does."""
+    names = _list_query_recipient_names(face, scope)
     if not names:
         return ""
     unnamed_count = len(names) - _MAX_NAMED_RECIPIENTS
     if unnamed_count > 1:
         names = [*names[:_MAX_NAMED_RECIPIENTS], f"{unnamed_count} more friends and colleagues"]
+    if scope is Scope.TEAMS:
+        return f"{join_with_and(names)} can see your words."
     forwarding = "That computer forwards" if len(names) == 1 else "Their computers forward"
     return f"{join_with_and(names)} can see your words. {forwarding} them to friends, without your name."
 
 
-def _list_query_recipient_names(face: Face) -> list[str]:
+def _list_query_recipient_names(face: Face, scope: Scope) -> list[str]:
     """List the names of all people to whom a search query may be sent right now."""
     view = face.social.people.view
-    peers = face.finding.queries.choose_recipients(Scope.HORIZON, None).peers
+    peers = face.finding.queries.choose_recipients(scope, None).peers
     people = {connection.peer.author for connection in peers.values()} - {view.me}
     return sorted(map(view.peer_label, people))
 

@@ -15,9 +15,13 @@ from pkn_protocol.control.query import Scope, Suggestion
 from pkn_protocol.search.typed_query import TypedQuery, as_text, read_query
 from pkn_protocol.values import dataclass
 from pknd.library.reading.periods import checked_moment, format_moment
+from pknd.social.trust.own_circles import PUBLIC
 
 DEFAULT_HIT_LIMIT = 20
 SHOW_MORE_HIT_LIMIT = 100
+ONLY_VALUES = {Scope.LOCAL: "here", Scope.TEAMS: "teams", Scope.HORIZON: ""}
+"""The scopes that the user can choose, the narrowest first, with their values of the parameter `only`."""
+_WIDER_SCOPES = (Scope.HORIZON, Scope.EVERYONE)
 _ANY_TEXT_KIND = "text"
 _AGE_BY_PERIOD_NAME = {"week": "7d", "month": "31d", "year": "366d"}
 _LABEL_BY_AGE = {age: f"Past {name}" for name, age in _AGE_BY_PERIOD_NAME.items()}
@@ -33,8 +37,12 @@ class SearchParams:
     filters: Filters
     since: str | None = None
     """The URL's wording of `filters.since`, such as "week"."""
-    local_only: bool = False
-    everyone: bool = False
+    narrowed_to: Scope | None = None
+    """The scope beyond which this search does not go, whatever the setting says."""
+    widened_to: Scope | None = None
+    """The scope that the address asks for. It counts only after a button was pressed for this search."""
+    scope: Scope = Scope.LOCAL
+    """The scope that holds, once `SearchScopes.decide` has set it."""
     unanswered: bool = False
     limit: int = DEFAULT_HIT_LIMIT
     as_typed: bool = False
@@ -47,10 +55,13 @@ class SearchParams:
         return read_query(self.words)
 
     @property
-    def scope(self) -> Scope:
-        if self.everyone:
-            return Scope.EVERYONE
-        return Scope.LOCAL if self.local_only else Scope.HORIZON
+    def local_only(self) -> bool:
+        return self.scope is Scope.LOCAL
+
+    @property
+    def is_limited_to_readers(self) -> bool:
+        """Whether a filter limits who gets the words."""
+        return self.team not in (None, PUBLIC)
 
     @property
     def team(self) -> str | None:
@@ -125,18 +136,13 @@ class SearchParams:
         hidden = [(name, value) for name, value in self.filter_parameters() if name not in _FORM_CONTROLS]
         return [*hidden, ("unanswered", "1")] if self.unanswered else hidden
 
-    def scope_fields(self) -> list[tuple[str, str]]:
-        """List the parameters that limit who gets the search."""
-        fields = ("only", "here" if self.local_only else None), ("team", self.team)
-        return [(name, value) for name, value in fields if value]
-
     def address(self, **changes: str | None) -> str:
         """Return the URL of this search with some parameters changed. None removes a parameter."""
         parameters = [
             ("q", changes.pop("q", self.words)),
             *self.filter_parameters(),
-            ("only", "here" if self.local_only else None),
-            ("scope", "everyone" if self.everyone else None),
+            ("only", self.narrowed_to and ONLY_VALUES[self.narrowed_to]),
+            ("scope", self.widened_to),
             ("unanswered", "1" if self.unanswered else None),
             ("as_typed", "1" if self.as_typed else None),
             ("why", "1" if self.explains else None),
@@ -152,11 +158,18 @@ class SearchParams:
         pattern = re.compile(rf"\b{re.escape(suggestion.word)}\b", re.IGNORECASE)
         return self.address(q=pattern.sub(lambda _: suggestion.instead, self.words))
 
-    def address_without_filters(self) -> str:
+    def without_filters(self) -> SearchParams:
         words = as_text(self.typed.words) if self.typed.conditions else self.words
         return SearchParams(
-            words, Filters(), local_only=self.local_only, newest_first=self.is_sorted_by_date
-        ).address()
+            words, Filters(), narrowed_to=self.narrowed_to, newest_first=self.is_sorted_by_date
+        )
+
+    def address_without_filters(self) -> str:
+        """Return the URL of this search without filters. It sends the words to nobody who lacks them."""
+        search = self.without_filters()
+        if self.is_limited_to_readers and search.words:
+            search = replace(search, narrowed_to=Scope.LOCAL)
+        return search.address()
 
     def address_without_condition(self, removed: str) -> str:
         conditions = tuple(condition for condition in self.filters.conditions if condition != removed)
@@ -190,8 +203,10 @@ def parse_params(query_string: str, now: int) -> SearchParams:
         words=query.get("q", "").strip(),
         filters=filters,
         since=since,
-        local_only=query.get("only") == "here",
-        everyone=query.get("scope") == "everyone",
+        narrowed_to=next(
+            (scope for scope, value in ONLY_VALUES.items() if value in values.get("only", ())), None
+        ),
+        widened_to=next((scope for scope in _WIDER_SCOPES if scope == query.get("scope")), None),
         unanswered="unanswered" in query,
         limit=SHOW_MORE_HIT_LIMIT if "more" in query else DEFAULT_HIT_LIMIT,
         as_typed="as_typed" in query,
@@ -205,7 +220,9 @@ def saved_search_address(watch: Watch) -> str:
     """Return the URL that runs a saved search on this computer."""
     # The saved filters include the typed ones, with the people and times that these meant on that day.
     words = watch.query if watch.words is None else watch.words
-    return SearchParams(words, Filters.of(watch), format_moment(watch.since), local_only=True).address()
+    return SearchParams(
+        words, Filters.of(watch), format_moment(watch.since), narrowed_to=Scope.LOCAL
+    ).address()
 
 
 def _adopt_lone_filters(params: SearchParams, now: int) -> SearchParams:

@@ -28,8 +28,6 @@ _KINDS = {
     "bookmark": "Bookmarks",
 }
 _ORDERS = {"": "Best first", "newest": "Newest first"}
-_SCOPE = "only"
-_REACHES = {"": "Other computers too", "here": "Only this computer"}
 
 
 class FilterList(NamedTuple):
@@ -42,8 +40,8 @@ class FilterList(NamedTuple):
 
     @property
     def is_folded(self) -> bool:
-        """Whether the list waits behind a control. The scope never does: it decides who gets the words."""
-        return not self.chosen and self.name != _SCOPE
+        """Whether the list waits behind a control."""
+        return not self.chosen
 
     @property
     def options(self) -> list[tuple[str, str]]:
@@ -62,7 +60,6 @@ async def filter_lists(face: Face, params: SearchParams, known_people: KnownPeop
     if filters.kind:
         kinds.setdefault(filters.kind, f"{filters.kind.capitalize()}s")
     lists = [
-        FilterList(_SCOPE, "Where to search", _REACHES, "here" if params.local_only else None),
         FilterList("team", "Team", _audience_labels(face, known_people), filters.circle),
         FilterList("folder", "Folder", {"": "Any folder", **folders}, filters.folder),
         FilterList(

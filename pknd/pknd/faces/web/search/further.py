@@ -12,8 +12,9 @@ from pkn_protocol.control.query import Hit
 from pkn_protocol.control.summaries import ItemSummary
 from pknd.faces.web.face import FACE, Face, KnownPeople, redirect_to
 from pknd.faces.web.routing import WebRoute, get
-from pknd.faces.web.search.addresses import SearchParams, parse_params
+from pknd.faces.web.search.addresses import SearchParams
 from pknd.faces.web.search.rows import ResultRow, result_rows
+from pknd.faces.web.search.scopes import read_search
 from pknd.finding.search.first_screen import UnquotedHit, count_shown_at_once
 
 
@@ -65,7 +66,7 @@ def _is_weak(item: ItemSummary) -> bool:
 async def _show_further_results(request: web.Request) -> web.StreamResponse:
     """Show the rest of a list: as bare rows for the page's script, or else as a page."""
     face = request.app[FACE]
-    params = parse_params(request.rel_url.raw_query_string, face.now())
+    params = read_search(face, request.rel_url.raw_query_string)
     wants_rows = request.query.get("part") == "rows"
     hits = await face.finding.queries.further_results.quote_kept(request.query.get("hits", ""))
     if hits is None:

@@ -14,8 +14,9 @@ from pknd.faces.web.face import FACE, form_field, query_number, redirect_to
 from pknd.faces.web.news.inbox import is_seen_by_user, recount_unread
 from pknd.faces.web.questions.asking import audience_choices
 from pknd.faces.web.routing import WebRoute, get, post
-from pknd.faces.web.search.addresses import SearchParams, parse_params
+from pknd.faces.web.search.addresses import SearchParams
 from pknd.faces.web.search.rows import result_rows, usual_audience
+from pknd.faces.web.search.scopes import read_search
 from pknd.library.reading.periods import format_moment
 
 
@@ -31,9 +32,9 @@ async def _keep_looking(request: web.Request) -> web.StreamResponse:
     """Run the search again, since people may have come and gone, and wait for those who do not answer."""
     face = request.app[FACE]
     fields = await face.read_form(request)
-    params = parse_params(form_field(fields, "search"), face.now())
-    scope = Scope.LOCAL if params.local_only else Scope.HORIZON
-    query_request = QueryRequest(params.words, limit=params.limit, scope=scope, as_typed=params.as_typed)
+    params = read_search(face, form_field(fields, "search"))
+    scope = Scope.HORIZON if params.scope is Scope.EVERYONE else params.scope
+    query_request = QueryRequest(params.words, limit=params.limit, as_typed=params.as_typed).within(scope)
     results = await face.finding.ongoing_searches.begin(params.filters.applied_to(query_request))
     return redirect_to(f"/looking/{results.search.number}")
 

@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 from yarl import URL
 
 from pkn_protocol import amounts
-from pkn_protocol.control.query import Hit, QueryResult
+from pkn_protocol.control.query import Hit, QueryResult, Scope
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.search.weak_hits import describe_missing_words, words_missing_in_all
 from pkn_protocol.values import value_class
@@ -25,11 +25,13 @@ _MAX_COMMON_TAGS = 8
 
 
 class WiderSearch(NamedTuple):
-    """A link to a search that may find more, with its consequence."""
+    """A search that may find more, with its consequence."""
 
     label: str
     address: str
     consequence: str
+    asks_more: bool = False
+    """Whether more people get the words. Such a search is a button, and never a link."""
 
 
 @value_class
@@ -122,7 +124,7 @@ class SearchPage:
         if params.is_narrowed:
             return f"Nothing about “{params.words}” matches these filters."
         has_missed_colleagues = result.colleagues_missed or result.teams_off or result.offered_teams
-        if result.gaps() or params.local_only or has_missed_colleagues:
+        if result.gaps() or params.scope in (Scope.LOCAL, Scope.TEAMS) or has_missed_colleagues:
             return f"Nothing about “{params.words}” was found."
         place = "in your teams" if self.has_only_teams else "near you"
         return f"Nobody {place} has written about “{params.words}”."
@@ -163,11 +165,17 @@ class SearchPage:
         return f"/who?{urlencode({'q': self.params.words})}"
 
     @property
-    def search_of_strangers(self) -> WiderSearch | None:
-        if self.params.everyone:
+    def further_search(self) -> WiderSearch | None:
+        """The search that goes one step further than this one."""
+        if self.params.scope is Scope.EVERYONE:
             return None
-        address = self.params.address(scope="everyone", only=None)
-        return WiderSearch("Search more computers", address, "people you do not know then see your search")
+        if self.params.scope is Scope.HORIZON:
+            address = self.params.address(scope=Scope.EVERYONE, only=None)
+            consequence = "people you do not know then see your search"
+            return WiderSearch("Search more computers", address, consequence, asks_more=True)
+        address = self.params.address(scope=Scope.HORIZON, only=None)
+        consequence = "friends and colleagues then see the words of this one search"
+        return WiderSearch("Search other computers too", address, consequence, asks_more=True)
 
     @property
     def wider_searches(self) -> list[WiderSearch]:
@@ -180,11 +188,13 @@ class SearchPage:
             )
         if params.is_narrowed:
             consequence = "without the filters"
-            if params.team and not params.local_only:
+            asks_more = params.is_limited_to_readers and not params.local_only
+            if asks_more:
                 consequence += ", so friends and colleagues may see your words"
-            searches.append(WiderSearch("Look everywhere", params.address_without_filters(), consequence))
-        if self.search_of_strangers:
-            searches.append(self.search_of_strangers)
+            address = params.without_filters().address()
+            searches.append(WiderSearch("Look everywhere", address, consequence, asks_more))
+        if self.further_search:
+            searches.append(self.further_search)
         return searches
 
     @property

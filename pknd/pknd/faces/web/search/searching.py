@@ -39,6 +39,7 @@ from pknd.faces.web.search.filter_form import filter_lists, further_filters
 from pknd.faces.web.search.further import build_lists
 from pknd.faces.web.search.page import SearchPage
 from pknd.faces.web.search.rows import result_rows, usual_audience
+from pknd.faces.web.search.scopes import read_search
 from pknd.faces.web.search.typing_help import may_end_mid_word
 from pknd.finding.search.first_screen import ScreenRequest
 from pknd.finding.search.stages import Stage
@@ -70,7 +71,7 @@ def routes() -> list[WebRoute]:
 
 async def _show_results(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    params = parse_params(request.rel_url.raw_query_string, face.now())
+    params = read_search(face, request.rel_url.raw_query_string)
     filters = params.filters
     is_live = request.query.get("part") == "list"
     if link := ITEM_LINK.fullmatch(params.words.strip("<>")):
@@ -100,14 +101,13 @@ async def _show_results(request: web.Request) -> web.StreamResponse:
         query_request = request_type(
             params.words,
             limit=_LIVE_SEARCH_HIT_LIMIT if is_live else params.limit,
-            scope=Scope.LOCAL if is_live else scope,
             explain=params.explains,
             words_only=is_live,
             leads=not is_live,
             timeout_ms=wait_ms,
             as_typed=params.as_typed,
             newest_first=params.is_sorted_by_date,
-        )
+        ).within(Scope.LOCAL if is_live else scope)
         run_query = partial(_run_query, face, stage)
         search = partial(_search_with_prefix, face, run_query, typed=request.query["q"], is_live=is_live)
         result, has_more = await _find_hits(search, filters.applied_to(query_request), params)

@@ -3,40 +3,10 @@
 import { announce, watchNews } from "./workplace/announcer.js";
 import "./workplace/fields.js";
 import { keepingFocus } from "./workplace/focus.js";
-import { recall, store } from "./workplace/stored.js";
+import "./workplace/search-scope.js";
 import { onView, typedIn } from "./workplace/view.js";
 
 const textAt = (address) => fetch(address).then((answer) => (answer.ok ? answer.text() : "")).catch(() => null);
-
-// The chosen scope holds for all search fields, even before it is applied, and for the tab's later views.
-// Returns a function that tells whether the next search stays on this computer.
-function followScope(signal) {
-  const choice = document.querySelector("[name=only]:is([form=query], [form=ask])");
-  const staysHere = () => Boolean(choice ? new FormData(choice.form).get("only") : recall("staysHere"));
-  if (choice) {
-    // A search that has run sets the tab's choice. Any other view takes it over.
-    const hasSearched = document.querySelector("#query [name=q]")?.defaultValue;
-    if (!hasSearched && recall("staysHere")) {
-      if (choice.type === "checkbox") choice.checked = true;
-      else choice.value = "here";
-    }
-    const remember = () => store("staysHere", staysHere());
-    remember();
-    choice.addEventListener("change", remember, { signal });
-  }
-  // One listener for all forms, since a live update may replace one.
-  const takeScope = ({ target, formData }) => {
-    if (target === choice?.form || !target.matches("[action='/search']")) return;
-    if (staysHere()) formData.set("only", "here");
-    else if (choice) formData.delete("only");
-  };
-  document.addEventListener("formdata", takeScope, { signal });
-  // An error may offer a link that searches for the missing title.
-  if (!choice && staysHere()) {
-    for (const link of document.querySelectorAll("a[href^='/search?q=']:not([href*='only='])")) link.search += "&only=here";
-  }
-  return staysHere;
-}
 
 onView((signal) => {
   const fields = [...document.querySelectorAll("[data-live]")];
@@ -66,8 +36,6 @@ onView((signal) => {
     for (const one of fields) if (one.value) one.value = "";
   });
 
-  const staysHere = followScope(signal);
-
   const showFor = async (words) => {
     // A space at the end is sent too: it says that the last word is whole.
     const show = words.trim().length > 1;
@@ -88,10 +56,12 @@ onView((signal) => {
     main.hidden = show;
     if (!show) return;
     list.innerHTML = rows;
+    const limits = new FormData(field.form).getAll("only");
+    const others = limits.includes("teams") ? "your teams" : "other computers";
     status.textContent = list.children.length
-      ? `${list.children.length} on this computer. Press Enter to search other computers too.`
-      : "Nothing on this computer. Press Enter to search other computers, or to ask people.";
-    if (staysHere()) status.textContent = `${list.children.length || "Nothing"} on this computer. Enter asks no other computer.`;
+      ? `${list.children.length} on this computer. Press Enter to search ${others} too.`
+      : `Nothing on this computer. Press Enter to search ${others}, or to ask people.`;
+    if (limits.includes("here")) status.textContent = `${list.children.length || "Nothing"} on this computer. Enter asks no other computer.`;
     if (rows === null) status.textContent = "pkn sends no results just now.";
     clearTimeout(announcing);
     announcing = setTimeout(() => results.isConnected && announce(status.textContent), TYPING_PAUSE_MS);

@@ -11,6 +11,7 @@ from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.invitations import InvitationState
 from pkn_protocol.control.people import Peer, Person, Trust
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.tie_words import describe_removal, describe_ties
 from pknd.faces.web.common.words import Speaker
 from pknd.faces.web.face import FACE, Face, KnownPeople, redirect_to
 from pknd.faces.web.news.friends import newest_notes, recent_friends
@@ -130,6 +131,7 @@ async def _show_person(request: web.Request) -> web.StreamResponse:
         subjects=top_tags,
         near=known_people,
         vouchers=vouchers,
+        ties=list(describe_ties(person, known_people.display_name(person))),
         recent=recent_changes,
         in_teams=await _newest_team_pages(face, person),
         **folder,
@@ -145,7 +147,9 @@ async def _handle_action(request: web.Request) -> web.StreamResponse:
         case "untrust":
             await people.untrust(ref)
         case "block":
-            await people.block(ref)
+            person = await people.block(ref)
+            name = (await face.known_people()).display_name(person)
+            return face.redirect_with_warnings(request, f"/people/{ref}", describe_removal(person, name))
         case "unblock":
             await people.unblock(ref)
         case action:

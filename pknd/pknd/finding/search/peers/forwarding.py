@@ -8,6 +8,7 @@ from contextlib import closing
 from dataclasses import replace
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.control.query import Scope
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.budget import Budget, SeenQueries
 from pknd.finding.search.hit_source import HitSource
@@ -143,6 +144,7 @@ class Forwarder:
             for device, other in self._network.connections.items()
             if device != connection.peer.device
             and other.peer.author in view.trust_network
+            and view.may_ask(other.peer.author, Scope.HORIZON)
             and seen_hash(device, ask.query_id) not in seen_hashes
         ]
         return sorted(

@@ -12,6 +12,7 @@ from dataclasses import replace
 
 from pkn_protocol.channel.messages import HitDetail
 from pkn_protocol.pages.history import body_of
+from pkn_protocol.questions.speakers import repeats_words_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.best_part import Part
 from pkn_protocol.search.other_forms import with_other_forms
@@ -200,7 +201,8 @@ class _AnswerRanker:
         for hit in hits:
             cid = hit.record.id
             stored = stored_by_id.get(cid)
-            if cid in obsolete_ids or hit.record.author in self._view.blocked:
+            blocked = self._view.blocked
+            if cid in obsolete_ids or hit.record.author in blocked or repeats_words_of(hit.record, blocked):
                 continue
             if stored is None or self._is_valid_only_at_peer(stored):
                 current[cid] = hit, ReceivedRecord(hit.record, self._now)

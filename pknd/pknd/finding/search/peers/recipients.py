@@ -34,18 +34,19 @@ class Recipients:
     ) -> None:
         self._view = view
         self._sync = sync
+        self._scope = scope
         self._audience = PUBLIC if circle is None else find_audience(view, circle)
         self._readers: AbstractSet[AuthorId] | None = None
         """The readers of the audience that is searched, or None if the search is not limited to one."""
-        self.budget = Budget()
         if self._audience != PUBLIC:
             self._readers = view.readers(self._audience) | {view.me}
-            # One hop reaches the readers, and lets none of them forward.
-            self.budget = Budget(hops=1)
+        self._may_forward = self._audience == PUBLIC and scope is not Scope.TEAMS
+        # One hop reaches the peers that are asked, and lets none of them forward.
+        self.budget = Budget() if self._may_forward else Budget(hops=1)
         self.peers = {
             connection.peer.device: connection
             for connection in connections
-            if self._may_ask(connection.peer.author, scope)
+            if self._may_ask(connection.peer.author)
         }
 
     def likely_recipient_names(self, query_text: str) -> tuple[str, ...]:
@@ -88,7 +89,7 @@ class Recipients:
         asked_people = {connection.peer.author for connection in fan_out.requests}
         connected = {connection.peer.author for connection in self.peers.values()}
         colleagues = self._colleagues_to_report(asked_people)
-        offline = {person for person in view.trusted - connected if self._may_read(person)}
+        offline = {person for person in view.trusted - connected if self._may_ask(person)}
         unasked = connected - asked_people - view.circle_only_people
         unasked -= self._people_with_nothing_new() & {
             connection.peer.author
@@ -155,7 +156,7 @@ class Recipients:
     def _people_to_await(self) -> frozenset[AuthorId]:
         """Return the friends and colleagues who may add something. The others seldom connect."""
         view = self._view
-        people = people_to_ask(view, self._audience) & (view.trusted | view.queried_colleagues)
+        people = people_to_ask(view, self._audience, self._scope) & (view.trusted | view.queried_colleagues)
         return people - self._people_with_nothing_new()
 
     def _searched_audiences(self) -> list[str]:
@@ -192,20 +193,14 @@ class Recipients:
                 labels.append(circle_label(view, team))
         return tuple(labels)
 
-    def _may_ask(self, person: AuthorId, scope: Scope) -> bool:
-        if scope is Scope.LOCAL or not self._may_read(person):
-            return False
-        if scope is Scope.EVERYONE:
-            return True
-        return person in self._view.trust_network or person in self._view.queried_colleagues
-
-    def _may_read(self, person: AuthorId) -> bool:
-        return self._readers is None or person in self._readers
+    def _may_ask(self, person: AuthorId) -> bool:
+        may_read = self._readers is None or person in self._readers
+        return may_read and self._view.may_ask(person, self._scope)
 
     def _knows_others(self, connection: Connection) -> bool:
         """Tell whether a peer can answer with items by authors whom the user does not know."""
         is_known = connection.peer.author in self._view.neighbours
-        return self._readers is None and is_known and self._sync.knows_other_authors(connection)
+        return self._may_forward and is_known and self._sync.knows_other_authors(connection)
 
     def _may_have_new_items(self, connection: Connection) -> bool:
         """Tell whether a peer may have items whose summaries are not stored locally."""
@@ -218,10 +213,11 @@ class Recipients:
         return tuple(sorted(self._view.peer_label(person) for person in people))
 
 
-def people_to_ask(view: PeopleView, audience: str | None) -> frozenset[AuthorId]:
+def people_to_ask(view: PeopleView, audience: str | None, scope: Scope) -> frozenset[AuthorId]:
     """Return who may get a search within an audience, connected or not. Strangers are left out."""
-    people = (view.trust_network | view.queried_colleagues) - view.blocked - {view.me}
-    return people if audience is None or audience == PUBLIC else people & view.readers(audience)
+    people = view.neighbours if audience is None or audience == PUBLIC else view.readers(audience)
+    known_people = (people & view.neighbours) - {view.me}
+    return frozenset(person for person in known_people if view.may_ask(person, scope))
 
 
 def _sum_scores_by_author(state: QueryState) -> dict[AuthorId, float]:

@@ -8,6 +8,7 @@ from pkn_protocol.reach.onions import onion_key
 from pkn_protocol.records.ids import AuthorId
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.route import contact_of
+from pknd.network.peers.call_rule import may_meet
 from pknd.network.reach.friends import Friends
 from pknd.network.reach.memory import ReachMemory
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -97,11 +98,7 @@ class OnionExchange:
             self._onions[contact] = onion
 
     def _is_wanted(self, contact: m.Contact) -> bool:
-        view = self._people.view
-        author = contact.author
-        if author in view.blocked or (author, contact.device) in view.removed_devices:
-            return False
-        return author == view.me or author in view.trusted or bool(view.circles_with(author))
+        return may_meet(self._people.view, contact)
 
     def _common_colleagues(self, connection: Connection) -> set[AuthorId]:
         view = self._people.view

@@ -46,6 +46,7 @@ from pknd.storage.store.social.circles import opt_into_circle, rostered_circles,
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.mailboxes import saved_mailboxes
 from pknd.storage.store.social.people import devices_of, holder_of_petname
+from pknd.storage.store.social.refusals import note_refusal
 from pknd.storage.store.social.teams import known_circle
 
 _NOT_CONNECTED_WARNING = "no member is connected; they learn of it when this computer reaches one"
@@ -221,6 +222,7 @@ class CircleService(SectionCommands, ParticipationCommands):
             return records + remove_from_sections(db, env, circle.id, people, strict=request.strict)
 
         await self.change_members(circle, remove_members)
+        await env.store.write(lambda db: note_refusal(db, env.now(), circle.id))
         warnings += describe_other_memberships(view, self._people.view, circle, people)
         if circle.id in view.teams and view.teams[circle.id].mailbox_hint:
             warnings.append(

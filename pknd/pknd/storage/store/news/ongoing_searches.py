@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from pkn_protocol.control.filters import Filters
 from pkn_protocol.control.looking import KEPT_DAYS, LOOKING_DAYS
+from pkn_protocol.control.query import Scope
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.search.ongoing import LATE_NODES, MAX_ATTEMPTS
 from pknd.storage.store.engine.erasure import schedule_erasure
@@ -36,6 +37,12 @@ class StoredSearch(NamedTuple):
     nodes_left: int
     has_ended: bool
     end_seen: int | None
+    only_teams: bool
+    """Whether only colleagues are asked, who forward nothing."""
+
+    @property
+    def scope(self) -> Scope:
+        return Scope.TEAMS if self.only_teams else Scope.HORIZON
 
     @property
     def ends(self) -> int:
@@ -112,6 +119,10 @@ def restart_search(db: sqlite3.Connection, number: int, device: DeviceId, now: i
     )
     db.execute("DELETE FROM ongoing_person WHERE search = ?", (number,))
     db.execute("DELETE FROM ongoing_news WHERE search = ? AND item IS NULL", (number,))
+
+
+def limit_to_teams(db: sqlite3.Connection, number: int, *, only_teams: bool) -> None:
+    db.execute("UPDATE ongoing_search SET only_teams = ? WHERE number = ?", (only_teams, number))
 
 
 def follow_clock(db: sqlite3.Connection, now: int) -> None:

@@ -10,6 +10,9 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.team import AnyCircle
 from pknd.storage.store.settings import MEMBER_ELSEWHERE
 
+_SAME_ACT_MS = 10_000
+"""Time within which a removal counts as part of the block that caused it."""
+
 
 class MembershipChange(NamedTuple):
     """The event that a person has joined or left a circle."""
@@ -59,6 +62,16 @@ def recorded_members(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
     return {
         person for (person,) in db.execute("SELECT person FROM circle_member WHERE circle = ?", (circle,))
     }
+
+
+def left_after_block(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
+    """Return the blocked people who stayed in a circle for some time after they were blocked."""
+    rows = db.execute(
+        "SELECT author FROM circle_member JOIN person ON person.author = circle_member.person"
+        " WHERE circle = ? AND NOT present AND trust = 'blocked' AND time > since + ?",
+        (circle, _SAME_ACT_MS),
+    )
+    return {author for (author,) in rows}
 
 
 def departure_times(db: sqlite3.Connection, me: AuthorId) -> dict[str, int]:

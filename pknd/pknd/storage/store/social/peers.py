@@ -36,11 +36,12 @@ class PeerRow:
     violations: int
     refused_until: int
     public_address: str | None
+    is_helper: bool
 
 
 _COLUMNS = (
     "device, author, addresses, found, last_seen, rtt_ms, version, bytes_in, bytes_out, violations,"
-    " refused_until, public_address, address_book"
+    " refused_until, public_address, is_helper, address_book"
 )
 
 
@@ -126,13 +127,20 @@ def save_public_address(
 
 
 def record_disconnection(
-    db: sqlite3.Connection, device: DeviceId, *, now: int, rtt_ms: float | None, bytes_in: int, bytes_out: int
+    db: sqlite3.Connection,
+    device: DeviceId,
+    *,
+    now: int,
+    rtt_ms: float | None,
+    bytes_in: int,
+    bytes_out: int,
+    is_helper: bool | None = None,
 ) -> None:
-    """Record a closed connection, and add its bytes to the totals."""
+    """Record a closed connection, and add its bytes to the totals. None leaves a value as it was."""
     db.execute(
         "UPDATE peer SET last_seen = ?, rtt_ms = coalesce(?, rtt_ms), bytes_in = bytes_in + ?,"
-        " bytes_out = bytes_out + ? WHERE device = ?",
-        (now, rtt_ms, bytes_in, bytes_out, device),
+        " bytes_out = bytes_out + ?, is_helper = coalesce(?, is_helper) WHERE device = ?",
+        (now, rtt_ms, bytes_in, bytes_out, is_helper, device),
     )
 
 

@@ -48,37 +48,23 @@ def set_opinion(db: sqlite3.Connection, author: AuthorId, trust: str, petname: s
 def withdraw_opinion(db: sqlite3.Connection, author: AuthorId, now: int) -> None:
     """Stop trusting or blocking a person, keeping the petname for an undo.
 
-    If the person has no petname, their row is deleted. The row stays if friends or other devices may still
-    send an older opinion, which must not win.
+    The row stays, so that neither an older opinion from another device nor a friend's vouch outweighs it.
     """
     db.execute("UPDATE person SET trust = 'none', since = max(?, since + 1) WHERE author = ?", (now, author))
-    if has_met_other_device(db):
-        return
-    query = (
-        "SELECT 1 FROM person WHERE author = ? AND petname IS NULL AND NOT EXISTS (SELECT 1 FROM recovery)"
-    )
-    if db.execute(query, (author,)).fetchone():
-        _delete_opinion(db, author)
 
 
 def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
-    """Delete the user's opinion of a person.
+    """Delete the user's withdrawn opinion of a person, except the time of the withdrawal.
 
     If the user has other devices, only the petname is deleted, since those devices must still learn that the
     trust has ended.
     """
     if has_met_other_device(db):
         db.execute("UPDATE person SET petname = NULL WHERE author = ?", (author,))
-    else:
-        _delete_opinion(db, author)
-
-
-def _delete_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
-    """Keep only the time at which trust ended, so that no helper gets what was written before it."""
-    rows = db.execute("DELETE FROM person WHERE author = ? RETURNING trust, since", (author,)).fetchall()
-    for trust, since in rows:
-        if trust == "none":
-            UNTRUSTED_AT.of(author).put(db, since)
+        return
+    rows = db.execute("DELETE FROM person WHERE author = ? RETURNING since", (author,)).fetchall()
+    for (since,) in rows:
+        UNTRUSTED_AT.of(author).put(db, since)
 
 
 def untrust_times(db: sqlite3.Connection) -> dict[AuthorId, int]:

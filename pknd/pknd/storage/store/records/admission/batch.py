@@ -15,7 +15,11 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.admission.former_members import former_members, is_withheld
+from pknd.storage.store.records.admission.former_members import (
+    former_members,
+    is_withheld,
+    repeats_blocked_person,
+)
 from pknd.storage.store.records.admission.ingest import ingest_without_refresh, scope_of
 from pknd.storage.store.records.admission.insertion import NewRow, index_versions, insert_records, next_rowid
 from pknd.storage.store.records.admission.refusals import (
@@ -148,6 +152,8 @@ class _NewItemBatch:
         return outcomes
 
     def _is_withheld(self, arrival: IncomingRecord) -> bool:
+        if repeats_blocked_person(self._db, arrival.cited_record):
+            return True
         return arrival.record.author in self._former_members and is_withheld(
             self._db, arrival.cited_record, arrival.record
         )

@@ -89,7 +89,7 @@ def withhold_unlisted(
         stored for stored in unlisted if stored.scope not in spared_epochs and is_withheld(db, stored.record)
     ]
     for stored in withheld:
-        _withhold_record(db, stored)
+        withhold_record(db, stored)
     return withheld
 
 
@@ -150,7 +150,7 @@ def _release_withheld_records(db: sqlite3.Connection, person: AuthorId) -> None:
             apply_withheld(db, stored)
 
 
-def _withhold_record(db: sqlite3.Connection, stored: StoredRecord) -> None:
+def withhold_record(db: sqlite3.Connection, stored: StoredRecord) -> None:
     record = stored.record
     db.execute("UPDATE record SET understood = 0 WHERE rowid = ?", (stored.rowid,))
     db.execute("DELETE FROM news WHERE record = ?", (stored.rowid,))

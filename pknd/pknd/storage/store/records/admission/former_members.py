@@ -11,6 +11,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection
 
+from pkn_protocol.questions.speakers import repeats_words_of, speaker_hash_of
 from pkn_protocol.records.bodies import TAG_BYTES
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS, Record, Sealed
@@ -18,7 +19,7 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.relayed import ABOUT_OR_RELAYED_KINDS
 from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
-from pknd.storage.store.settings import READER_TAGS
+from pknd.storage.store.settings import OWNER, READER_TAGS
 
 DELETING_KINDS = ("retraction", "drop")
 """Kinds of records that name ids to be deleted, and have no text."""
@@ -59,8 +60,11 @@ def has_reader_role(db: sqlite3.Connection, circle: str, person: AuthorId) -> bo
 def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None = None) -> bool:
     """Tell whether a record must have no effect, because its author has left the circle or is a reader.
 
-    `sealed_in` is the sealed wrapper of `record`. Pass it if the wrapper is not stored yet.
+    So it is if the record passes on a blocked person's words. `sealed_in` is the sealed wrapper of `record`.
+    Pass it if the wrapper is not stored yet.
     """
+    if repeats_blocked_person(db, record):
+        return True
     is_deletion = record.kind in DELETING_KINDS
     departures = db.execute(
         "SELECT circle, listed_from FROM former_member WHERE author = ?", (record.author,)
@@ -79,6 +83,14 @@ def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None
         elif is_deletion and _is_in_circle(db, record.item, circle):
             return True
     return False
+
+
+def repeats_blocked_person(db: sqlite3.Connection, record: Record) -> bool:
+    """Tell whether somebody else's record passes on the words of a person whom the user has blocked."""
+    if speaker_hash_of(record) is None or record.author == OWNER.get(db):
+        return False
+    rows = db.execute("SELECT author FROM person WHERE trust = 'blocked'")
+    return repeats_words_of(record, (author for (author,) in rows))
 
 
 def needs_writer_role(db: sqlite3.Connection, record: Record) -> bool:

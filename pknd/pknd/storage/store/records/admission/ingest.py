@@ -14,6 +14,7 @@ import sqlite3
 from collections.abc import Collection
 from dataclasses import replace
 
+from pkn_protocol.questions.speakers import speaker_hash_of
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -36,7 +37,11 @@ from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.text.sketch import Sketch
 from pknd.storage.store.engine.erasure import schedule_erasure
 from pknd.storage.store.news.arrivals import queue_arrivals
-from pknd.storage.store.records.admission.former_members import DELETING_KINDS, is_withheld
+from pknd.storage.store.records.admission.former_members import (
+    DELETING_KINDS,
+    is_withheld,
+    repeats_blocked_person,
+)
 from pknd.storage.store.records.admission.insertion import NewRow, index_versions, insert_records, next_rowid
 from pknd.storage.store.records.admission.refusals import (
     IngestOutcome,
@@ -105,9 +110,9 @@ def ingest_without_refresh(
             return IngestOutcome(IngestStatus.KNOWN, inner_rowid or rowid)
 
     # A record that must have no effect is stored all the same, marked as not understood.
-    if inner is not None and (is_withheld(db, inner, record) or is_lost_audience_change(db, inner)):
+    if inner is not None and _is_without_effect(db, inner, record):
         inner = replace(inner, understood=False)
-    elif record.kind in DELETING_KINDS and (is_withheld(db, record) or is_lost_audience_change(db, record)):
+    elif (record.kind in DELETING_KINDS or speaker_hash_of(record)) and _is_without_effect(db, record):
         record = replace(record, understood=False)
 
     refusal = refusal_of(record, inner, now, RefusalCache(db)) or refusal_if_retracted(db, record, inner)
@@ -125,6 +130,10 @@ def ingest_without_refresh(
     if inner is None:
         return _apply_effects(db, outer, near)
     return _store_inner_record(db, inner, outer, near, text)
+
+
+def _is_without_effect(db: sqlite3.Connection, record: Record, sealed_in: Record | None = None) -> bool:
+    return is_withheld(db, record, sealed_in) or is_lost_audience_change(db, record)
 
 
 def apply_withheld(db: sqlite3.Connection, stored: StoredRecord) -> None:
@@ -243,8 +252,11 @@ def _store_relayed_remark(db: sqlite3.Connection, row: NewRow, near: Collection[
     opened_relay = open_relay_cached(record.block)
     if opened_relay is None or is_void(db, opened_relay.remark):
         return
-    if refusal_if_retracted(db, opened_relay.remark) is None:
-        _store_inner_record(db, opened_relay.remark, row, near)
+    remark = opened_relay.remark
+    if repeats_blocked_person(db, remark):
+        remark = replace(remark, understood=False)
+    if refusal_if_retracted(db, remark) is None:
+        _store_inner_record(db, remark, row, near)
 
 
 __all__ = ["IngestOutcome", "IngestStatus", "apply_withheld", "ingest", "scope_of", "store_waiting_remarks"]

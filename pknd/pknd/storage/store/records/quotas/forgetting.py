@@ -12,7 +12,7 @@ from pkn_protocol.trust.quotas import STRANGER_RECORDS
 from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.sync.marks import forget_marks
-from pknd.storage.store.records.visibility import no_hidden_lead_sql
+from pknd.storage.store.records.visibility import in_circle_sql, joint_work_sql, no_hidden_lead_sql
 
 TOMBSTONE_BYTES = 100
 """Size of a retraction's tombstone row."""
@@ -28,9 +28,11 @@ _SELECT_DEVICES = (
 
 
 def forget_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
-    """Delete a blocked person's records, and count them."""
+    """Delete a blocked person's records, except those that a team needs. Return their number."""
+    team_rows = _rows_needed_by_teams(db, author)
     rows = db.execute("SELECT rowid FROM record WHERE author = ? AND wire AND period <> 0", (author,))
-    deleted_count = remove_records(db, [row for (row,) in rows.fetchall()]).records + trim_blocked(db, author)
+    removal = remove_records(db, [row for (row,) in rows.fetchall() if row not in team_rows])
+    deleted_count = removal.records + trim_blocked(db, author)
     # Their keys are gone, so a mark would say that they had never trusted the user.
     forget_marks(db, author)
     release_database_pages(db)
@@ -41,11 +43,10 @@ def trim_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
     """Delete a blocked person's standing records (profiles, devices, vouches and retractions).
 
     The removals of devices stay. So do the newest profile and one device record, which the list of people
-    needs. Return the number of deleted records.
+    needs, and whatever a team needs. Return the number of deleted records.
     """
-    kept_rows = _device_removal_rows(db, author) | {
-        row for row, _ in db.execute(_SELECT_DEVICES, (author, 1))
-    }
+    kept_rows = _device_removal_rows(db, author) | _rows_needed_by_teams(db, author)
+    kept_rows.update(row for row, _ in db.execute(_SELECT_DEVICES, (author, 1)))
     rows = db.execute(
         "SELECT rowid, max(time) FROM record WHERE kind = 'profile' AND author = ?1"
         " UNION SELECT rowid, time FROM record WHERE author = ?1 AND period <> 0",
@@ -54,6 +55,24 @@ def trim_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
     return _delete_all_except(
         db, author, kept_rows.union(row for row, _ in rows), max_tombstones=STRANGER_RECORDS
     )
+
+
+def _rows_needed_by_teams(db: sqlite3.Connection, author: AuthorId) -> set[int]:
+    """Return the rows of a person's records without which a team's members or pages would change.
+
+    These are lists of members, versions of joint work, acts on pages and folders, and the devices that signed
+    any of them.
+    """
+    rows = db.execute(
+        "SELECT rowid, signer FROM record AS outer WHERE author = ?1 AND wire AND (EXISTS ("  # noqa: S608
+        f" SELECT 1 FROM record WHERE rowid = outer.inner AND ({joint_work_sql()}"
+        f"  OR ({in_circle_sql()} AND kind IN ('place', 'drop', 'retraction', 'departure'))))"
+        " OR (kind = 'grant' AND scope IN (SELECT tag FROM epoch WHERE instr(circle, '/'))))",
+        (author,),
+    ).fetchall()
+    signers = {signer for _, signer in rows}
+    devices = db.execute(_SELECT_DEVICES, (author, -1))
+    return {row for row, _ in rows} | {row for row, device in devices if device in signers}
 
 
 def forget_stranger(db: sqlite3.Connection, author: AuthorId, *, wholly: bool) -> int:

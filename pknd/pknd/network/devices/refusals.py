@@ -1,0 +1,101 @@
+"""Delivery of the user's blocks, untrusts and removals to the other own computers, before a shutdown."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.amounts import join_with_and
+from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.values import value_class
+from pknd.network.channel.network import Network
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.view import CurrentView, PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.sync.marks import met_devices
+from pknd.storage.store.social.device_names import device_names
+from pknd.storage.store.social.peers import peers
+from pknd.storage.store.social.people import devices_of
+from pknd.storage.store.social.refusals import Refusal, last_refusals
+
+_WAIT_SECONDS = 6.0
+"""Longest wait at a shutdown. It covers the pause between two comparisons, and a slow line."""
+_REMEMBERED_MS = 30 * 24 * 3_600_000
+"""Time after which a computer that never came back is no longer named at each shutdown."""
+
+
+@value_class
+class RefusalDelivery:
+    """Checker of whether each other own computer, or else a helper, has the user's last refusals."""
+
+    env: Environment
+    people: CurrentView
+    network: Network
+
+    async def drain_before_shutdown(self) -> list[str]:
+        """Wait for the connected computers that can take a refusal. Return warnings about the rest."""
+        store = self.env.store
+        if store.is_damaged:
+            return []
+
+        async def is_done() -> bool:
+            undelivered = await self._find_undelivered()
+            return not any(self._can_deliver(refusal, devices) for refusal, devices in undelivered.items())
+
+        await store.changes.wait_until(is_done, Topic.COMMITS, Topic.CONNECTIONS, seconds=_WAIT_SECONDS)
+        names = await store.read(device_names)
+        view = self.people.view
+        return [
+            _describe_undelivered(
+                view, refusal, [names.get(device, "your other computer") for device in devices]
+            )
+            for refusal, devices in (await self._find_undelivered()).items()
+        ]
+
+    def _can_deliver(self, refusal: Refusal, devices: list[DeviceId]) -> bool:
+        view = self.people.view
+        return any(
+            device in devices or (connection.is_helper and connection.peer.author in _carriers(view, refusal))
+            for device, connection in self.network.connections.items()
+        )
+
+    async def _find_undelivered(self) -> dict[Refusal, list[DeviceId]]:
+        """Map each recent refusal that no helper has to the own computers that lack it, if any."""
+        view = self.people.view
+        connections = self.network.connections
+        connected_helpers = {device for device, connection in connections.items() if connection.is_helper}
+
+        def read(db: sqlite3.Connection) -> dict[Refusal, list[DeviceId]]:
+            own_devices = [device for device in devices_of(db, view.me) if device != self.env.keys.device]
+            helpers = connected_helpers | {row.device for row in peers(db) if row.is_helper}
+            marked = [(peer.device, peer.author, peer.mark.serial) for peer in met_devices(db) if peer.mark]
+            undelivered = {}
+            for refusal in last_refusals(db):
+                carriers = _carriers(view, refusal)
+                informed = {
+                    device
+                    for device, author, serial in marked
+                    if author in carriers and serial >= refusal.serial
+                }
+                is_recent = self.env.now() - refusal.time < _REMEMBERED_MS
+                uninformed = [device for device in own_devices if device not in informed]
+                if carriers and is_recent and uninformed and informed.isdisjoint(helpers):
+                    undelivered[refusal] = uninformed
+            return undelivered
+
+        return await self.env.store.read(read)
+
+
+def _carriers(view: PeopleView, refusal: Refusal) -> frozenset[AuthorId]:
+    """Return the people whose computers take a refusal. Only members get a team's changes."""
+    return view.members(refusal.circle) if refusal.circle else view.friends_and_colleagues
+
+
+def _describe_undelivered(view: PeopleView, refusal: Refusal, computers: list[str]) -> str:
+    act = "block, untrust or removal of a computer"
+    if refusal.circle:
+        act = f"removal from {audience_label(view, refusal.circle)}"
+    return (
+        f"your last {act} has reached neither {join_with_and(sorted(set(computers)))} nor a helper,"
+        " so sharing may go on there as before; start pkn again while one of them is on"
+    )

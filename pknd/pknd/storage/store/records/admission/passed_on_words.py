@@ -1,0 +1,49 @@
+"""Withholding of stored records that pass on a blocked person's words, and their release after an unblock."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.questions.speakers import speaker_hash_of
+from pknd.storage.store.records.admission.departures import withhold_record
+from pknd.storage.store.records.admission.former_members import is_withheld, repeats_blocked_person
+from pknd.storage.store.records.admission.ingest import apply_withheld
+from pknd.storage.store.records.lookup import COLUMNS, StoredRecord, stored_from_row
+
+_SELECT_PASSED_ON = (
+    f"SELECT {COLUMNS} FROM record WHERE kind IN ('comment', 'question') AND speaker NOT NULL AND understood"  # noqa: S608
+    f" UNION ALL SELECT {COLUMNS} FROM record INDEXED BY record_derived"
+    " WHERE (is_enclosure OR is_derived) AND kind = 'note' AND speaker NOT NULL AND understood"
+)
+_SELECT_WITHHELD = (
+    f"SELECT {COLUMNS} FROM record INDEXED BY record_without_effect WHERE NOT understood ORDER BY time"  # noqa: S608
+)
+
+
+def has_misjudged_words(db: sqlite3.Connection) -> bool:
+    """Tell whether `judge_passed_on_words` has anything to do."""
+    return bool(_find_due_for_withholding(db) or _find_due_for_release(db))
+
+
+def judge_passed_on_words(db: sqlite3.Connection) -> None:
+    """Bring the stored records in line with the people who are blocked now."""
+    for stored in _find_due_for_withholding(db):
+        withhold_record(db, stored)
+    for stored in _find_due_for_release(db):
+        apply_withheld(db, stored)
+
+
+def _find_due_for_withholding(db: sqlite3.Connection) -> list[StoredRecord]:
+    if db.execute("SELECT 1 FROM person WHERE trust = 'blocked'").fetchone() is None:
+        return []
+    passed_on = map(stored_from_row, db.execute(_SELECT_PASSED_ON).fetchall())
+    return [stored for stored in passed_on if repeats_blocked_person(db, stored.record)]
+
+
+def _find_due_for_release(db: sqlite3.Connection) -> list[StoredRecord]:
+    withheld = map(stored_from_row, db.execute(_SELECT_WITHHELD).fetchall())
+    return [
+        stored
+        for stored in withheld
+        if stored.record.understood and speaker_hash_of(stored.record) and not is_withheld(db, stored.record)
+    ]

@@ -1,0 +1,27 @@
+"""The user's last blocks, untrusts and removals, which the other own computers must hear of."""
+
+from __future__ import annotations
+
+import sqlite3
+from typing import NamedTuple
+
+from pknd.storage.store.records.sync.marks import last_serial
+from pknd.storage.store.settings import LAST_REFUSAL
+
+
+class Refusal(NamedTuple):
+    """The last removal from `circle`. Without a circle, it is the last block, untrust or removed device."""
+
+    circle: str
+    serial: int
+    """A peer whose mark has reached this serial has heard of the refusal."""
+    time: int
+
+
+def note_refusal(db: sqlite3.Connection, now: int, circle: str = "") -> None:
+    """Note a refusal whose records are all written."""
+    LAST_REFUSAL.of(circle).put(db, {"serial": last_serial(db), "time": now})
+
+
+def last_refusals(db: sqlite3.Connection) -> list[Refusal]:
+    return [Refusal(circle, **facts) for circle, facts in LAST_REFUSAL.members(db).items()]

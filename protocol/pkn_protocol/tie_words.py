@@ -1,0 +1,31 @@
+"""The sentences on what a block or an untrust does not end, for the terminal and the browser."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pkn_protocol.amounts import join_with_and, summarise_names
+from pkn_protocol.control.people import Person, Trust
+
+_MAX_NAMED_FRIENDS = 5
+
+
+def describe_removal(person: Person, name: str) -> list[str]:
+    """Return a clause on the teams from which a block has just removed a person, if there are any."""
+    return [f"{name} is now out of {join_with_and(list(person.removed_from))}"] if person.removed_from else []
+
+
+def describe_ties(person: Person, name: str) -> Iterator[str]:
+    """Yield a clause for each way in which a person, called `name`, still reads the user."""
+    yield from describe_removal(person, name)
+    ties = person.ties
+    if ties is None:
+        return
+    if ties.teams:
+        yield f"{name} still reads what you write in {join_with_and(list(ties.teams))}"
+    if ties.searched_teams:
+        yield f"{name} still gets your searches, as a colleague in {join_with_and(list(ties.searched_teams))}"
+    examples = f", such as {summarise_names(ties.friends, _MAX_NAMED_FRIENDS)}," if ties.friends else ""
+    yield f"common friends{examples} can still pass on your public notes, questions and comments"
+    if person.trust is Trust.BLOCKED:
+        yield f"nobody is told of the block, but {name} can notice that your computer refuses theirs"
