@@ -37,13 +37,15 @@ def emlx(data: bytes) -> bytes:
 
 
 def msg(
-    texts: dict[int, str | bytes],
+    texts: dict[int, str | bytes | bytearray],
     recipients: dict[str, int] | None = None,
     files: dict[str, bytes] | None = None,
+    numbers: dict[int, int] | None = None,
 ) -> bytes:
     """Write a mail of Outlook, sent on 5 March 2024. A recipient's type is 1 for To, and 3 for Bcc."""
     sent = struct.pack("<HHIQ", 0x40, 0x39, 0, (1709596800 + 11644473600) * 10**7)
-    root = _outlook_object(texts, bytes(32) + sent)
+    stated = b"".join(struct.pack("<HHIQ", 3, key, 0, value) for key, value in (numbers or {}).items())
+    root = _outlook_object(texts, bytes(32) + sent + stated)
     for number, (name, kind) in enumerate((recipients or {}).items()):
         properties = bytes(8) + struct.pack("<HHIQ", 3, 0xC15, 0, kind)
         root[f"__recip_version1.0_#{number:08X}"] = _outlook_object({NAME: name}, properties)
@@ -57,6 +59,9 @@ def _outlook_object(values, properties: bytes) -> dict[str, object]:
     for key, value in values.items():
         if isinstance(value, str):
             streams[f"__substg1.0_{key:04X}001F"] = value.encode("utf-16-le")
+        elif isinstance(value, bytearray):  # a text in the mail's code page
+            streams[f"__substg1.0_{key:04X}001E"] = bytes(value)
+            streams["__properties_version1.0"] = properties = properties + struct.pack("<HH12x", 0x1E, key)
         else:
             streams[f"__substg1.0_{key:04X}0102"] = value
     return streams

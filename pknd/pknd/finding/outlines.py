@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 import sqlite3
-from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 from urllib.parse import quote
 
 from pkn_protocol.control.assistants import ReadOptions, Section, Sections
 from pkn_protocol.file_formats import PAGE_BREAK, PAGE_LABEL_BY_SUFFIX
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.search.believed import document_of
-from pkn_protocol.text.headings import find_headings
 from pknd.finding.search.matching.reading.exact_matches import is_indexed_text
 from pknd.finding.search.matching.reading.texts import ItemTextReader, load_full_text
-from pknd.formats.capture.syntax.headings import plain_title
-from pknd.formats.html.anchors import HEADING_ID, normalise_anchor
+from pknd.formats.capture.syntax.comments import MARKDOWN
+from pknd.formats.html.anchors import normalise_anchor
+from pknd.formats.html.headings import Heading, read_headings
 from pknd.formats.table_marks import without_table_marks
 from pknd.library.assistants.reading import AssistantReader
 from pknd.library.versions.item_text import merged_text
@@ -25,13 +23,6 @@ from pknd.storage.store.index.term_vectors import passages_of
 from pknd.storage.store.records.lookup import StoredRecord
 from pknd.storage.store.sources.web_pages import saved_page
 from pknd.storage.store.store import Store
-
-
-class _Heading(NamedTuple):
-    title: str
-    level: int
-    start: int
-    anchor: str = ""
 
 
 class Outlines:
@@ -50,14 +41,14 @@ class Outlines:
 def _read_sections(db: sqlite3.Connection, files: BlockFiles, version: StoredRecord) -> Sections:
     web_page = saved_page(db, version.record)
     if web_page and web_page.is_markdown:
-        return _divide(web_page.text, list(_markdown_headings(web_page.text)))
+        return _divide(web_page.text, read_headings(web_page.text, MARKDOWN))
     text = load_full_text(db, ItemTextReader(files).read_text(db, version) or "")
     payload = body_of(version.record).payload
     document = document_of(version.record)
     if payload and payload.type == "text/markdown":
         merged = merged_text(db, files, version)
         text = merged.text if merged else text
-        headings = _markdown_headings(text)
+        headings = iter(read_headings(text, MARKDOWN))
     elif text and document and document.suffixes[0] in PAGE_LABEL_BY_SUFFIX:
         headings = _pages(text, PAGE_LABEL_BY_SUFFIX[document.suffixes[0]])
     else:
@@ -65,28 +56,14 @@ def _read_sections(db: sqlite3.Connection, files: BlockFiles, version: StoredRec
     return _divide(without_table_marks(text).replace(PAGE_BREAK, "\n"), list(headings))
 
 
-def _markdown_headings(text: str) -> Iterator[_Heading]:
-    counts = Counter[str]()
-    for start, end, words in find_headings(text):
-        source = text[start:end].strip()
-        level = len(source) - len(source.lstrip("#"))
-        if not level:
-            level = 1 if source.endswith("=") else 2
-        title = plain_title(HEADING_ID.sub("", words))
-        explicit_id = HEADING_ID.search(words)
-        anchor = explicit_id[1] if explicit_id else f"{title}-{counts[title] or ''}"
-        counts[title] += 1
-        yield _Heading(title, level, start, anchor)
-
-
-def _pages(text: str, label: str) -> Iterator[_Heading]:
+def _pages(text: str, label: str) -> Iterator[Heading]:
     start = 0
     for number, page in enumerate(text.split(PAGE_BREAK), 1):
-        yield _Heading(f"{label} {number}", 1, start)
+        yield Heading(f"{label} {number}", 1, start)
         start += len(page) + 1
 
 
-def _indexed_headings(db: sqlite3.Connection, version: StoredRecord, text: str) -> Iterator[_Heading]:
+def _indexed_headings(db: sqlite3.Connection, version: StoredRecord, text: str) -> Iterator[Heading]:
     """Yield the headings that the index has noted. It does not know their levels."""
     passages = passages_of(db, version, with_words=False)
     if passages is None or not is_indexed_text(text, starts := passages.unpack()):
@@ -95,10 +72,10 @@ def _indexed_headings(db: sqlite3.Connection, version: StoredRecord, text: str) 
         start = starts.chars.item(number)
         line = text[start : starts.chars.item(number + 1)].partition("\n")[0]
         title = " ".join(line.lstrip("#").removesuffix("¶").split())
-        yield _Heading(title, 1, start, f"{title}-{starts.headings.item(number) - 1 or ''}")
+        yield Heading(title, 1, start, f"{title}-{starts.headings.item(number) - 1 or ''}")
 
 
-def _divide(text: str, headings: Sequence[_Heading]) -> Sections:
+def _divide(text: str, headings: Sequence[Heading]) -> Sections:
     """Let each section run up to the next heading of the same or a higher level."""
     ends = [len(text)] * len(headings)
     open_numbers: list[int] = []

@@ -13,6 +13,7 @@ _BYTE_ORDER_MARKS = (
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
+_UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 # Control characters stand in texts only as tab, line feed, form feed, carriage return and escape.
 _TEXT_CONTROL_CHARS = "\t\n\f\r\x1b\x85"
 _BINARY_CONTROL_BYTES = frozenset(range(32)) - frozenset(map(ord, _TEXT_CONTROL_CHARS))
@@ -84,6 +85,8 @@ def decode_html(data: bytes, charset: str | None) -> str:
         return str(_ISO_2022_JP_RUN.sub(_as_euc_jp, data), "euc_jis_2004", _REPLACE_PAIR)
     # Many servers claim Latin-1 for everything, and no other encoding gives valid UTF-8 by chance.
     labelled = _text_codec(charset) if charset else None
+    if labelled and labelled.startswith("utf-16") and data.startswith(_UTF16_MARKS):
+        labelled = "utf-16"  # The mark says the byte order, which the web's table fixes.
     for codec in (labelled, "utf-8") if data.isascii() else ("utf-8-sig", labelled):
         try:
             if codec is not None:

@@ -19,12 +19,12 @@ from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.syntax.blocks import StretchKind
 from pknd.formats.capture.syntax.code import find_non_prose, without_code
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
-from pknd.formats.capture.syntax.headings import title_heading
+from pknd.formats.capture.syntax.headings import plain_title, title_heading
 from pknd.formats.capture.syntax.links import FoundLink, LinkForm, find_links
+from pknd.formats.html.headings import Heading, read_headings
 from pknd.library.links.targets import item_id_in_link, local_hrefs
 
 OMITTED_LINK_TEXT = "(link left out)"
-_HEADING = lazy_pattern(r"^ {0,3}(?:(#{1,6})[ \t].*|[^\s#>*+|-].*\n {0,3}(=+|--+)[ \t]*$)", re.MULTILINE)
 _TAG_LINE = lazy_pattern(r"^(?>#[^\W\d][\w/-]*+[ \t,]*+)++(?:\n|\Z)", re.MULTILINE)
 _INLINE_LINK_END_PATTERN = re.compile(r""">?\s*+(?:"[^"]*"|'[^']*'|\([^()]*\))?[^()\n]*+\)""")
 _REST_OF_LINE = re.compile(".*")
@@ -66,7 +66,7 @@ def snapshot_markdown(text: str, media_type: str, title: str, section: str | Non
         tag_lines = _TAG_LINE.finditer(without_code(text))
         text = _apply_edits(text, [_Edit(line.start(), line.end()) for line in tag_lines])
     if section:
-        text = _extract_section(text, section)
+        text = _extract_section(text, media_type, section)
     text = text.strip("\n")
     if media_type != MARKDOWN:
         fence = max(re.findall("``+", text), key=len, default="``") + "`"
@@ -120,13 +120,13 @@ def without_file_names(text: str, names: Iterable[str]) -> str:
     return _apply_edits(text, edits)
 
 
-def _extract_section(text: str, search_text: str) -> str:
+def _extract_section(text: str, media_type: str, search_text: str) -> str:
     """Return the section that has `search_text` in its heading, or else in its text.
 
     Raises DomainError unless exactly one section matches.
     """
     needle = _normalise(search_text)
-    headings = list(_HEADING.finditer(without_code(text)))
+    headings = read_headings(text, media_type)
     spans = _find_sections_by_title(text, headings, needle) or _find_sections_by_text(text, headings, needle)
     if len(spans) != 1:
         subject = "several sections have" if spans else "no section has"
@@ -137,47 +137,30 @@ def _extract_section(text: str, search_text: str) -> str:
     return "\n\n".join((section, *_definitions_used_in(section, text)))
 
 
-def _find_sections_by_title(text: str, headings: list[re.Match[str]], needle: str) -> list[tuple[int, int]]:
+def _find_sections_by_title(text: str, headings: list[Heading], needle: str) -> list[tuple[int, int]]:
     """Find the sections whose title is `needle`, or else contains it. Stop at two, which is ambiguous."""
-    titles = {
-        heading: _normalise(_heading_text(text[heading.start() : heading.end()])) for heading in headings
-    }
+    titles = {heading: _normalise(heading.title) for heading in headings}
+    # The user may have copied the heading with its marks.
+    needle = _normalise(plain_title(needle)) or needle
     matches = [heading for heading, title in titles.items() if title == needle]
     if not matches:
         matches = [heading for heading, title in titles.items() if needle in title]
-    return [(heading.start(), _section_end(text, heading, headings)) for heading in matches[:2]]
+    return [(heading.start, _section_end(text, heading, headings)) for heading in matches[:2]]
 
 
-def _find_sections_by_text(text: str, headings: list[re.Match[str]], needle: str) -> list[tuple[int, int]]:
-    if len(headings) > 1:
-        starts = [heading.start() for heading in headings]
-    else:
+def _find_sections_by_text(text: str, headings: list[Heading], needle: str) -> list[tuple[int, int]]:
+    starts = [heading.start for heading in headings]
+    if len(headings) <= 1:
         # Where a text has only its title, a paragraph counts as a section.
-        starts = [gap.end() for gap in re.finditer(r"\n\s*\n", without_code(text))]
-    spans = pairwise((0, *starts, len(text)))
+        starts += [gap.end() for gap in re.finditer(r"\n\s*\n", without_code(text))]
+    spans = pairwise((0, *sorted(starts), len(text)))
     return [(start, end) for start, end in spans if needle in _normalise(text[start:end])]
 
 
-def _section_end(text: str, heading: re.Match[str], headings: list[re.Match[str]]) -> int:
+def _section_end(text: str, heading: Heading, headings: list[Heading]) -> int:
     """Return the position of the next heading of the same or a higher rank, or the end of the text."""
-    level = _heading_level(heading)
-    for other in headings:
-        if other.start() > heading.start() and _heading_level(other) <= level:
-            return other.start()
-    return len(text)
-
-
-def _heading_level(heading: re.Match[str]) -> int:
-    hashes, underline = heading.groups()
-    if hashes:
-        return len(hashes)
-    return 2 if underline.startswith("-") else 1
-
-
-def _heading_text(heading: str) -> str:
-    """Return a heading's text without its Markdown marks. A "#" that ends a word, as in "C#", stays."""
-    words = heading.partition("\n")[0].split()
-    return " ".join(word for word in words if word.strip("#"))
+    later = (other for other in headings if other.start > heading.start)
+    return next((other.start for other in later if other.level <= heading.level), len(text))
 
 
 def _definitions_used_in(section: str, text: str) -> Iterator[str]:

@@ -1,6 +1,8 @@
 """The text of an enclosure."""
 
+import re
 import time
+from collections import Counter
 
 import pytest
 from hypothesis import given
@@ -13,6 +15,10 @@ from pknd.finding.questions.snapshots import (
     snapshot_markdown,
     without_file_names,
 )
+from pknd.formats.capture.syntax.html_documents import escape_inert_text
+from pknd.formats.capture.syntax.org import ORG
+from pknd.formats.html.headings import read_headings
+from pknd.formats.html.rendering import markdown_html
 from tests.support.sizes import promised
 
 ID = "bafyreigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi"
@@ -111,3 +117,52 @@ def test_a_section_is_found_by_its_heading_or_words(text, words, part):
 def test_words_must_choose_one_section(words):
     with pytest.raises(DomainError, match="section"):
         snapshot_markdown(NOTE, "text/markdown", "Log", words)
+
+
+@pytest.mark.parametrize(
+    "heading",
+    [
+        "**Wages**\n---",
+        "`Wages`\n-",
+        "Wages\nand tips\n===",
+        "<h2>Wages</h2>",
+        '<H1 class="big">Wages</H1>',
+        "> ## Wages",
+        "- ## Wages",
+        "##",
+        "## " + "Wages " * 80,
+    ],
+)
+def test_a_section_ends_at_each_heading_that_the_page_shows(heading):
+    note = f"# Workshop\n\n## Descaling\n\nUse acid.\n\n{heading}\n\nOtto earns much.\n"
+    for words in ("Descaling", "use acid"):
+        assert snapshot_markdown(note, "text/markdown", "", words) == "## Descaling\n\nUse acid."
+
+
+@pytest.mark.parametrize(
+    ("media_type", "note"),
+    [
+        (ORG, "* Descaling\nUse acid.\n* Wages\nOtto earns much.\n"),
+        ("text/html", "<h2>Descaling</h2><p>Use acid.</p><h2>Wages</h2><p>Otto earns much.</p>"),
+    ],
+)
+def test_a_section_of_another_syntax_ends_at_its_own_headings(media_type, note):
+    section = snapshot_markdown(note, media_type, "", "Descaling")
+    assert "acid" in section and "Wages" not in section
+
+
+LINES = ["", "", "Words", "**Bold**", "`code`", "## Two", "---", "===", "- item", "> quote", "> ---", "  ---"]
+LINES += ["```", "    indented", "<h3>Three</h3>", "***", "1. # One", "\\<h2>"]
+
+
+@given(st.lists(st.sampled_from(LINES), max_size=8))
+def test_no_heading_of_the_page_is_missed(lines):
+    text = "\n".join(["Opening", "", *lines, ""])
+    shown = Counter(map(int, re.findall(r"<h([1-6])", markdown_html(text))))
+    assert not shown - Counter(heading.level for heading in read_headings(text, "text/markdown"))
+
+
+def test_the_escaped_text_of_a_mail_has_no_links():
+    text = escape_inert_text("![[terms.pdf]] ![x](y.png) [a](b.md) <img src='a.png'> {% link a.md %}")
+    assert rewrite_local_links(text, {}) == text
+    assert rewrite_local_links("<div>C:\\<a href='Secret.md'></div>", {}) == "<div>C:\\<a href=''></div>"

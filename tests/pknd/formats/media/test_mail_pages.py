@@ -66,6 +66,10 @@ def test_a_page_has_what_a_mail_program_shows(reader: MediaReader) -> None:
     ("html", "text"),
     [
         ("the <s>green</s> red one", "the ~~green~~ red one"),
+        ('<a href="https://example.org" style="mso-hide:all">Book</a>', "[Book](https://example.org)"),
+        ('<p>Hot<span style="font-size:0px">unseen <b>too</b></span></p>', "Hot"),
+        ('<div style="font-size:0"><p style="font-size:14px">Hot</p></div>', "Hot"),
+        ('<p style="font-size:0.8em">Hot</p><p style="max-height:0;overflow:hidden">unseen</p>', "Hot"),
         ("<del><p>one</p><p>two</p></del>three", "~~one~~\n\n~~two~~\n\nthree"),
         ('<p style="text-decoration: line-through">old</p>', "~~old~~"),
         ("<pre>run <s>old</s>\nnew</pre>", "run ~~old~~  \nnew"),
@@ -243,3 +247,54 @@ def test_a_damaged_mail_becomes_a_page_or_says_why_not(reader: MediaReader) -> N
                 data[chance.randrange(20, len(data))] = chance.randrange(256)
             with suppress(UnreadableMail):
                 assert page_of(reader, data, name).parsed.title
+
+
+def test_a_stuffed_line_is_no_quotation(reader: MediaReader) -> None:
+    flowed = b"Content-Type: text/plain; format=flowed\n\n >= 5 bar\n\n> Really?"
+    assert body_of(reader, flowed) == "\\>= 5 bar\n\n> Really?"
+
+
+@pytest.mark.parametrize("codec", ["utf-16-be", "utf-16-le"])
+def test_a_byte_order_mark_decides(reader: MediaReader, codec: str) -> None:
+    head = b"Content-Type: text/plain; charset=UTF-16\nContent-Transfer-Encoding: base64\n\n"
+    assert body_of(reader, head + b64encode("\ufeffGröße".encode(codec))) == "Größe"
+
+
+def test_an_invitation_has_its_time_and_place_but_no_guests(reader: MediaReader) -> None:
+    source = mail("Kiln", "Come.")
+    event = (
+        "BEGIN:VCALENDAR\nBEGIN:VTIMEZONE\nDTSTART:16010101T030000\nEND:VTIMEZONE\nBEGIN:VEVENT\n"
+        "ATTENDEE:mailto:guest@example.org\nDTSTART;TZID=Europe/Berlin:20260305T140000\n"
+        "DTEND:20260305T140000Z\nLOCATION:Room 4\\, up\n stairs\nEND:VEVENT\nEND:VCALENDAR\n"
+    )
+    source.add_alternative(event, subtype="calendar")
+    source.add_alternative(b"raw", "application", "x-plan", filename="plan.bin")
+    assert body_of(reader, source).startswith(
+        "Come.\n\n**Begins** 5 March 2026, 14:00 Europe/Berlin  \n**Ends** 5 March 2026, 14:00 UTC  \n"
+        "**Place** Room 4, upstairs\n\n[plan.bin]"
+    )
+    assert list(page_of(reader, source).files.values()) == [b"raw"]
+
+
+@pytest.mark.parametrize(
+    ("numbers", "codec", "text"),
+    [
+        ({0x3FFD: 38598}, "iso-8859-8", "שלום"),
+        ({0x3FDE: 38598}, "iso-8859-8", "שלום"),
+        ({0x3FFD: 950}, "big5", "窯爐"),
+        ({0x3FDE: 20866}, "koi8-r", "Да"),
+        ({0x3FFD: 1251, 0x3FDE: 20866}, "cp1251", "Да"),
+    ],
+)
+def test_outlook_s_code_pages_are_read(reader: MediaReader, numbers, codec: str, text: str) -> None:
+    encoded = bytearray(text.encode(codec))
+    page = page_of(reader, msg({SUBJECT: encoded, BODY: encoded}, numbers=numbers), "kiln.msg").parsed
+    assert (page.title, (page.text or "").split()[-1]) == (text, text)
+
+
+@pytest.mark.parametrize("address", ["boss@example.org", "/O=FIRM/CN=BOSS"])
+def test_a_mail_on_behalf_keeps_each_name_with_its_address(reader: MediaReader, address: str) -> None:
+    texts = {SENDER: "Aide", 0xC1F: "aide@example.org", 0x42: "Boss", 0x65: address, BODY: "Hi"}
+    page = page_of(reader, msg(texts), "kiln.msg").parsed
+    assert page.sender == ("Boss", address if "@" in address else "")
+    assert "**Sent by** Aide" in (page.text or "") and "aide@" not in (page.text or "")

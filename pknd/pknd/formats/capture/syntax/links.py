@@ -57,6 +57,7 @@ _TEMPLATE_LINK = lazy_pattern(
     r"""|\{\{\s*["']([^"'\n]{1,400})["']\s*\|\s*(?:relative_url|absolute_url|prepend)"""
 )
 
+_ESCAPE = lazy_pattern(r"\\[\\\]<{]")
 _SITE_URL_VARIABLE_PREFIX = lazy_pattern(r"^(?:\{\{-?\s*site\.(?:base)?url\s*-?\}\})+")
 _FILE_WITH_SPACES = lazy_pattern(r"(?=.* )[^<>:]+\.[a-zA-Z]\w{1,7}(?:#[^<>]*)?")
 
@@ -119,9 +120,20 @@ def find_links(body: str) -> list[FoundLink]:
     prose = without_code(body, None if _may_have_links_in_code(body) else (), keep_html_code=True)
     for link in sorted(_all_links(prose), key=lambda link: (link.begin, -link.end)):
         # A link inside another link is skipped.
-        if link.target and (not links or link.begin >= links[-1].end) and _is_target_intact(link, body):
+        is_nested = bool(links) and link.begin < links[-1].end
+        if link.target and not is_nested and _is_target_intact(link, body):
             links.append(link)
-    return links
+    return _without_escaped(links, body)
+
+
+def _without_escaped(links: list[FoundLink], body: str) -> list[FoundLink]:
+    """Leave out what a backslash has turned into plain text, as in a mail's page."""
+    if not any(body.endswith("\\", 0, link.link_start) for link in links):
+        return links
+    # Within HTML a backslash means nothing.
+    blocks = (stretch for stretch in find_non_prose(body) if stretch.kind is StretchKind.HTML)
+    escaped = {match.start() + 1 for match in _ESCAPE.finditer(blank_stretches(body, blocks))}
+    return [link for link in links if link.link_start not in escaped]
 
 
 def _may_have_links_in_code(body: str) -> bool:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import io
+import struct
 from base64 import b64encode, encodebytes
 from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 from email.message import Message
 from email.utils import format_datetime
 from typing import BinaryIO
@@ -14,7 +16,6 @@ from olefile import OleFileIO
 from oxmsg.domain import constants as ids
 from oxmsg.domain.encodings import encoding_from_codepage
 from oxmsg.domain.model import ATTACH_HDR_OFFSET, MSG_HDR_OFFSET, RECIP_HDR_OFFSET
-from oxmsg.properties import Properties
 from oxmsg.storage import Storage
 
 from pkn_protocol.file_formats import MAIL
@@ -29,6 +30,11 @@ from pknd.formats.missing_text import ExtractionProblem
 _EMBEDDED_MAIL = "__substg1.0_3701000D"
 _EMBEDDED_HDR_OFFSET = 24
 _PID_SENT_REPRESENTING_SMTP_ADDRESS = 0x5D02
+_FIXED_PROPERTY = struct.Struct("<HH4xQ")
+"""A property's type, id and value."""
+_FIRST_MOMENT = datetime(1601, 1, 1, tzinfo=UTC)
+_CHARSET_BY_CODE_PAGE = {720: "cp720", 950: "big5", 38598: "iso-8859-8"}
+"""The code pages for which the library has no codec, or a name that is none."""
 _FIELD_BY_RECIPIENT_TYPE = {1: "To", 2: "Cc", 3: "Bcc"}
 _BOUNDARY = b"=_part"
 
@@ -45,16 +51,29 @@ def parse_outlook_mail(data: bytes) -> Message:
 
 
 class _Object:
-    """A message, recipient or attachment. The library's own texts fail at a single bad character."""
+    """A message, recipient or attachment. The library's own properties fail at a single bad character."""
 
     def __init__(self, storage: Storage, offset: int, charset: str | None = None) -> None:
         self.storage = storage
-        self.properties = Properties(storage, offset)
-        self.charset = charset or self.find_charset(ids.PID_MESSAGE_CODEPAGE)
+        entries = storage.properties_stream_bytes[offset:]
+        entries = entries[: len(entries) - len(entries) % _FIXED_PROPERTY.size]
+        self._values: dict[int, int] = {key: value for _, key, value in _FIXED_PROPERTY.iter_unpack(entries)}
+        own_charsets = map(self.find_charset, (ids.PID_MESSAGE_CODEPAGE, ids.PID_INTERNET_CODEPAGE))
+        self.charset = next(filter(None, own_charsets), charset)
+
+    def number(self, property_id: int) -> int:
+        return self._values.get(property_id, 0) & 0xFFFFFFFF
+
+    def date(self, property_id: int) -> datetime | None:
+        if ticks := self._values.get(property_id):
+            with suppress(OverflowError):
+                return _FIRST_MOMENT + timedelta(microseconds=ticks // 10)
+        return None
 
     def find_charset(self, property_id: int) -> str | None:
+        code_page = self.number(property_id)
         with suppress(Exception):  # The library has an error of its own for each unknown code page.
-            return encoding_from_codepage(self.properties.int_prop_value(property_id) or 0)
+            return _CHARSET_BY_CODE_PAGE.get(code_page) or encoding_from_codepage(code_page)
         return None
 
     def data(self, property_id: int, property_type: int = ids.PTYP_BINARY) -> bytes:
@@ -74,25 +93,14 @@ class _Object:
 
 def _as_mime(message: _Object) -> bytes:
     """Write the fields that a mail program shows, the text and the attachments."""
-    sender = _person(
-        message.text(ids.PID_SENT_REPRESENTING_NAME, ids.PID_SENDER_NAME),
-        message.text(
-            _PID_SENT_REPRESENTING_SMTP_ADDRESS, ids.PID_SENDER_SMTP_ADDRESS, ids.PID_SENDER_EMAIL_ADDRESS
-        ),
-    )
-    fields = [f"Subject: {_encoded(message.text(ids.PID_SUBJECT))}"]
-    if sender:
-        fields.append(f"From: {sender}")
-    date = message.properties.date_prop_value(ids.PID_CLIENT_SUBMIT_TIME)
-    if date := date or message.properties.date_prop_value(ids.PID_MESSAGE_DELIVERY_TIME):
+    fields = [f"Subject: {_encoded(message.text(ids.PID_SUBJECT))}", *_sender_fields(message)]
+    if date := message.date(ids.PID_CLIENT_SUBMIT_TIME) or message.date(ids.PID_MESSAGE_DELIVERY_TIME):
         fields.append(f"Date: {format_datetime(date)}")
     people: dict[str, list[str]] = {}
     for storage in message.storage.iter_recipient_storages():
         recipient = _Object(storage, RECIP_HDR_OFFSET, message.charset)
         # A recipient of an unknown type may be a blind one.
-        name = _FIELD_BY_RECIPIENT_TYPE.get(
-            recipient.properties.int_prop_value(ids.PID_RECIPIENT_TYPE) or 0, "Bcc"
-        )
+        name = _FIELD_BY_RECIPIENT_TYPE.get(recipient.number(ids.PID_RECIPIENT_TYPE), "Bcc")
         address = recipient.text(ids.PID_SMTP_ADDRESS, ids.PID_EMAIL_ADDRESS)
         people.setdefault(name, []).append(_person(recipient.text(ids.PID_DISPLAY_NAME), address))
     fields += [f"{name}: {', '.join(entries)}" for name, entries in people.items()]
@@ -106,6 +114,18 @@ def _as_mime(message: _Object) -> bytes:
     parts = [_body(message), *map(_attachment, attachments)]
     body = b"".join(b"\n--" + _BOUNDARY + b"\n" + part for part in parts) + b"\n--" + _BOUNDARY + b"--\n"
     return head + b'Content-Type: multipart/mixed; boundary="' + _BOUNDARY + b'"\n' + body
+
+
+def _sender_fields(message: _Object) -> list[str]:
+    """Write in whose name a mail was sent, and who sent it if that is somebody else (MS-OXOMSG)."""
+    sender_name = message.text(ids.PID_SENDER_NAME)
+    sender_address = message.text(ids.PID_SENDER_SMTP_ADDRESS, ids.PID_SENDER_EMAIL_ADDRESS)
+    name = message.text(ids.PID_SENT_REPRESENTING_NAME) or sender_name
+    address = message.text(_PID_SENT_REPRESENTING_SMTP_ADDRESS, ids.PID_SENT_REPRESENTING_EMAIL_ADDRESS)
+    if sender_name and name != sender_name:
+        return [f"From: {_person(name, address)}", f"Sender: {_person(sender_name, sender_address)}"]
+    author = _person(name, address if "@" in address else sender_address)
+    return [f"From: {author}"] if author else []
 
 
 def _secured_content(attachment: _Object) -> bytes:

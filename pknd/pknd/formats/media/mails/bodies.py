@@ -16,6 +16,7 @@ from pknd.formats.capture.syntax.html_markdown import (
     parsed_html,
     rows_of,
 )
+from pknd.formats.media.mails.parts import NO_QUOTE_MARK
 from pknd.formats.media.mails.word_html import restore_lists, restore_signs
 
 _MAX_QUOTE_DEPTH = 12
@@ -28,6 +29,11 @@ _STRUCK_STYLE = re.compile(r"text-decoration[\w-]{0,20}+\s?:[^;]{0,200}line-thro
 _CODE_STYLE = re.compile(r"font-family\s?:[^;]{0,200}(?:monospace|courier|consolas|menlo)", re.IGNORECASE)
 _KEEPS_LINES_STYLE = re.compile(r"white-space\s?:\s*+pre", re.IGNORECASE)
 _INVISIBLE_STYLE = re.compile(r"(?<![\w-])opacity\s?:\s*+0(?![.\d]*[1-9])", re.IGNORECASE)
+_NO_HEIGHT_STYLE = re.compile(r"(?<![\w-])max-height\s?:\s*+0(?![.\d]*[1-9])", re.IGNORECASE)
+_CLIPPING_STYLE = re.compile(r"overflow\s?:\s*+hidden", re.IGNORECASE)
+_FONT_SIZE = re.compile(r"(?<![\w-])font(?:-size)?\s?:\s*+([^;]*+)", re.IGNORECASE)
+_ZERO_SIZE = re.compile(r"0(?![.\d]*[1-9])")
+_RELATIVE_SIZE = re.compile(r"[\d.]++(?:em|%)|inherit", re.IGNORECASE)
 _STRUCK_TAGS = ("s", "del", "strike")
 _PADDING = re.compile("[\u034f\u200b\u200c\xad\ufeff](?:[\\s\u034f\u200b\u200c\xad\ufeff]{3,})")
 """Invisible characters with which newsletters fill the preview in an inbox."""
@@ -47,7 +53,7 @@ def add_plain_text(parent: Element, text: str, depth: int = 0) -> None:
             unquoted = "\n".join(_QUOTE_MARK.sub("", line, count=1) for line in lines)
             add_plain_text(add_element(parent, "blockquote"), unquoted, depth + 1)
             continue
-        for paragraph in _PARAGRAPH.finditer("\n".join(lines)):
+        for paragraph in _PARAGRAPH.finditer("\n".join(line.removeprefix(NO_QUOTE_MARK) for line in lines)):
             if paragraph[1] is None:
                 _add_paragraph(parent, paragraph[0].rstrip("\n").split("\n"))
             else:
@@ -64,6 +70,7 @@ def add_html(parent: Element, source: str) -> None:
     for element in list(root.iter()):
         if not isinstance(element.tag, str) or element.tag in INVISIBLE_ELEMENTS or _is_invisible(element):
             _empty(element)
+    _remove_sizeless_text(root)
     for element in root.iter():
         element.text = element.text and _PADDING.sub(" ", CONTROL_CHARS.sub(" ", element.text))
         element.tail = element.tail and CONTROL_CHARS.sub(" ", element.tail)
@@ -93,7 +100,28 @@ def _add_paragraph(parent: Element, lines: list[str]) -> None:
 
 
 def _is_invisible(element: Element) -> bool:
-    return is_hidden(element) or bool(_INVISIBLE_STYLE.search(element.get("style", "")))
+    style = element.get("style", "")
+    is_collapsed = _NO_HEIGHT_STYLE.search(style) and _CLIPPING_STYLE.search(style)
+    return is_hidden(element) or bool(is_collapsed or _INVISIBLE_STYLE.search(style))
+
+
+def _remove_sizeless_text(root: Element) -> None:
+    """Remove the words whose font has the size 0. Newsletters give it to frames, and reset it within them."""
+    pending = [(root, False)]
+    while pending:
+        element, is_sizeless = pending.pop()
+        sizes = _FONT_SIZE.findall(element.get("style", ""))
+        if sizes and _ZERO_SIZE.match(sizes[-1]):
+            is_sizeless = True
+        elif (sizes and not _RELATIVE_SIZE.match(sizes[-1])) or element.tag == "table":
+            is_sizeless = False
+        elif element.get("class") or element.get("size"):
+            is_sizeless = False  # A style sheet may give it a size.
+        if is_sizeless:
+            element.text = element.text and " "
+            for child in element:
+                child.tail = child.tail and " "
+        pending += [(child, is_sizeless) for child in element if isinstance(child.tag, str)]
 
 
 def _empty(element: Element) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import binascii
 import re
 from contextlib import suppress
+from datetime import datetime
 from email.message import Message
 from email.utils import parsedate_to_datetime
 from typing import NamedTuple
@@ -62,7 +63,11 @@ def date_text(part: Message) -> str:
         date = parsedate_to_datetime(text)
     except (ValueError, OverflowError):
         return text
-    return f"{date.day} {_MONTHS[date.month - 1]} {date.year}, {date:%H:%M %z}".strip()
+    return f"{day_text(date)}, {date:%H:%M %z}".strip()
+
+
+def day_text(day: datetime) -> str:
+    return f"{day.day} {_MONTHS[day.month - 1]} {day.year}"
 
 
 def file_name_of(part: Message) -> str:

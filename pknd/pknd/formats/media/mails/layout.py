@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import binascii
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from email.message import Message
 from importlib import import_module
@@ -20,7 +21,7 @@ from pkn_protocol.mails import SENDER_LABEL, UNKNOWN_SENDER
 from pkn_protocol.media_types import suffix_for
 from pknd.base.worker import MAX_REPLY_BYTES
 from pknd.formats.capture.fields.dates import parse_date
-from pknd.formats.capture.syntax.html_markdown import Element
+from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS, Element
 from pknd.formats.media.documents.extraction import (
     MAX_TEXT_CHARS,
     Extraction,
@@ -31,7 +32,8 @@ from pknd.formats.media.documents.extraction import (
 from pknd.formats.media.facts import MAX_MAIL_FILES, Facts
 from pknd.formats.media.mails.bodies import add_element, add_html, add_plain_text
 from pknd.formats.media.mails.headers import date_text, field_text, file_name_of, people_in
-from pknd.formats.media.mails.parts import content_of, is_body, parse_mail, text_of, visible_parts
+from pknd.formats.media.mails.invitations import describe_event
+from pknd.formats.media.mails.parts import CALENDAR, content_of, is_body, parse_mail, text_of, visible_parts
 from pknd.formats.missing_text import ExtractionProblem
 
 _MAX_FILES_BYTES = MAX_REPLY_BYTES - MAX_TEXT_CHARS
@@ -92,6 +94,7 @@ class _Layout:
         self.lost_pictures = 0
         self._addresses: dict[bytes, str] = {}
         self._added_parts: set[Message] = set()
+        self._events: list[dict[str, str]] = []
 
     def add_mail(self, mail: Message) -> None:
         self._add_head(mail)
@@ -107,6 +110,8 @@ class _Layout:
                 self._resolve_addresses(body, by_id)
             elif part in texts:
                 add_plain_text(self.root, texts[part])
+            elif part.get_content_type() == CALENDAR:
+                self._add_invitation(part)
             elif part not in related:
                 self._add_attachment(part)
         for part in parts:
@@ -119,22 +124,38 @@ class _Layout:
         if address := self._add_part(part):
             add_element(add_element(self.root, "p"), "object", data=address)
 
+    def _add_invitation(self, part: Message) -> None:
+        """Show an event. Its file names all guests by address, so it goes along only if it is attached."""
+        event = describe_event(text_of(part))
+        if event not in self._events:
+            self._events.append(event)
+            self._add_fields(event)
+        if not event or part.get_content_disposition() == "attachment":
+            self._add_attachment(part)
+
     def _add_head(self, mail: Message) -> None:
-        head = add_element(self.root, "p")
+        authors = people_in(mail, "From")
+        author_names = {author.name for author in authors}
         lines = {
-            SENDER_LABEL: ", ".join(map(str, people_in(mail, "From"))),
+            SENDER_LABEL: ", ".join(map(str, authors)),
             "To": ", ".join(person.name_alone for person in people_in(mail, "To")),
             "Cc": ", ".join(person.name_alone for person in people_in(mail, "Cc")),
             "Date": date_text(mail),
+            # A sender without a name is a list's address for bounces.
+            "Sent by": next((name for name, _ in people_in(mail, "Sender") if name not in author_names), ""),
         }
         if any(lines.values()) and not lines[SENDER_LABEL]:
             lines[SENDER_LABEL] = UNKNOWN_SENDER
-        for label, value in lines.items():
-            if value:
-                add_element(head, "b", label).tail = f" {value}"
-                add_element(head, "br")
-        if len(head):
+        self._add_fields(lines)
+        if any(lines.values()):
             add_element(self.root, "hr")
+
+    def _add_fields(self, fields: Mapping[str, str]) -> None:
+        paragraph = add_element(self.root, "p")
+        for label, value in fields.items():
+            if value:
+                add_element(paragraph, "b", label).tail = CONTROL_CHARS.sub(" ", f" {value}")
+                add_element(paragraph, "br")
 
     def _resolve_addresses(self, body: Element, by_id: dict[str, Message]) -> None:
         """Number the files that a text refers to, and replace each remote picture by a link or by nothing."""

@@ -24,6 +24,9 @@ _HEAD_END = re.compile(rb"\n\r?\n")
 _FIELD_START = re.compile(rb"([!-9;-~]++)[ \t]*+:")
 _FIRST_BOUNDARY = re.compile(r"^--([!-~]{1,200})[ \t]*\r?\n(?=content-)", re.IGNORECASE | re.MULTILINE)
 _TEXT_TYPES = ("text/plain", "text/html")
+CALENDAR = "text/calendar"
+NO_QUOTE_MARK = "\N{WORD JOINER}"
+"""Stands before a ">" that begins a line of flowed text, and is no quotation."""
 
 
 class _Part(Message):
@@ -127,15 +130,23 @@ def _children_of(part: Message) -> list[Message]:
 
 
 def _best_alternative(alternatives: list[Message]) -> list[Message]:
-    """Choose the last alternative that has any content. The first often only asks for a better program."""
+    """Choose the last alternative that has any content. The first often only asks for a better program.
+
+    Add those that are no form of the same text, such as an invitation's calendar.
+    """
     usual = [
         part for part in alternatives if part.get_content_type().startswith((*_TEXT_TYPES, "multipart/"))
     ]
     for alternative in (*reversed(usual), *reversed(alternatives)):
         parts = list(visible_parts(alternative))
         if any(map(_has_content, parts)):
-            return parts
+            others = (part for part in alternatives if part is not alternative and not _is_text_form(part))
+            return [*parts, *others]
     return []
+
+
+def _is_text_form(part: Message) -> bool:
+    return part.get_content_type() != CALENDAR and part.get_content_maintype() in ("text", "multipart")
 
 
 def _has_content(part: Message) -> bool:
@@ -176,6 +187,8 @@ def _unflow(text: str, *, deletes_space: bool) -> str:
         content = unquoted.removeprefix(" ")
         if depth != open_depth:
             paragraphs.append([">" * depth + " " if depth else ""])
+            if content.lstrip(" ").startswith(">") and not depth:
+                paragraphs[-1].append(NO_QUOTE_MARK)
         is_flowed = content.endswith(" ") and content != "-- "
         paragraphs[-1].append(content[:-1] if is_flowed and deletes_space else content)
         open_depth = depth if is_flowed else None
