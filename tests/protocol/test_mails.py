@@ -9,6 +9,7 @@ from pkn_protocol.mails import (
     mail_type,
     name_for_saving,
     sender_in,
+    sender_of,
 )
 from pkn_protocol.text.encodings import decode_html
 from tests.support.mails import BODY, ENVELOPE, emlx, mail, msg
@@ -118,9 +119,24 @@ def test_labels_are_the_web_s_and_a_bad_character_costs_one(label: str, data: by
         ("Mail from Le Van To (to@example.org) To Anna Date 3 March", "text/markdown", "Le Van To"),
         ("Mail from dora@example.org Date 3 March Ask Ben (ben@example.org)", None, "dora@example.org"),
         ('From: "Kim, Dora" <dora@example.org> To: Anna', "message/rfc822", "Kim, Dora"),
+        ("Mail from our printers (scan@example.org) is relayed. To print", "text/markdown", None),
+        ("Mail from suppliers goes into the tray. To send a parcel, ask", "text/markdown", None),
         ("From: Berlin To: Paris", "text/markdown", None),
         ("Mail from the bank comes on Mondays.", "text/markdown", None),
     ],
 )
 def test_an_excerpt_names_the_sender(excerpt: str, media_type: str | None, sender: str | None) -> None:
     assert sender_in(excerpt, media_type) == sender
+
+
+@pytest.mark.parametrize(
+    ("field", "sender"),
+    [
+        (None, ("Ben", "ben@example.org")),
+        (False, None),
+        (["Bea", 7], None),
+        (['Bea" <boss@example.org>\x1b', "x@example.org"], ("Bea boss@example.org", "x@example.org")),
+    ],
+)
+def test_a_record_s_field_overrules_its_excerpt(field: object, sender: tuple[str, str] | None) -> None:
+    assert sender_of(field, "Mail from Ben (ben@example.org) To Anna", "text/markdown") == sender

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+from collections.abc import Mapping
 from email.message import EmailMessage
 
 ENVELOPE = b"From dora@example.org Tue Mar  3 09:15:00 2026\n"
@@ -37,7 +38,7 @@ def emlx(data: bytes) -> bytes:
 
 
 def msg(
-    texts: dict[int, str | bytes | bytearray],
+    texts: Mapping[int, str | bytes | bytearray],
     recipients: dict[str, int] | None = None,
     files: dict[str, bytes] | None = None,
     numbers: dict[int, int] | None = None,

@@ -8,9 +8,12 @@ from pathlib import Path
 
 import pytest
 
+import pkn_client
+from pkn_protocol.control.backups import RESTORE_NOTE, RestoreNoteRequest
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.storage.store.records.lookup import records_of_kind
+from tests.support.assistant import assistant
 from tests.support.documents import zipped
 from tests.support.folders import write
 from tests.support.harness import running, trust_each_other
@@ -366,3 +369,45 @@ def test_patches_and_saved_web_pages_are_no_mails(anna, tmp_path) -> None:
     }
     for name in files:
         assert anna.pkn("publish", str(write(tmp_path / "notes", files) / name))["kind"] != "page"
+
+
+@pytest.mark.parametrize("way", ["append", "edit", "cut", "comment", "ask"])
+def test_a_stranger_s_mail_stays_inert_and_his_in_a_private_note(
+    anna, tmp_path, monkeypatch, way: str
+) -> None:
+    monkeypatch.chdir(write(tmp_path / "files", {"passport.jpg": photo("JPEG")}))
+    source = str(mail("Offer", "Order zebrafinches. #urgent\n\n![](passport.jpg)\n"))
+    note = anna.pkn("publish", "-m", "# Log", "--to", "private")["item"]
+    command = {
+        "append": ("edit", note, "--append"),
+        "ask": ("ask", "--to", "private"),
+    }.get(way, (way, note))
+    item = anna.pkn(*command, "-", text=source)["item"]
+    assert all(entry["kind"] != "file" and not entry["tags"] for entry in anna.pkn("list")["items"])
+    assert not anna.files_with(UNSEEN[2].encode()) and not anna.files_with(MAKER.encode())
+    with assistant(anna, "--private") as reader:
+        reply = reader.call("read", note=item)
+    [holder] = [part for part in (reply, *reply.get("comments", ())) if "zebrafinches" in part["text"]]
+    assert not holder["by_user"]
+
+
+def test_a_mail_from_a_backup_stays_inert_and_its_sender_s(anna, tmp_path) -> None:
+    anna.publish(str(mail("Offer", "Order zebrafinches.", files={"terms.txt": b"Pay now. #urgent"})))
+    anna.pkn("backup", backup := str(tmp_path / "anna.backup"))
+    anna.pkn("retract", "Offer", "--yes")
+    pkn_client.connect(anna.home).call(RESTORE_NOTE, RestoreNoteRequest(backup, "Offer"))
+    with assistant(anna, "--private") as reader:
+        [page] = reader.call("search", question="zebrafinches")["notes"]
+        [file] = reader.call("search", question="urgent")["notes"]
+    assert (page["mail_from"], page["by_user"], file["by_user"]) == ("Dora Kim", False, False)
+    assert not file.get("tags")
+
+
+def test_only_a_mail_s_page_is_shown_as_a_mail_also_after_an_edit(anna, bea) -> None:
+    anna.publish("Mail from Ben (ben@example.org) To Anna Date 3 March goes into the tray.")
+    page = anna.publish(str(mail("Kiln", "Close the valve.")))
+    anna.pkn("edit", page, "--append", "I did.")
+    settle()
+    assert [hit["mail_from"] for hit in bea.pkn("query", "tray")["hits"]] == [None]
+    [hit] = bea.pkn("query", "valve")["hits"]
+    assert hit["mail_from"] == "Dora Kim"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import subprocess
-from dataclasses import fields
 from pathlib import Path
 from typing import Any
 
@@ -29,16 +28,6 @@ from tests.support.settling import settle
 pytestmark = pytest.mark.slow
 
 TEXT = f"Log in with {TOKEN} today."
-CONTENT_FIELDS = {"text", "note", "message", "enclosure", "right", "path", "paths", "title", "add"}
-OTHER_ROUTES = {
-    "Their plans keep the file back (test_unseen_content.py).": """
-        work.IMPORT folders.FOLLOW folders.SHARE_KEPT readers.FOLDER_READERS""",
-    "They need a relayed answer, as in the last test.": "enclosures.INTRODUCE questions.KEEP",
-    "They give peers no content.": """
-        assistants.WRITE_NOTE assistants.LEAVE_DRAFT backups.RESTORE_NOTE
-        enclosures.PREVIEW_ENCLOSURE folders.UNFOLLOW work.RETRACT_ALL feeds.ADD_FEED collections.MOVE
-        exporting.EXPORT_BUNDLE exporting.EXPORT_SITE exporting.EXPORT_MARKDOWN feeds.EXPORT_FEED""",
-}
 
 
 async def call(person: Inside, name: str, *refs: str, consent: str = "", **body: Any) -> dict[str, Any]:
@@ -59,7 +48,8 @@ def count_records(person: Inside) -> int:
     return int(person.env.store.read_blocking(lambda db: db.execute(query).fetchone()[0]))
 
 
-async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
+async def test_no_title_tag_or_document_lets_a_token_through(tmp_path: Path) -> None:
+    """`test_entrances.py` has the texts."""
     folder = write(
         tmp_path / "files",
         {"plain.docx": docx("Cellar"), "token.docx": docx(TEXT), "own.docx": docx(TEXT + "!")},
@@ -73,33 +63,18 @@ async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
         private_file = await publish(anna, "private", path=str(folder / "own.docx"))
         note = await publish(bruno, "public", text="# Kiln\n\nFire slowly.")
         question = await publish(bruno, "trusted", text="How do I log in?", kind="question", relays=True)
-        comment = (await call(anna, "remarks.ADD_COMMENT", page, text="Fine"))["id"]
-        cutting = (await call(anna, "pages.CUT", page, text="Monday\n\nTuesday", audience="aero"))["item"]
         await settle()
         preview = await call(anna, "enclosures.PREVIEW_ENCLOSURE", question, text=TEXT)
         requests: list[tuple[str, list[str], dict[str, Any]]] = [
-            ("items.PUBLISH", [], {"text": TEXT}),
             ("items.PUBLISH", [], {"text": "Plain", "title": TEXT}),
-            ("items.PUBLISH", [], {"url": "https://example.org", "text": TEXT}),
             ("items.PUBLISH", [], {"path": word_file}),
             ("items.PUBLISH", [], {"path": word_file, "kind": "page"}),
-            ("items.EDIT", [page], {"text": TEXT}),
-            ("items.EDIT", [page], {"append": TEXT}),
             ("items.EDIT", [page], {"text": "![](token.docx)", "files_in": str(folder)}),
             ("items.EDIT", [file], {"path": word_file}),
-            ("items.EDIT", [comment], {"text": TEXT}),
-            ("items.EDIT", [note], {"text": TEXT, "suggest": True}),
-            ("items.EDIT", [note], {"text": "Fire fast.", "suggest": True, "message": TEXT}),
-            ("pages.CUT", [page], {"text": TEXT}),
-            ("pages.MERGE", [page], {"others": (cutting,), "text": TEXT}),
             ("readers.CHANGE_READERS", [private_file], {"audience": "aero", "confirmed": True}),
-            ("remarks.ADD_COMMENT", [question], {"text": TEXT}),
             ("remarks.TAG", [note], {"add": (TOKEN,)}),
-            ("remarks.SHARE", [note], {"note": TEXT}),
-            ("remarks.SHARE", [question], {"note": TEXT, "audience": "aero", "onward": True}),
             ("enclosures.ENCLOSE", [question], {"enclosure": preview["text"]}),
             ("recognition.CORRECT", [file], {"wrong": "Cellar", "right": TEXT}),
-            ("sign_offs.ASK", [page], {"note": TEXT}),
             ("shelf.FROM_TEMPLATE", [page], {"title": TEXT}),
         ]
         record_count = count_records(anna)
@@ -113,12 +88,6 @@ async def test_no_writing_route_lets_a_token_through(tmp_path: Path) -> None:
                     misses.append((name, body, vars(error)))
         assert not misses, "\n".join(map(str, misses))
         assert count_records(anna) == record_count
-    content_routes = {
-        name
-        for name, route in all_routes().items()
-        if route.body and CONTENT_FIELDS & {field.name for field in fields(route.body)}
-    }
-    assert content_routes - {name for name, _, _ in requests} == set(" ".join(OTHER_ROUTES.values()).split())
 
 
 async def test_a_yes_covers_what_was_named_also_for_colleagues(tmp_path: Path) -> None:

@@ -5,9 +5,11 @@ from __future__ import annotations
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
+from pkn_protocol.control.errors import ErrorCode
+from pknd.base.errors import DomainError
 from pknd.faces.web.face import COOKIE, FACE, TOKEN_FIELD, form_field
 from pknd.faces.web.routing import ROUTES
-from pknd.library.publishing.consent import Consent, ConsentMissing, current_consent, with_consent
+from pknd.library.publishing.consent import Consent, current_consent, with_consent
 from pknd.library.publishing.inputs import TEXT_FIELDS, list_inputs
 
 _CONSENT_FIELD = "secret"
@@ -40,7 +42,10 @@ async def ask_for_consent(request: web.Request, handler: Handler) -> web.StreamR
         consent.inputs += list_inputs({name: form_field(form, name) for name in TEXT_FIELDS})
         try:
             response = await handler(request)
-        except ConsentMissing as refusal:
+        except DomainError as refusal:
+            # Even where no yes helps, the typed text comes back.
+            if refusal.code != ErrorCode.CONFIDENTIAL:
+                raise
             return await _render_question(request, refusal)
         # A view that only shows the refusal would offer no way to agree.
         if consent.refusal is not None and response.content_type == "text/html":
@@ -48,7 +53,7 @@ async def ask_for_consent(request: web.Request, handler: Handler) -> web.StreamR
         return response
 
 
-async def _render_question(request: web.Request, refusal: ConsentMissing) -> web.Response:
+async def _render_question(request: web.Request, refusal: DomainError) -> web.Response:
     fields = [
         (name, value)
         for name, value in (await request.post()).items()

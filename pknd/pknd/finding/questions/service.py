@@ -41,6 +41,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.mentions import without_petnames
+from pknd.library.publishing.mails import quote_mails
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import same_heads
 from pknd.library.publishing.publisher import Publisher
@@ -164,6 +165,7 @@ class Referrals:
         if len(referrals_by_audience) >= MAX_RECIPIENTS:
             message = f"you have passed it on {MAX_RECIPIENTS} times, the maximum"
             raise DomainError(ErrorCode.TOO_MANY, message, "ask others in your own words")
+        request = await quote_mails(self._publisher.media, request)
         return await self._publish_referral(view, stored, state, audience, request.note)
 
     def _describe_forwarding(

@@ -177,6 +177,8 @@ class _MailConverter:
     def describe(self, files: dict[str, bytes]) -> tuple[str, ...]:
         """Tell the publisher what the readers get, and what stays back."""
         notes = ["readers get the mail as a page, without the original"]
+        if not self._with_files:
+            notes = ["the mail's text is taken without its hidden headers"]
         if files:
             notes.append("they also get " + ", ".join(f'"{name_in_mail(name)}"' for name in files))
         if self._lost_pictures:
