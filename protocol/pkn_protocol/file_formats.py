@@ -26,9 +26,11 @@ PDF = "application/pdf"
 MAIL = "message/rfc822"
 OUTLOOK_MAIL = "application/vnd.ms-outlook"
 MAIL_TYPES = (MAIL, OUTLOOK_MAIL)
+OLD_WORKBOOK = "application/vnd.ms-excel"
 NOTEBOOK = "application/x-ipynb+json"
 _ZIP_MAGIC = rb"PK\x03\x04"
-_ZIP_OR_ENCRYPTED_MAGIC = _ZIP_MAGIC + rb"|\xd0\xcf\x11\xe0"
+_COMPOUND_FILE_MAGIC = rb"\xd0\xcf\x11\xe0"
+_ZIP_OR_ENCRYPTED_MAGIC = _ZIP_MAGIC + b"|" + _COMPOUND_FILE_MAGIC
 """The pattern of the first bytes of an Office file: a zip archive, or the container of an encrypted file."""
 _OFFICE_TYPE_PREFIX = "application/vnd.openxmlformats-officedocument."
 _OPEN_DOCUMENT_PREFIX = "application/vnd.oasis.opendocument."
@@ -68,6 +70,20 @@ DOCUMENTS = (
     FileFormat(
         _OFFICE_TYPE_PREFIX + "spreadsheetml.sheet", (".xlsx",), "workbook:read_xlsx", _ZIP_OR_ENCRYPTED_MAGIC
     ),
+    # These have their own types, which `pkn open` refuses: they may run macros.
+    FileFormat(
+        "application/vnd.ms-excel.sheet.macroEnabled.12",
+        (".xlsm",),
+        "workbook:read_xlsx",
+        _ZIP_OR_ENCRYPTED_MAGIC,
+    ),
+    FileFormat(
+        _OFFICE_TYPE_PREFIX + "spreadsheetml.template",
+        (".xltx",),
+        "workbook:read_xlsx",
+        _ZIP_OR_ENCRYPTED_MAGIC,
+    ),
+    FileFormat(OLD_WORKBOOK, (".xls",), "old_workbook:read_xls", _COMPOUND_FILE_MAGIC),
     FileFormat(_OPEN_DOCUMENT_PREFIX + "text", (".odt",), "open_document:read_open_document", _ZIP_MAGIC),
     FileFormat(
         _OPEN_DOCUMENT_PREFIX + "presentation", (".odp",), "open_document:read_open_document", _ZIP_MAGIC
@@ -92,14 +108,15 @@ PAGE_LABEL_BY_SUFFIX = {".pdf": "Page", ".pptx": "Slide", ".odp": "Slide"}
 """The word for one page in each format that has fixed pages, by the format's first suffix."""
 PAGE_BREAK = "\f"
 """The character that precedes each page or slide of an extracted text, except the first."""
-STRUCTURED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".pptx", ".odp", ".xlsx", ".ods")
+SHEET_SUFFIXES = (".xlsx", ".xlsm", ".xltx", ".xls", ".ods")
+STRUCTURED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".pptx", ".odp", *SHEET_SUFFIXES)
 """Suffixes of the documents whose readers also extract headings, lists, tables and pictures."""
-SECTIONED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, ".xlsx", ".ods", ".epub", ".ipynb")
+SECTIONED_SUFFIXES = (*WORD_PROCESSOR_SUFFIXES, *SHEET_SUFFIXES, ".epub", ".ipynb")
 """Suffixes of the documents whose passages are labelled with the heading, or the sheet's name, above them."""
 ONCE_PLAIN_TEXT = (MAIL, NOTEBOOK)
 """Media types of the documents that earlier releases published as notes in plain text."""
 UNREAD_SUFFIXES = (
-    *(".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".pages", ".numbers", ".mobi"),
+    *(".doc", ".ppt", ".docm", ".pptm", ".pages", ".numbers", ".mobi"),
     *(".xmind", ".vsd", ".vsdx", ".one"),
 )
 """The suffixes of documents whose text pkn cannot extract.

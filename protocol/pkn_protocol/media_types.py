@@ -11,7 +11,6 @@ _SUFFIXES: dict[str, tuple[str, ...]] = {
     "application/msword": (".doc",),
     "application/octet-stream": (".bin",),
     "application/postscript": (".ps", ".eps"),
-    "application/vnd.ms-excel": (".xls",),
     "application/vnd.ms-powerpoint": (".ppt",),
     "application/vnd.rar": (".rar",),
     "application/x-7z-compressed": (".7z",),
@@ -76,6 +75,7 @@ _SUFFIXES: dict[str, tuple[str, ...]] = {
 
 _SYNONYMS = {
     "application/ogg": "audio/ogg",
+    "application/vnd.ms-excel.sheet.macroenabled.12": "application/vnd.ms-excel.sheet.macroEnabled.12",
     "application/x-gzip": "application/gzip",
     "application/x-zip-compressed": "application/zip",
     "audio/aiff": "audio/x-aiff",

@@ -29,6 +29,7 @@ ON_DEMAND = {
         "chardet",
         "pathspec",
         "wcmatch",
+        "xlrd",
         "watchfiles",
         "async_upnp_client",
         "rich",

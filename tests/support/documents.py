@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import io
 import json
+import struct
 import zipfile
 from collections.abc import Callable, Mapping
 from email.message import EmailMessage
 
-from tests.support.mails import BODY, SUBJECT, emlx, msg
+from tests.support.mails import BODY, SUBJECT, compound_file, emlx, msg
 from tests.support.media_files import pdf
 
 DATED = 1_709_596_800_000
@@ -64,6 +65,69 @@ def xlsx(text: str, cells: str = "") -> bytes:
     )
 
 
+def workbook(rows, after="", parts: Mapping[str, str | bytes] = {}, hidden=()):
+    """An xlsx file with one sheet. `after` follows its rows, and `hidden` has numbers of rows, from 0."""
+
+    def cell(value):
+        if isinstance(value, str):
+            return f'<c t="inlineStr"><is><t>{value}</t></is></c>'
+        return f"<c><v>{value}</v></c>"
+
+    cells = (
+        f'<row hidden="{int(number in hidden)}">{"".join(map(cell, row))}</row>'
+        for number, row in enumerate(rows)
+    )
+    return zipped(
+        {
+            "xl/workbook.xml": xml('<sheet r:id="a.xml" name="Sheet1"/>'),
+            "xl/_rels/workbook.xml.rels": related("worksheet", "a.xml"),
+            "xl/a.xml": xml("".join(cells) + after),
+            **parts,
+        }
+    )
+
+
+def _record(kind, layout="", *values, text=b""):
+    data = struct.pack("<" + layout, *values) + text
+    return struct.pack("<HH", kind, len(data)) + data
+
+
+def _xls_sheet(rows, records):
+    cells = [
+        _record(0x204, "4HB", row, column, 0, len(value), 1, text=value.encode("utf-16-le"))
+        if isinstance(value, str)
+        else _record(0x203, "3Hd", row, column, 0, value)
+        for row, values in enumerate(rows)
+        for column, value in enumerate(values)
+        if value != ""
+    ]
+    return b"".join([_record(0x809, "4H2I", 0x600, 0x10, 0, 0, 0, 0), *records, *cells, _record(0xA)])
+
+
+def xls(sheets, *, hidden_rows=(), hidden_columns=(), merged=(), streams: Mapping[str, object] = {}):
+    """A file of Excel 97. A sheet whose name begins with "qq" is hidden.
+
+    `merged` has each range's top, bottom, left and right.
+    """
+    records = [
+        *(_record(0x208, "6HI", row, 0, 0, 255, 0, 0, 0x20) for row in hidden_rows),
+        *(_record(0x7D, "6H", column, column, 2000, 0, 1, 0) for column in hidden_columns),
+        *(_record(0xE5, "5H", 1, *cells) for cells in merged),
+    ]
+    head = _record(0x809, "4H2I", 0x600, 5, 0, 0, 0, 0) + _record(0x31, "5H4B2B", 200, 0, 0, 400, *[0] * 7)
+    head += _record(0xE0, "3H", 0, 0, 0xFFF4, text=bytes(14))
+    bodies = [_xls_sheet(rows, records) for rows in sheets.values()]
+    offset = len(head) + sum(12 + len(name) for name in sheets) + 4
+    for name, body in zip(sheets, bodies, strict=True):
+        head += _record(0x85, "I4B", offset, name.startswith("qq"), 0, len(name), 0, text=name.encode())
+        offset += len(body)
+    created = (DATED + 11_644_473_600_000) * 10_000
+    summary = struct.pack("<HH20xI16xI6I", 0xFFFE, 0, 1, 48, 52, 2, 2, 24, 12, 40)
+    summary += struct.pack("<II8sIQ", 30, 7, b"Garden", 64, created)
+    workbook = head + _record(0xA) + b"".join(bodies)
+    return compound_file({"Workbook": workbook, "\x05SummaryInformation": summary, **streams})
+
+
 def odf(text: str, more: Mapping[str, str | bytes] = {}, body: str = "") -> bytes:
     body = body or f"<p>{text[:3]}<span>{text[3:].replace(' ', '<s/>')}</span></p>"
     return zipped({"meta.xml": _STATED, "content.xml": xml(body), **more})
@@ -105,7 +169,8 @@ MAKERS: dict[str, Callable[[str], bytes]] = {
     ".pdf": lambda text: pdf(text, title="Garden) /CreationDate (D:20240305"),
     ".docx": docx,
     ".pptx": pptx,
-    ".xlsx": xlsx,
+    **dict.fromkeys((".xlsx", ".xlsm", ".xltx"), xlsx),
+    ".xls": lambda text: xls({"": [[text]]}),
     ".odt": odf,
     ".odp": odf,
     ".ods": odf,

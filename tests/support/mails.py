@@ -52,7 +52,7 @@ def msg(
         root[f"__recip_version1.0_#{number:08X}"] = _outlook_object({NAME: name}, properties)
     for number, (name, data) in enumerate((files or {}).items()):
         root[f"__attach_version1.0_#{number:08X}"] = _outlook_object({FILE_NAME: name, DATA: data}, bytes(8))
-    return _compound_file(root)
+    return compound_file(root)
 
 
 def _outlook_object(values, properties: bytes) -> dict[str, object]:
@@ -68,7 +68,7 @@ def _outlook_object(values, properties: bytes) -> dict[str, object]:
     return streams
 
 
-def _compound_file(root: dict[str, object]) -> bytes:
+def compound_file(root: dict[str, object]) -> bytes:
     """Write a compound file of under 64 kB, whose streams have under 4 kB each."""
     entries: list[list] = []  # type: ignore[type-arg]
     small = bytearray()

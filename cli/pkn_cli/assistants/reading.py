@@ -185,6 +185,8 @@ def _text_json(item: ItemDetail, skip: int | None, passage: str) -> JsonObject:
 def _readable_text(item: ItemDetail) -> _Text:
     """Choose the text that the terminal shows: a document's, a saved page's, a recording's, or a note's."""
     problem = item.missing_text or item.content_problem
+    if item.rows_left_out:
+        problem = problem or "hidden or filtered rows are left out"
     if item.earlier_text is not None:
         problem = "this is the text from before an edit; the new one has not arrived"
     text = _own_text(item)

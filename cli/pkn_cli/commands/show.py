@@ -137,6 +137,9 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
     _print_at_passage(app, printable_detail, lines, positions)
     if detail.audience not in _BUILT_IN_AUDIENCES and not _is_text_missing(detail):
         record_shown_text(app, detail.item, detail.shown or (detail.id,))
+    if detail.rows_left_out:
+        advice = typed("get {} --save", shown_version_ref(detail))
+        app.note(f"hidden or filtered rows are left out; the file has them all: {advice}")
     if detail.formatting_problem:
         app.note(sanitized(detail.formatting_problem))
     _print_paging_hints(app, detail, local_options.page)

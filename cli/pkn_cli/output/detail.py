@@ -7,7 +7,7 @@ Comments by strangers are collapsed.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from pkn_cli.output.amounts import ago, count, format_date, format_time, size
 from pkn_cli.output.command_hints import typed
@@ -47,6 +47,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.control.references import item_link
 from pkn_protocol.control.threads import in_threads, is_by_stranger, standing, unfolded, without_decisions
 from pkn_protocol.control.verdicts import Verdict
+from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, suffix_of
 from pkn_protocol.naming import name_commenter
 
 _INDENT = 2
@@ -88,12 +89,7 @@ def detail_lines(
         )
     text = item.excerpt if item.text is None and not (item.has_page or item.spoken) else item.text
     if text:
-        is_markdown = item.text is not None and (item.media_type or "").startswith(_MARKDOWN_TYPE)
-        if item.text_markdown is not None:
-            text, is_markdown = item.text_markdown, True
-        for number, line in enumerate(
-            text_lines(text, markdown=is_markdown, title=title, targets=item.targets)
-        ):
+        for number, line in enumerate(_lay_out_text(item, text, title)):
             if number == 0:
                 yield ""
             yield line
@@ -218,6 +214,20 @@ def format_play_time(duration_ms: int) -> str:
     """Return `3:05 min` or `1:02:09 h`."""
     seconds = round(duration_ms / 1000)
     return f"{format_duration(seconds)} {'min' if seconds < 3600 else 'h'}"
+
+
+def _lay_out_text(item: ItemDetail, text: str, title: str) -> Iterable[str]:
+    if item.text_markdown is not None:
+        return text_lines(item.text_markdown, markdown=True, title=title, targets=item.targets)
+    width = terminal_width()
+    suffix = suffix_of(item.name or "")
+    is_csv = item.media_type == "text/csv" or suffix == ".tsv"
+    if width and item.text and (is_csv or (suffix in STRUCTURED_SUFFIXES and " |" in text)):
+        from pkn_cli.output.sheets import csv_lines, office_lines
+
+        return csv_lines(text, width) if is_csv else office_lines(text, width)
+    is_markdown = item.text is not None and (item.media_type or "").startswith(_MARKDOWN_TYPE)
+    return text_lines(text, markdown=is_markdown, title=title, targets=item.targets)
 
 
 def _transcript_lines(paragraphs: Sequence[TimedParagraph]) -> Iterator[str]:

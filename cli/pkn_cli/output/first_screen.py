@@ -52,7 +52,7 @@ class _Bid(NamedTuple):
 
 
 def all_hits(hits: Sequence[Hit]) -> Screen:
-    """Show every hit. A pipe gets one passage of each."""
+    """Show every hit."""
     rows = []
     for rank, hit in enumerate(hits, 1):
         rows += ["", *hit_rows(rank, hit)]
@@ -90,7 +90,8 @@ def _list_bids(hits: Sequence[Hit]) -> Iterator[_Bid]:
     # A repeated line may score higher than the results that were moved before it.
     scores = accumulate((hit.score for hit in hits), min)
     for number, (hit, score) in enumerate(zip(hits, scores, strict=True)):
-        hit_worth = score if number < _MIN_HITS else score * _RESULT_DISCOUNT
+        # The square gives a clear winner the rows of the results below it.
+        hit_worth = score**2 * (1.0 if number < _MIN_HITS else _RESULT_DISCOUNT)
         shares = accumulate((1.0, *(further.share for further in hit.further_passages)), min)
         for position, share in enumerate(shares):
             worth = hit_worth * share * _PASSAGE_DISCOUNT**position

@@ -71,8 +71,8 @@ def _headline(rank: int, hit: Hit) -> str:
 
 
 def hit_rows(rank: int, hit: Hit) -> list[str]:
-    """Return all rows of one search result. A pipe gets only its first passage."""
-    passage_count = 1 if is_piped() else 1 + len(hit.further_passages)
+    """Return all rows of one search result. A pipe gets further passages only for a question."""
+    passage_count = 1 if is_piped() and not hit.quotes_on else 1 + len(hit.further_passages)
     return [*head_rows(rank, hit), *quoted_rows(hit, (None,) * passage_count), *tail_rows(hit)]
 
 

@@ -6,6 +6,8 @@ ROW_MARK = "\N{HAIR SPACE}"
 """Begins each row of an HTML table. Tabs alone would not tell it from a line of a plain mail."""
 HEADER_MARK = ROW_MARK * 2
 """Begins the first row instead."""
+HEADLESS_MARK = ROW_MARK + "|"
+"""In a sheet's text, the first border of a table whose first row does not name its columns."""
 CELL_LINE_BREAK = "\N{EN SPACE}"
 """Stands between the lines of a cell, since a row is one line."""
 

@@ -596,6 +596,8 @@ class ItemDetail:
     """The consent to ask for, if the user's comments reach the item's owner only with it."""
     earlier_text: str | None = field(default=None, kw_only=True)
     """The text of a copy from before its last edits, while its current text is missing."""
+    rows_left_out: bool = field(default=False, kw_only=True)
+    """Whether a sheet has hidden or filtered rows, which its text and its view leave out."""
 
     def for_editor(self) -> ItemDetail:
         """Return the item as the editor should open it, with the user's `waiting` edits applied."""

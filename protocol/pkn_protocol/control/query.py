@@ -200,7 +200,10 @@ class Hit(ItemSummary):
     missing_words: tuple[str, ...] = ()
     """The query's words that the item is known to lack. Of a long text that is not here, none are known."""
     weak: bool = False
-    """Whether the hit lacks a word or is scattered, and scores far below the best. Screens fold it away."""
+    """Whether screens fold the hit away.
+
+    It lacks a word or is scattered, and scores far below the best, or else it `only_links`.
+    """
     signals: Mapping[str, float] | None = None
     """With `explain`, the amount that each ranking signal has added. Their sum is the factor `text`."""
     moves: Mapping[str, int] | None = None
@@ -213,6 +216,10 @@ class Hit(ItemSummary):
     """Up to two more passages, if the hit is among the first three and nearly as good as the best."""
     mail_from: str | None = None
     """For a mail or its page, the sender whom its text names. Unlike `author`, that person signed nothing."""
+    only_links: bool = False
+    """Whether the matching lines only link to other hits, as those of a table of contents do."""
+    quotes_on: bool = False
+    """Whether the hit is a strong one for a question, so that its passages go on towards the answer."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,14 +6,15 @@ import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import groupby, pairwise
+from itertools import pairwise
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.search.query import Query, Term, wanted_text
+from pkn_protocol.search.typed_values import find_values, grouped_numbers
 from pkn_protocol.search.weights import VARIANT_WORTH, WEAK_WORTH
 from pkn_protocol.text.analysis import analyse, stem_hash
 from pkn_protocol.text.asked import plain_words
-from pkn_protocol.text.dates import date_keys, spelt_dates
+from pkn_protocol.text.dates import date_keys, spelt_dates, with_full_years
 from pkn_protocol.text.english import has_further_meaning, other_number, other_spellings
 from pkn_protocol.text.forms import is_unspaced, part_key
 from pkn_protocol.text.inflection import word_stems
@@ -21,12 +22,9 @@ from pkn_protocol.text.languages import STEMMERS
 
 MAX_EXPANDED_TERMS = 64
 """A longer query is a pasted text, which has enough words as they are."""
-MIN_LONG_NUMBER_DIGITS = 7
-"""From this length on, people group a number's digits as they like."""
 HASH = re.compile(r"(?=[a-f]*[0-9])[0-9a-f]{7,64}")
 _SHORT_HASH_LENGTHS = (7, 8, 9, 10, 12)
 _MIN_WHOLE_HASH_CHARS = 32
-_THOUSANDS = re.compile(r"\d{1,3}( \d{3})+")
 _PHRASE = re.compile('"[^"]*"')
 _TYPED_WORD = re.compile(r"[^\W_]+")
 
@@ -72,15 +70,6 @@ def keys_inside_names(term: Term) -> frozenset[int]:
     return frozenset(map(part_key, (*analyse(term.word, "en"), *term.variants)))
 
 
-def grouped_numbers(words: Sequence[str]) -> Iterator[list[str]]:
-    """Yield the runs of words that may be one number, such as 020 7946 0958 or 10 000."""
-    for has_digit, group in groupby(words, key=lambda word: word[-1].isdecimal()):
-        run = list(group)
-        is_long = sum(map(str.isdecimal, "".join(run))) >= MIN_LONG_NUMBER_DIGITS
-        if has_digit and len(run) > 1 and (is_long or _THOUSANDS.fullmatch(" ".join(run))):
-            yield run
-
-
 def _find_variants(text: str, langs: Collection[str]) -> Iterator[tuple[Sequence[str], str, Collection[int]]]:
     """Yield typed words, another form of them, and the stems of that form."""
     for typed in dict.fromkeys(filter(str.isascii, _TYPED_WORD.findall(_PHRASE.sub(" ", text)))):
@@ -96,10 +85,12 @@ def _find_variants(text: str, langs: Collection[str]) -> Iterator[tuple[Sequence
     codes = [pair for pair in pairwise(words) if _may_be_code(*pair)]
     for run in (*codes, *grouped_numbers(words)):
         yield run, "".join(run), word_stems("".join(run), langs)
-    for date_words, key in spelt_dates(words):
+    for value in find_values(text):
+        yield from ((value.words, form, [stem_hash(form)]) for form in value.single_words)
+    for date_words, key in spelt_dates(plain_words(with_full_years(text))):
         yield date_words, key, [stem_hash(key)]
     for token in text.split():
-        for key in list(date_keys(token))[::3]:
+        for key in list(date_keys(with_full_years(token)))[::3]:
             yield [token, *plain_words(token)], key, [stem_hash(key)]
 
 

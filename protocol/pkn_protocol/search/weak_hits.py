@@ -35,7 +35,7 @@ def with_weak_marks(hits: Sequence[Hit]) -> tuple[Hit, ...]:
     )
     marked_hits = []
     for place, hit in enumerate(hits):
-        is_weak = place in weak_places
+        is_weak = place in weak_places or hit.only_links
         marked_hits.append(hit if hit.weak == is_weak else replace(hit, weak=is_weak))
     return tuple(marked_hits)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from functools import cache
 
@@ -24,6 +25,13 @@ _DATE_IN_DIGITS = lazy_pattern(
     rf"(?<![0-9.])(?:{_YEAR}([-/._])([0-9]{{1,2}})\2([0-9]{{1,2}})|([0-9]{{1,2}})([-/.])([0-9]{{1,2}})\6{_YEAR})"
     "(?![0-9])"
 )
+_DATE_WITH_SHORT_YEAR = lazy_pattern(
+    r"(?<![\w./-])([0-9]{1,2}/[0-9]{1,2}/|[0-9]{2}\.[0-9]{2}\.|[0-9]{1,2}-[^\W\d]{3}-)([0-9]{2})(?![./-]?[0-9])"
+)
+_FIRST_SHORT_YEAR_OF_LAST_CENTURY = "69"
+_DAY_FIRST = lazy_pattern(r"\b(?:1[3-9]|2[0-9]|3[01])[-/][01]?[0-9][-/][0-9]{2}")
+_MONTH_FIRST = lazy_pattern(r"\b[01]?[0-9][-/](?:1[3-9]|2[0-9]|3[01])[-/][0-9]{2}")
+_WORD = lazy_pattern(r"[^\W_]++")
 _YEAR_WORD = lazy_pattern(_YEAR)
 _DAY_WORD = lazy_pattern("(0?[1-9]|[12][0-9]|3[01])(?:st|nd|rd|th|er)?")
 _FILLERS = ("of", "the", "de", "del")
@@ -46,6 +54,33 @@ def dates_in_digits(text: str) -> Iterator[tuple[int, int, int]]:
                 yield int(year), int(month), int(day)
 
 
+def with_full_years(text: str) -> str:
+    """Write 14/03/26 as 14/03/2026, and 14-Mar-26 as 14-Mar-2026. The index knows only full years."""
+
+    def complete(date: re.Match[str]) -> str:
+        century = "20" if date[2] < _FIRST_SHORT_YEAR_OF_LAST_CENTURY else "19"
+        return date[1] + century + date[2]
+
+    return _DATE_WITH_SHORT_YEAR.sub(complete, text)
+
+
+def read_dates(text: str) -> Iterator[list[tuple[int, int, int]]]:
+    """Yield the readings of each date in any form, that with the day first before the other.
+
+    A spelt date without a year or a day has 0 in its place.
+    """
+    text = with_full_years(text)
+    for match in _DATE_IN_DIGITS.finditer(text):
+        if readings := list(dates_in_digits(match[0])):
+            yield readings
+    yield from ([date] for _, date in _find_spelt_dates(_WORD.findall(text.lower())))
+
+
+def is_month_first(text: str) -> bool:
+    """Tell whether a text's dates show that it writes the month before the day, as Americans do."""
+    return _MONTH_FIRST.search(text) is not None and _DAY_FIRST.search(text) is None
+
+
 def date_keys(text: str) -> Iterator[str]:
     """Yield the forms under which the index knows a text's dates: 2024-03-14, 2024-03 and 03-14."""
     for year, month, day in dates_in_digits(text):
@@ -54,6 +89,10 @@ def date_keys(text: str) -> Iterator[str]:
 
 def spelt_dates(words: Sequence[str]) -> Iterator[tuple[list[str], str]]:
     """Find a month's name beside a day or a year. Yield the date's words, and its key as in `date_keys`."""
+    return ((date_words, _key(*date)) for date_words, date in _find_spelt_dates(words))
+
+
+def _find_spelt_dates(words: Sequence[str]) -> Iterator[tuple[list[str], tuple[int, int, int]]]:
     words = ["", *(word for word in words if word not in _FILLERS), "", ""]
     for position, word in enumerate(words):
         if (month := _month_numbers().get(without_accents(word))) is None:
@@ -66,8 +105,7 @@ def spelt_dates(words: Sequence[str]) -> Iterator[tuple[list[str], str]]:
         if day or year:
             year_number = int(year[1]) if year else 0
             day_number = int(day[1]) if day else 0
-            key = _key(year_number, month, day_number)
-            yield [word, *(match[0] for match in (day, year) if match)], key
+            yield [word, *(match[0] for match in (day, year) if match)], (year_number, month, day_number)
 
 
 def spell_date(year: int, month: int, day: int) -> Iterator[tuple[str, str]]:
@@ -79,6 +117,10 @@ def spell_date(year: int, month: int, day: int) -> Iterator[tuple[str, str]]:
             ordinal = f"{day}{_ORDINAL_ENDINGS.get(day, 'th')}"
             for wording in f"{name} {day}", f"{name} {ordinal}", f"{ordinal} {name}", f"{day:02} {name}":
                 yield lang, f"{wording} {year}"
+    short_year = f"{year % 100:02}"
+    for first, second in (day, month), (month, day), (day, MONTHS[1][1].split()[month - 1]):
+        yield "en", f"{first} {second} {short_year}"
+        yield "en", f"{first:0>2} {second:0>2} {short_year}"
 
 
 def _key(*numbers: int) -> str:

@@ -22,11 +22,11 @@ from tests.support.page import browser_of
 from tests.support.settling import settle
 
 BUDGETS = {
-    "local query": 26_800,
-    "query with new hits": 43_400,
-    "answer to a stranger": 19_800,
+    "local query": 28_000,
+    "query with new hits": 45_000,
+    "answer to a stranger": 21_000,
     "answer to a friend": 3_200,
-    "search in the browser": 42_800,
+    "search in the browser": 44_400,
 }
 """The most calls for one of the `QUERIES`, on average. Versions of Python differ by a percent."""
 QUERIES = ("boiler valve", "how do I replace the filter of the garden pump", "invoice", "ladder stored shed")

@@ -57,8 +57,9 @@ LIBRARIES = {
         Library("lxml.etree", "lxml", "office documents, feeds and diagrams are not read"),
         Library("mammoth", "mammoth", "Word files are shown as plain text"),
         Library("striprtf.striprtf", "striprtf", "RTF files are not read", user=f"{_MEDIA}.documents.rtf"),
+        Library("xlrd", "xlrd", "xls files are not read", user=f"{_MEDIA}.documents.old_workbook"),
         Library("oxmsg", "python-oxmsg", _NO_OUTLOOK, user=f"{_MEDIA}.documents.outlook"),
-        Library("olefile", "olefile", _NO_OUTLOOK),
+        Library("olefile", "olefile", "Outlook's mails and xls files are not read"),
         Library("compressed_rtf", "compressed-rtf", _NO_OUTLOOK),
         Library("webencodings", "webencodings", "mails, feeds and web pages are not read"),
         Library(

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import aclosing
-from dataclasses import replace
+from dataclasses import fields, replace
 from datetime import UTC, datetime
 
 from pkn_protocol.control.query import MAX_HITS, Hit, QueryRequest, QueryResult, Scope
@@ -11,6 +12,7 @@ from pkn_protocol.search.filter_types import Condition
 from pkn_protocol.search.newest import good_hits, newest_first, shown_time
 from pkn_protocol.search.strong_hits import MAX_STRONG_HITS
 from pkn_protocol.search.typed_query import TypedQuery
+from pknd.finding.search.first_screen import DateRequest
 from pknd.finding.search.unquoted_retry import RunQuery, Updates, final_result
 
 _SORTED_HITS = 100
@@ -22,15 +24,24 @@ _MARGIN_SECONDS = 2 * 86_400
 _MAX_SECONDS = 2**33
 
 
-async def query_newest_first(request: QueryRequest, typed: TypedQuery, run_query: RunQuery) -> Updates:
+async def query_newest_first(
+    request: QueryRequest,
+    typed: TypedQuery,
+    run_query: RunQuery,
+    quote_now: Callable[[Sequence[Hit]], Awaitable[Sequence[Hit]]],
+) -> Updates:
     """Run a query for many hits, and yield its updates with the newest good ones."""
-    wide_request = replace(request, limit=min(max(2 * request.limit, _SORTED_HITS), MAX_HITS))
+    values = {field.name: getattr(request, field.name) for field in fields(QueryRequest)}
+    values["limit"] = min(max(2 * request.limit, _SORTED_HITS), MAX_HITS)
+    wide_request = DateRequest(**values, shown_count=request.limit)
     async with aclosing(run_query(wide_request, typed)) as updates:
         async for update in updates:
             result = update.result
             if update.final:
                 result = await _add_newer_hits(result, wide_request, typed, run_query, request.limit)
-            yield replace(update, result=replace(result, hits=_hits_to_show(result, request)))
+            # Beside those of another round, a hit may be shown that its own round has not quoted.
+            hits = await quote_now(_hits_to_show(result, request))
+            yield replace(update, result=replace(result, hits=tuple(hits)))
 
 
 def _hits_to_show(result: QueryResult, request: QueryRequest) -> tuple[Hit, ...]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from hashlib import blake2b
+from typing import TypeVar
 
 from pkn_protocol.control.query import Hit
 from pkn_protocol.control.summaries import ItemSummary
@@ -15,6 +16,7 @@ _MAX_KEPT_LISTS = 32
 _KEPT_SECONDS = 10 * 60
 """Long enough to read the first results."""
 _KEY_BYTES = 8
+_Item = TypeVar("_Item", bound=ItemSummary)
 
 
 class FurtherResults:
@@ -43,7 +45,7 @@ class FurtherResults:
             return None
         return await self._local_search.quote(further)
 
-    async def quote_now(self, hits: Sequence[ItemSummary]) -> list[ItemSummary]:
+    async def quote_now(self, hits: Sequence[_Item]) -> list[_Item | Hit]:
         """Quote the hits that still need it."""
         unquoted = [hit for hit in hits if isinstance(hit, UnquotedHit)]
         if not unquoted:

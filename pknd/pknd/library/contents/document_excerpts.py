@@ -13,6 +13,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of
 from pknd.formats.capture.syntax.excerpts import excerpt_of, truncate_utf8
 from pknd.formats.capture.syntax.transcripts import strip_transcript_markup
+from pknd.formats.document_links import without_addresses
 from pknd.formats.missing_text import ExtractionProblem
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import AnyRecord
@@ -31,5 +32,7 @@ def local_excerpt(db: sqlite3.Connection, version: AnyRecord) -> str:
     if version.rowid and kind is not None and kind.suffixes[0] in STRUCTURED_SUFFIXES:
         extracted = document_text(db, version.rowid, max_bytes=_EXCERPT_SOURCE_BYTES)
         if extracted is not None and (extracted.text or extracted.problem is ExtractionProblem.EMPTY):
-            return truncate_utf8(excerpt_of(extracted.text, item.title), limits.EXCERPT_BYTES)
+            return truncate_utf8(
+                excerpt_of(without_addresses(extracted.text), item.title), limits.EXCERPT_BYTES
+            )
     return strip_transcript_markup(item.excerpt, item.payload.type) if item.payload else item.excerpt

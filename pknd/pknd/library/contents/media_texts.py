@@ -16,7 +16,7 @@ from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.secrets.credentials import credentials_in_document, distinct_credentials
 from pknd.formats.capture.traces.changes import ReadAt, reader_of
-from pknd.formats.hidden_content import in_order
+from pknd.formats.hidden_content import HiddenContent, in_order
 from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader, has_media_facts
 from pknd.formats.missing_text import ExtractionProblem
@@ -78,7 +78,9 @@ def store_document_text(db: sqlite3.Connection, rowid: int, record: Record, pars
         return
     has_file = parsed.data is not None or parsed.path is not None
     if has_file and parsed.media_type != "text/plain" and (parsed.text or parsed.problem):
-        put_text(db, rowid, DocumentText(parsed.text or "", parsed.problem))
+        put_text(
+            db, rowid, DocumentText(parsed.text or "", parsed.problem, HiddenContent.ROWS in parsed.hidden)
+        )
         if searchable_words(db, record).parts:
             queue_for_reading(db, rowid)
     else:

@@ -23,6 +23,7 @@ from pkn_protocol.search.believed import document_of
 from pknd.base.libraries.registry import LibraryError
 from pknd.base.memo import Memo, Slot
 from pknd.base.threads import background_threads
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.facts import PICTURE_TYPES, Facts
 from pknd.formats.media.reader import MediaReader, RangeReader, has_media_facts
 from pknd.formats.missing_text import ILLEGIBLE_PART, SCAN_PROBLEMS, ExtractionProblem, describe_missing_text
@@ -115,8 +116,8 @@ class Media:
 
         # It is an earlier version, or the background reader has not reached it.
         def read(payload: Payload, read_range: RangeReader) -> DocumentText:
-            parsed_document = self.reader.read_document(kind, read_range, payload.size)
-            return DocumentText(parsed_document.text, parsed_document.problem)
+            facts = self.reader.read_document(kind, read_range, payload.size)
+            return DocumentText(facts.text, facts.problem, HiddenContent.ROWS in facts.hidden)
 
         # None if the document is not downloaded.
         return await self._read_in_thread(version, read)
@@ -125,6 +126,8 @@ class Media:
         """Add a file's extracted text, and the text from OCR or transcription, to an item's details."""
         document = await self.extract_document(version)
         extended = detail if document is None else _with_text(detail, document.text, document.missing_text)
+        if document is not None and document.has_hidden_rows:
+            extended = replace(extended, rows_left_out=True)
         # An episode's page shows the words of its recording. No search for them leads to a transcript.
         if detail.media_type == "text/plain" and detail.spoken:
             return extended

@@ -18,6 +18,7 @@ from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.formats.capture.syntax.org import text_syntax
+from pknd.formats.document_links import without_addresses
 from pknd.formats.html.passages import text_of_html
 from pknd.formats.html.renderer import Renderer
 
@@ -128,7 +129,9 @@ class QuoteService:
             # Its cells are shown as Markdown, and a reader selects their words without the markup.
             item = replace(item, text=item.document_text, media_type="text/markdown")
         if item.text is None:
-            plain_text = item.document_text or (item.excerpt if item.has_page else "")
+            plain_text = without_addresses(item.document_text or "") or (
+                item.excerpt if item.has_page else ""
+            )
             return await asyncio.to_thread(QuotableText, plain_text) if plain_text else None
         syntax = text_syntax(item.media_type, item.name)
         slot: Slot[str] = self.memo.slot(("markup", item.text, syntax, item.title))

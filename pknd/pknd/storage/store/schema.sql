@@ -813,7 +813,8 @@ CREATE INDEX handle_value ON handle(handle);
 CREATE TABLE document_text (
     doc INTEGER PRIMARY KEY,
     problem TEXT,
-    text BLOB NOT NULL
+    text BLOB NOT NULL,
+    has_hidden_rows INTEGER NOT NULL DEFAULT 0
 );
 
 CREATE TABLE circle_member (
@@ -1745,5 +1746,6 @@ SELECT 'pkn', column1, datetime() FROM (VALUES
     ('0091_parcels'),
     ('0092_totals'),
     ('0093_source_hashes'),
-    ('0094_refusals')
+    ('0094_refusals'),
+    ('0095_tables')
 );

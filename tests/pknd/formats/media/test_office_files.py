@@ -14,6 +14,7 @@ from pknd.formats.html.csv_tables import csv_table
 from pknd.formats.media.documents.number_formats import format_number
 from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader
+from pknd.formats.table_marks import without_table_marks
 from tests.support.documents import handbook, odf, paragraph, related, xml, zipped
 
 RULES = "Rules\n\n1. Lock up\n\n1(a) Twice\n\n~~Smoking~~\n\n2. Sweep\n\n"
@@ -100,7 +101,7 @@ def test_a_workbook_shows_visible_cells_in_their_columns(reader: MediaReader) ->
         "xl/b.xml": xml(f"<row>{cell('A1', 'qq')}</row>"),
     }
     found, layout = read(reader, ".xlsx", zipped(parts))
-    assert found.text == "Plan\n\nDay | Loss\n\n1904-01-01\n\n| 7\n\nAll"
+    assert found.text == "Plan\n\nDay | Loss\n\n1904-01-01 |\n\n| 7\n\nAll"
     assert found.hidden == (
         HiddenContent.SHEETS,
         HiddenContent.ROWS,
@@ -119,7 +120,7 @@ def test_a_workbook_shows_visible_cells_in_their_columns(reader: MediaReader) ->
         f'<table name="qq" style-name="H"><table-row>{text("qq")}</table-row></table>'
     )
     found, layout = read(reader, ".ods", odf("", {"mimetype": "a.spreadsheet"}, body))
-    assert found.text == "Plan" + "\n\na | 9:30" * 1200
+    assert without_table_marks(found.text) == "Plan" + "\n\na | 9:30" * 1200
     assert found.hidden == (HiddenContent.SHEETS, HiddenContent.ROWS, HiddenContent.COLUMNS)
     assert len(rows(layout.html)) == 1000 and "the first 1,000 of 1,200 rows" in layout.html
 

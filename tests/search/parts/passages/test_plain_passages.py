@@ -178,7 +178,7 @@ def test_a_wide_table_keeps_the_column_that_was_asked_for() -> None:
     assert header.endswith("· … · Tolls") and row.startswith("Lisbon, north · 2") and row.endswith("· … · 77")
 
 
-def test_a_sheet_shows_its_name_and_header_also_below_a_row_with_one_cell() -> None:
+def test_a_sheet_shows_its_header_also_below_a_row_with_one_cell() -> None:
     rows = [
         "Staff",
         "Name | Room",
@@ -186,12 +186,11 @@ def test_a_sheet_shows_its_name_and_header_also_below_a_row_with_one_cell() -> N
         "Stock",
         "Part | Count",
         "nut | 151",
-        "Rubber",
+        "Rubber |",
         "grommet | 150",
     ]
     sheet = "application/vnd.oasis.opendocument.spreadsheet"
     assert lines_of("\n\n".join(rows), "grommet", sheet, "shop.ods") == [
-        "Stock",
         "Part · Count",
         "grommet · 150",
     ]

@@ -12,15 +12,16 @@ from pkn_protocol.control.items import ItemDetail, TextState
 from pkn_protocol.control.query import FurtherPassage, Hit, SpanOptions, SpanText
 from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.control.summaries import ItemSummary
-from pkn_protocol.file_formats import suffix_of
+from pkn_protocol.file_formats import SHEET_SUFFIXES, suffix_of
 from pknd.faces.web.face import FACE
 from pknd.formats.capture.syntax.html import body_text
+from pknd.formats.document_links import without_addresses
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
 
 _ALWAYS_SHOWN_CHARS = MAX_SHOWN_TEXT_BYTES // 4
 _ALWAYS_SHOWN_SHEET_CHARS = 4000
 """The length of a thousand very short rows."""
-_SHEET_SUFFIXES = (".csv", ".tsv", ".xlsx", ".ods")
+_SHEET_SUFFIXES = (".csv", ".tsv", *SHEET_SUFFIXES)
 _STEP_BACK_CHARS = 20_000
 _GAP = re.compile(r"\W+")
 _SPAN = re.compile(r"([0-9]{1,9})-([0-9]{1,9})")
@@ -82,6 +83,6 @@ def _query(start: int, end: int) -> str:
 def _has_words(html: str | None, text: str) -> bool:
     if html is None:
         return True
-    words = _GAP.sub(" ", f" {text} ")
+    words = _GAP.sub(" ", f" {without_addresses(text)} ")
     shown_words = _GAP.sub(" ", f" {body_text(str(html))} ")
     return words in shown_words

@@ -57,6 +57,9 @@ class ResultRow:
     def passages(self) -> list[Hit | FurtherPassage]:
         """The hit's passages, in the order in which they are shown."""
         passages: list[Hit | FurtherPassage] = [self.hit, *self.hit.further_passages] if self.hit else []
+        if self.hit and self.hit.quotes_on:
+            # All but the best are folded away.
+            return passages
         return [passages[index] for index in shown_order(passages)]
 
     @property

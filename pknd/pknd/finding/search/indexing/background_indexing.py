@@ -27,6 +27,7 @@ from pknd.finding.search.indexing.unread_documents import (
     compute_changes,
     load_pending_documents,
 )
+from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.reader import MediaReader
 from pknd.formats.missing_text import ExtractionProblem
 from pknd.library.contents.parts import make_range_reader
@@ -188,9 +189,8 @@ class TextIndexer:
             and len(facts.text) < len(document.earlier_extraction.text)
         ):
             return replace(document, extracted=document.earlier_extraction)
-        return replace(
-            document, extracted=DocumentText(facts.text, facts.problem), heading_lines=facts.heading_lines
-        )
+        extracted = DocumentText(facts.text, facts.problem, HiddenContent.ROWS in facts.hidden)
+        return replace(document, extracted=extracted, heading_lines=facts.heading_lines)
 
     def _write_batch(
         self, comments: Sequence[AnalysedComment], changes: Sequence[IndexChange], db: sqlite3.Connection

@@ -165,6 +165,7 @@ class QueryEmbedding:
         query: Query,
         keyword_passage: Passage | None,
         text_of: TextLoader,
+        max_chars: int,
     ) -> Passage | None:
         """Choose the passage to show for a hit: the one nearest in meaning, or `keyword_passage`.
 
@@ -182,7 +183,7 @@ class QueryEmbedding:
         start = self._offset_of_best_sentence(db, version.rowid) if version.rowid else None
         if start is None or (text := text_of(db, version)) is None:
             return keyword_passage
-        return passage_at(db, version, text, start, query, keyword_passage)
+        return passage_at(db, version, text, start, query, keyword_passage, max_chars)
 
     def _offset_of_best_sentence(self, db: sqlite3.Connection, doc: int) -> int | None:
         """Find the sentence of a document that is nearest in meaning to the query.

@@ -60,6 +60,7 @@ class Layouter:
     """Chooser of the parts of the passage that shows `anchor`.
 
     `terms_in` finds the query's terms in a text. `shown_text` has the result's earlier passages.
+    `max_chars` is the length up to which prose takes the sentences after the anchor's.
     """
 
     _source: Source
@@ -67,6 +68,7 @@ class Layouter:
     _anchor: Anchor
     _terms_in: Callable[[str], set[int]]
     _shown_text: str
+    _max_chars: int
 
     def lay_out(self) -> Layout:
         """Make the passage."""
@@ -107,7 +109,7 @@ class Layouter:
         if sentences and self._completes(parts, sentences[0]):
             parts += self._whole_parts(sentences[:1])
             sentences = sentences[1:]
-        fitting = self._fitting(sentences, PASSAGE_CHARS - _length(parts) + 1)
+        fitting = self._fitting(sentences, self._max_chars - _length(parts) + 1)
         parts += self._whole_parts(fitting)
         length = _length(parts)
         if len(fitting) == len(sentences):
@@ -132,23 +134,28 @@ class Layouter:
         return [opening, *self._whole_parts(fitting), gap, *introduction]
 
     def _from_table(self, lead: Sequence[Piece]) -> list[_Part]:
-        """Take a table's header, the anchor's row, and the next rows that match as well or by other words."""
-        *introduction, header = lead
+        """Take the heads, the section's label, the anchor's row, and those next rows that match too."""
+        introduction = [piece for piece in lead if piece.kind is not Kind.ROW]
+        heads = lead[len(introduction) :]
         first = self._anchor.piece
         terms = self._terms_in(self._text_of(first))
         rows = [self._pieces[first]]
         for number in takewhile(self._continues_listing, range(first + 1, len(self._pieces))):
+            row = self._pieces[number]
             row_terms = self._terms_in(self._text_of(number))
-            if row_terms and not row_terms < terms and len(rows) < MAX_LISTED_LINES:
-                rows.append(self._pieces[number])
-        pieces = [piece for piece in (header, *rows) if self._source[piece]]
+            row_lead = self._source.listings.lead_of_line(row)
+            is_below_label = row_lead[-1:] == rows[:1]
+            matches_too = row_lead == lead and row_terms and not row_terms < terms
+            if (is_below_label or matches_too) and len(rows) < MAX_LISTED_LINES:
+                rows.append(row)
+        pieces = [piece for piece in (*heads, *rows) if self._source[piece]]
         texts = self._fit_columns([self._source[piece] for piece in pieces])
         parts = [
             _Part(piece, _shorten(text, _MAX_PROSE_CHARS)) for piece, text in zip(pieces, texts, strict=True)
         ]
         if terms and not self._terms_in(parts[-len(rows)].text):
             # The match lies deep in a long cell.
-            parts = [*self._lead_parts([header]), self._part(first, _MAX_PROSE_CHARS)]
+            parts = [*self._lead_parts(heads), self._part(first, _MAX_PROSE_CHARS)]
         return [*self._lead_parts(introduction), *parts]
 
     def _fit_columns(self, texts: list[str]) -> list[str]:

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_right
 from collections.abc import Iterator
 from functools import cached_property
-from itertools import islice
+from itertools import islice, starmap
 from typing import NamedTuple
 
 from pkn_protocol.patterns import lazy_pattern
+from pkn_protocol.text.tables import csv_dialect
+from pknd.finding.search.passages.csv_listings import find_csv_tables
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Syntax
 from pknd.finding.search.passages.sentences import split_sentences
-from pknd.formats.table_marks import HEADER_MARK, ROW_MARK
+from pknd.formats.table_marks import HEADER_MARK, HEADLESS_MARK, ROW_MARK
 
 _MAX_LISTINGS = 2000
 """Number of lists, and of tables, that are found in one text. Lines of later ones have no lead."""
@@ -40,8 +43,8 @@ _DOTTED_ROWS = lazy_pattern(
 )
 _FIRST_LINE = lazy_pattern(r"\s*+([^\r\n]*+)")
 _END_OF_OTHER_BLOCK = lazy_pattern(r"(?ms)(?:.*\n|^)[ \t>]*+(?:(?:#|\||```|~~~|---|===)[^\n]*+|\r?)$\n?")
-_AMOUNT = lazy_pattern(r"\W*+(?!(?:19|20)\d\d\s*+\Z)\d")
-"""Matches a cell that begins with a number. A year may well name a column."""
+_BEFORE_ROW = lazy_pattern(r"(?>\n[^\w\n]*+(?=\n))*+")
+"""Matches what lies between two rows: the rule below a header, and blank rows."""
 
 
 class Listing(NamedTuple):
@@ -59,6 +62,7 @@ class Listings:
         self._text = text
         self._syntax = syntax
         self._leads: dict[Listing, list[Piece]] = {}
+        self._sections: dict[Listing, list[Listing]] = {}
         self._widths: dict[Listing, int] = {}
 
     @cached_property
@@ -70,32 +74,49 @@ class Listings:
 
     @cached_property
     def tables(self) -> list[Listing]:
-        if self._syntax is Syntax.CSV and (header := _FIRST_LINE.match(self._text)):
-            return [Listing(*header.span(1), len(self._text))]
-        tables: list[Listing] = []
-        for table in islice(self._find_rows(), _MAX_LISTINGS):
-            if tables and self._continues(tables[-1], table):
-                tables[-1] = tables[-1]._replace(end=table.end)
-            elif table.body < table.end:
-                tables.append(table)
-        return tables
+        if self._syntax is Syntax.CSV:
+            return [*starmap(Listing, find_csv_tables(self._text, *self.csv_dialect))]
+        return [
+            table
+            for table in islice(self._find_rows(), _MAX_LISTINGS)
+            if table.body < table.end and self._text.find(HEADLESS_MARK, table.start, table.body) < 0
+        ]
+
+    @cached_property
+    def csv_dialect(self) -> tuple[str, int]:
+        return csv_dialect(self._text)
+
+    def sections_of(self, table: Listing) -> list[Listing]:
+        """List the parts of a table that begin with a label, such as "South depot". That is their lead."""
+        if table not in self._sections:
+            self._sections[table] = self._find_sections(table)
+        return self._sections[table]
 
     def lead_of(self, listing: Listing) -> list[Piece]:
         """Return the sentence before a listing, if there is one, and a table's header."""
         if listing not in self._leads:
             header = [Piece(listing.start, listing.body, Kind.ROW)] if listing.start < listing.body else []
-            self._leads[listing] = [*self._sentence_before(listing.start), *header]
+            introduction = [] if self._syntax is Syntax.CSV else self._sentence_before(listing.start)
+            self._leads[listing] = [*introduction, *header]
         return self._leads[listing]
 
     def lead_of_line(self, piece: Piece) -> list[Piece]:
         """Return the lead of an item or a row. A nested item is introduced by its parent."""
         if piece.kind is Kind.ROW:
             table = self.table_of_row(piece.start)
-            return self.lead_of(table) if table and table.body <= piece.start else []
+            return self._lead_of_row(piece, table) if table and table.body <= piece.start else []
         if piece.kind is Kind.ITEM and (listing := _listing_at(self.lists, piece.start)):
             parent = self._parent_of(piece, listing)
             return [parent] if parent else self.lead_of(listing)
         return []
+
+    def _lead_of_row(self, row: Piece, table: Listing) -> list[Piece]:
+        """Return the table's lead, followed by the label of the row's section."""
+        lead = self.lead_of(table)
+        if sections := self.sections_of(table):
+            section = _listing_at(sections, row.start)
+            return [*lead, *self.lead_of(section)] if section and section.body <= row.start else lead
+        return lead[1:] if len(lead) > 1 and self._is_label_of_first_rows(lead[0], row) else lead
 
     def is_in_table(self, position: int) -> bool:
         return _listing_at(self.tables, position) is not None
@@ -114,9 +135,9 @@ class Listings:
         if self._syntax is Syntax.MARKDOWN:
             # This spares a query the search for tables.
             return not self._text.endswith(("\n\n", "\n\r\n"), 0, next_row.start)
-        if self._syntax in (Syntax.HTML, Syntax.SAVED_PAGE):
-            return self.table_of_row(row.start) == self.table_of_row(next_row.start)
-        return True
+        if self._syntax is Syntax.OFFICE:
+            return self._text.find("\n\n\n", row.end, next_row.start) < 0
+        return self.table_of_row(row.start) == self.table_of_row(next_row.start)
 
     def _count_cells(self, start: int) -> int:
         line = _FIRST_LINE.match(self._text, start)
@@ -147,13 +168,38 @@ class Listings:
             position = rows.end()
             yield Listing(*rows.span("header"), position)
 
-    def _continues(self, table: Listing, rows: Listing) -> bool:
-        """Tell whether `rows` go on with the amounts of a sheet, after a single cell such as "March"."""
-        if self._syntax is not Syntax.OFFICE or "\n" in self._text[table.end : rows.start].strip():
+    @cached_property
+    def _lone_row(self) -> re.Pattern[str]:
+        """Matches a row that has only its first cell, from the line break before it."""
+        if self._syntax is not Syntax.CSV:
+            return re.compile(r"\n([ \t>]*+\|?[ \t]*+[^|\s][^|\n]*+[| \t]*+)\r?(?=\n)")
+        separator = re.escape(self.csv_dialect[0])
+        return re.compile(rf'\n((?>"[^"\n]++"|[^"\r\n{separator}]++){separator}*+)\r?(?=\n)')
+
+    def _find_sections(self, table: Listing) -> list[Listing]:
+        first_label = self._match_lone_row(table.body)
+        # Elsewhere a lone cell may as well be a row whose values are missing.
+        if first_label is None or self._match_lone_row(first_label.end()):
+            return []
+        rows = islice(self._lone_row.finditer(self._text, first_label.start(), table.end), _MAX_LISTINGS)
+        labels = [row.span(1) for row in rows]
+        ends = [*(start - 1 for start, _ in labels[1:]), table.end]
+        sections = [Listing(*label, end) for label, end in zip(labels, ends, strict=False)]
+        self._leads |= {section: [Piece(section.start, section.body, Kind.ROW)] for section in sections}
+        return sections if len(sections) > 1 else []
+
+    def _match_lone_row(self, position: int) -> re.Match[str] | None:
+        """Match the row that follows the line ending at `position`, if it has only its first cell."""
+        gap = _BEFORE_ROW.match(self._text, position)
+        has_borders = self._syntax not in (Syntax.HTML, Syntax.SAVED_PAGE)
+        return self._lone_row.match(self._text, gap.end()) if gap and has_borders else None
+
+    def _is_label_of_first_rows(self, introduction: Piece, row: Piece) -> bool:
+        """Tell whether a table's introduction may name only its first section, which ends above the row."""
+        if self._syntax in (Syntax.HTML, Syntax.SAVED_PAGE):
             return False
-        last_row = self._text[self._text.rfind("\n", 0, table.end) : table.end]
-        amounts = _columns_with_amounts(self._text[rows.start : rows.body])
-        return bool(amounts) and amounts == _columns_with_amounts(last_row)
+        is_sentence = self._text.endswith((".", ":", "!", "?"), 0, introduction.end)
+        return not is_sentence and bool(self._lone_row.search(self._text, introduction.end + 2, row.start))
 
     def _sentence_before(self, position: int) -> list[Piece]:
         earliest = max(0, position - _MAX_INTRODUCTION_CHARS)
@@ -164,7 +210,8 @@ class Listings:
             prose_start = max(prose_start, self._end_of_table_before(position))
         start, _ = split_sentences(self._text, prose_start, end)[-1]
         is_whole = start > earliest or start == 0
-        is_sentence = start < end and not _ITEM.search(self._text, start, end)
+        is_row = self._syntax is Syntax.OFFICE and "|" in self._text[self._text.rfind("\n", 0, end) + 1 : end]
+        is_sentence = start < end and not (is_row or _ITEM.search(self._text, start, end))
         return [Piece(start, end, Kind.PARAGRAPH)] if is_whole and is_sentence else []
 
     def _end_of_table_before(self, position: int) -> int:
@@ -184,7 +231,3 @@ class Listings:
 def _listing_at(listings: list[Listing], position: int) -> Listing | None:
     number = bisect_right(listings, position, key=lambda listing: listing.start) - 1
     return listings[number] if number >= 0 and position < listings[number].end else None
-
-
-def _columns_with_amounts(row: str) -> list[int]:
-    return [column for column, cell in enumerate(row.split("|")) if _AMOUNT.match(cell)]

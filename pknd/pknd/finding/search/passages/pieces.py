@@ -16,7 +16,7 @@ from pkn_protocol.file_formats import PAGE_BREAK
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import dataclass
 from pknd.finding.search.passages.sentences import split_sentences
-from pknd.formats.table_marks import ROW_MARK
+from pknd.formats.table_marks import HEADLESS_MARK, ROW_MARK
 
 
 class Syntax(Enum):
@@ -98,11 +98,13 @@ def pieces_around(
     section_start: int,
     headings: Sequence[Span],
     is_in_table: Callable[[int], bool],
+    further_chars: int = 0,
 ) -> list[Piece]:
     """Divide `text[begin:end]` and its surroundings. `section_start` is an earlier offset outside code.
 
     `headings` are those that no markup shows. If the first piece opens no block, it may lack its start.
     `is_in_table` tells by its offset whether a line of a saved page is a row, since prose has dots too.
+    `further_chars` are read for a passage that is longer than usual.
     """
     start = _find_region_start(text, begin, section_start)
     fence = _open_fence(text, section_start, start)
@@ -110,7 +112,8 @@ def pieces_around(
         start = _find_region_start(text, max(section_start, start - _CHARS_BEFORE), section_start)
         fence = _open_fence(text, section_start, start)
     may_have_code = _CODE_HINT.search(text, end, end + _CHARS_AFTER) is not None
-    limit = min(len(text), end + (_CHARS_AFTER if may_have_code else _CHARS_AFTER_WITHOUT_CODE))
+    chars_after = _CHARS_AFTER if may_have_code else _CHARS_AFTER_WITHOUT_CODE + further_chars
+    limit = min(len(text), end + chars_after)
     pieces: list[Piece] = []
     for block in _BlockReader(text, syntax, fence, is_in_table).read(start, end, limit, headings):
         if block.kind in _PROSE_KINDS and len(spans := split_sentences(text, block.start, block.end)) > 1:
@@ -241,7 +244,9 @@ class _BlockReader:
             return self._is_in_table(start)
         if self._syntax is Syntax.HTML:
             return line.startswith(ROW_MARK)
-        return self._syntax is Syntax.CSV or (self._syntax is Syntax.OFFICE and " | " in line)
+        if self._syntax is Syntax.OFFICE:
+            return " | " in f"{line} " or HEADLESS_MARK in line
+        return self._syntax is Syntax.CSV
 
     def _read_fence(self, line: str, start: int) -> bool:
         """Read a line if it is a fence or lies behind one."""

@@ -11,6 +11,7 @@ from pkn_protocol.file_formats import PAGE_BREAK
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passage_scores import NEIGHBOUR_SHARE, PAIR_SHARE
 from pkn_protocol.search.passages import (
+    PASSAGE_CHARS,
     Passage,
     WordFinder,
     adjacent_terms,
@@ -20,13 +21,17 @@ from pkn_protocol.search.passages import (
 )
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.repetition import all_sentences
+from pkn_protocol.search.typed_values import Closeness
 from pknd.finding.search.passages.layout import Anchor, Layouter
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Span, pieces_around
 from pknd.finding.search.passages.plain_text import Source
 from pknd.finding.search.passages.sections import link_target
+from pknd.finding.search.passages.values import ValueFinder
 
 _MAX_FOCUS_CHARS = 720
 """Length of the longest range whose words are all read. In a longer one the source decides where to look."""
+_MAX_FOCUS_CHARS_FOR_VALUE = 8000
+"""The same for a date or number, whose words are all over a table. CSV without spaces has long passages."""
 _LINK = re.compile(r"\[([^\[\]]{1,300}+)\](\([^()\s]++)")
 
 
@@ -40,12 +45,28 @@ class TextPart(NamedTuple):
     """An offset at or before `begin` that lies outside code. No passage begins before it."""
     headings: Sequence[Span] = ()
     """The headings in and around the range, if no markup shows them."""
+    max_chars: int = PASSAGE_CHARS
+    """Length up to which a passage takes the sentences after its best one."""
 
     def pieces(self) -> list[Piece]:
         """Divide the range and its surroundings."""
-        source, begin, end, section_start, headings = self
+        source, begin, end, section_start, headings, max_chars = self
         is_in_table = source.listings.is_in_table
-        return pieces_around(source.text, begin, end, source.syntax, section_start, headings, is_in_table)
+        return pieces_around(
+            source.text,
+            begin,
+            end,
+            source.syntax,
+            section_start,
+            headings,
+            is_in_table,
+            max_chars - PASSAGE_CHARS,
+        )
+
+    def visible_text(self) -> str:
+        """Return the pieces that the range touches, without markup, each on a line."""
+        touched = (piece for piece in self.pieces() if self.begin < piece.end and piece.start < self.end)
+        return "\n".join(map(self.source.__getitem__, touched))
 
 
 def plain_passage(
@@ -55,13 +76,14 @@ def plain_passage(
 
     The sentences in `shown_text`, which has the result's earlier passages, are not shown again.
     """
-    if part.end - part.begin > _MAX_FOCUS_CHARS:
+    value = ValueFinder.of(finder.query, part.source)
+    if part.end - part.begin > (_MAX_FOCUS_CHARS_FOR_VALUE if value else _MAX_FOCUS_CHARS):
         window = best_passage(part.source.text[part.begin : part.end], finder.lang, finder.query, weights)
         if window is None:
             return None
         begin = part.begin + window.start
         part = part._replace(begin=begin, end=begin + len(window.text))
-    quoter = _Quoter(part, finder, shown_text)
+    quoter = _Quoter(part, finder, shown_text, value)
     anchor = quoter.find_anchor(weights)
     return anchor and quoter.quote(anchor)
 
@@ -88,8 +110,12 @@ def sentences_around(part: TextPart) -> set[str]:
 class _Quoter:
     """Maker of one passage."""
 
-    def __init__(self, part: TextPart, finder: WordFinder, shown_text: str = "") -> None:
+    def __init__(
+        self, part: TextPart, finder: WordFinder, shown_text: str = "", value: ValueFinder | None = None
+    ) -> None:
         self._source = part.source
+        self._max_chars = part.max_chars
+        self._value = value
         self._finder = finder
         self._shown_text = shown_text
         self._pieces = part.pieces()
@@ -107,10 +133,18 @@ class _Quoter:
         """Find the best matching piece, and the word with which its best matching words begin."""
         matching = [number for number, text in self.focus.items() if self._finder.find(text)]
         if not matching:
-            return self._find_anchor_in_markup()
+            self._value = None
+            # A further passage would be a link's bare text.
+            return None if self._shown_text else self._find_anchor_in_markup()
+        if self._value and (closest := self._value.select(matching, self.focus.__getitem__)):
+            matching = closest
+            # A row with the value has it whole, whichever of its words stand in other cells.
+            weights = [0.0 if term in self._value.terms else weight for term, weight in enumerate(weights)]
+        else:
+            self._value = None
         best = matching[0]
         if len(matching) > 1:
-            if self._pieces[best].kind is Kind.ROW:
+            if self._pieces[best].kind is Kind.ROW and not self._value:
                 # Of rows with the same words, the one with the shortest name is most about them.
                 matching.sort(key=lambda number: len(self.focus[number].partition(CELL_SEPARATOR)[0].split()))
             best = max(matching, key=lambda number: self._score(number, weights))
@@ -121,7 +155,7 @@ class _Quoter:
     def quote(self, anchor: Anchor) -> Passage:
         piece = self._pieces[anchor.piece]
         layout = Layouter(
-            self._source, self._pieces, anchor, self._finder.terms_in, self._shown_text
+            self._source, self._pieces, anchor, self._terms_in, self._shown_text, self._max_chars
         ).lay_out()
         spans = [(start, end) for start, end, _ in self._finder.find(layout.text)]
         if self._link_text and (start := layout.text.find(self._link_text)) >= 0:
@@ -136,6 +170,14 @@ class _Quoter:
             lines=layout.lines,
             span=(piece.start - page_breaks, piece.end - page_breaks),
         )
+
+    def _terms_in(self, text: str) -> set[int]:
+        """Find the query's terms. Beside a date or number that is there, its single words count no more."""
+        terms = self._finder.terms_in(text)
+        if self._value and not self._value.terms.isdisjoint(terms):
+            has_value = self._value.closeness(text) > Closeness.POSSIBLE
+            return terms | self._value.terms if has_value else terms - self._value.terms
+        return terms
 
     def _score(self, number: int, weights: Sequence[float]) -> float:
         """Add up the weights of the terms in a piece, in its lead, and in the sentences beside it."""

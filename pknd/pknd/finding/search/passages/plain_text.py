@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import csv
 import re
 from collections.abc import Callable
 
 from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, document_format, suffix_of, text_format
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.model import Item
+from pknd.finding.search.passages.csv_listings import split_row
 from pknd.finding.search.passages.listings import Listings
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Syntax
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, plain_excerpt
@@ -18,9 +18,12 @@ from pknd.formats.capture.syntax.markdown_stripping import (
     without_conflict_marks,
 )
 from pknd.formats.capture.syntax.transcripts import Transcript
+from pknd.formats.document_links import without_addresses
 from pknd.formats.table_marks import ROW_MARK
 
 _ORG_LINK = lazy_pattern(r"\[\[[^\[\]]*+\]\[([^\[\]]*+)\]\]")
+_ADDRESS = lazy_pattern(r"\]\([^()\s]++|\]: ++\S*[/.]\w\S*+|\[\[[^\[\]|]++\|")
+"""Matches the address of an inline link, of a link's definition, or of a wiki link with its own text."""
 _CELL_BORDER = lazy_pattern(r"(?<![\\|])\|(?![^\[\]]{0,200}+\]\])")
 _BULLET = lazy_pattern(r"\s*+[-*+•]\s++")
 _UNMARKED_LINE = lazy_pattern(r"\s*+(?:[-*+] )?([^\W_](?>[^\]`~<*_\\&={^#\0\r\n]++|\\[-.()_])*+)\s*+")
@@ -28,7 +31,6 @@ _UNMARKED_LINE = lazy_pattern(r"\s*+(?:[-*+] )?([^\W_](?>[^\]`~<*_\\&={^#\0\r\n]
 _SAVED_TABLE = lazy_pattern(r" · [^·\n]*+\n\n[^·\n]++· ")
 """Matches from the last cell of a header to the first of the next row."""
 _TAB_COLUMNS = 4
-_MAX_CSV_ROW_CHARS = 20_000
 _EMPTY_CELL = "–"
 
 
@@ -52,9 +54,21 @@ class Source(dict[Piece, str]):
         elif _media_type(self.item) == MARKDOWN and self.text == self.item.excerpt:
             # Its code has lost the backticks that would protect it.
             text = plain_excerpt(source, MARKDOWN)
+        elif self.syntax is Syntax.OFFICE:
+            text = without_addresses(source)
         else:
             text = markup_stripper(self.item)(source)
         return " ".join(text.split())
+
+    def hide_addresses(self, source: str) -> str:
+        """Blank what readers do not see of links. This is much quicker than `strip_markup`."""
+        has_links = "]" in source and self.syntax in (Syntax.MARKDOWN, Syntax.OFFICE)
+        return _ADDRESS.sub(" ", source) if has_links else source
+
+    def addresses_in(self, start: int, end: int) -> str:
+        """Return what `hide_addresses` would blank in a range, in lower case."""
+        has_links = self.syntax in (Syntax.MARKDOWN, Syntax.OFFICE)
+        return " ".join(_ADDRESS.findall(self.text, start, end)).lower() if has_links else ""
 
     def _read(self, piece: Piece) -> str:
         source = self.text[piece.start : piece.end]
@@ -80,9 +94,7 @@ class Source(dict[Piece, str]):
 
     def _split_cells(self, source: str) -> list[str]:
         if self.syntax is Syntax.CSV:
-            header = self.text[:_MAX_CSV_ROW_CHARS].lstrip().partition("\n")[0]
-            row = source[:_MAX_CSV_ROW_CHARS].lstrip("\ufeff")
-            return next(csv.reader([row], delimiter=max(",;\t|", key=header.count)))
+            return split_row(source, self.listings.csv_dialect[0])
         if self.syntax is Syntax.SAVED_PAGE and CELL_SEPARATOR in source:
             return source.split(CELL_SEPARATOR)
         if self.syntax is Syntax.HTML and source.startswith(ROW_MARK):

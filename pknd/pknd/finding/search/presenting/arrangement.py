@@ -12,7 +12,7 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.repetition import Match, Spread, count_terms, has_repeats, spread_repeats
 from pkn_protocol.search.strong_hits import are_strong
 from pkn_protocol.search.variants import Ranked
-from pknd.finding.search.first_screen import FIRST_SCREEN_HITS, ScreenRequest
+from pknd.finding.search.first_screen import FIRST_SCREEN_HITS, DateRequest, ScreenRequest
 from pknd.finding.search.matching.arranging.listing import Listing, arrange_hits
 from pknd.finding.search.passages.item_passages import has_sentences
 from pknd.finding.search.query_state import Arrangement, QueryState
@@ -51,6 +51,9 @@ def _spread(
     db: sqlite3.Connection, state: QueryState, request: QueryRequest, hits: list[Ranked]
 ) -> Spread[Ranked]:
     limit = request.limit
+    if isinstance(request, DateRequest):
+        # The date will decide the order.
+        return Spread(hits)
     # The first of several equal hits never moves, so a screen without a pair stays as it is.
     if isinstance(request, ScreenRequest) and not has_repeats(_quote(db, state, hits[:FIRST_SCREEN_HITS]), 2):
         return Spread(hits)

@@ -6,12 +6,14 @@ Both the document's plain text and its formatted HTML view (the layout) are made
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypeAlias
 
 from lxml import etree
 
+from pkn_protocol.text.tables import Row, is_lone
 from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS
+from pknd.formats.document_links import link_text
 from pknd.formats.table_marks import join_cell_lines
 
 Element: TypeAlias = Any
@@ -90,7 +92,7 @@ def paragraph_texts(block: Element) -> Iterator[str]:
     return (text for text, _ in paragraphs(block))
 
 
-def paragraphs(block: Element) -> Iterator[tuple[str, bool]]:
+def paragraphs(block: Element, on_table_end: Callable[[], None] = lambda: None) -> Iterator[tuple[str, bool]]:
     """Yield each of the `paragraph_texts`, and whether it is a heading."""
     if block.tag in _PARAGRAPH_TAGS:
         yield _list_markers_to_labels(_inline_text(block)).replace("~~~~", ""), block.tag != "p"
@@ -98,28 +100,49 @@ def paragraphs(block: Element) -> Iterator[tuple[str, bool]]:
         texts = (text for child in block for text in paragraph_texts(child))
         yield "\n".join(line for text in texts for line in text.splitlines() if line.strip()), False
     elif block.tag == "tr":
-        cells = [join_cell_lines("\n".join(paragraph_texts(table_cell))) for table_cell in block]
-        yield row_text(cells), False
+        yield from ((line, False) for line in row_texts([*_read_rows([block])]))
+    elif block.tag == "table":
+        yield from ((line, False) for line in row_texts([*_read_rows(block)]))
+        on_table_end()
     else:
         yield block.text or "", False
         for child in block:
-            yield from paragraphs(child)
+            yield from paragraphs(child, on_table_end)
 
 
-def row_text(cells: list[str]) -> str:
-    """Join the texts of a row's cells with ` | `.
+def _read_rows(part: Iterable[Element]) -> Iterator[list[str]]:
+    """Yield the cells of each row of a table. Whatever else it holds, such as a caption, is a single cell."""
+    for child in part:
+        if child.tag == "tr":
+            yield [join_cell_lines("\n".join(paragraph_texts(table_cell))) for table_cell in child]
+        elif child.find(".//tr") is not None:
+            yield from _read_rows(child)
+        else:
+            yield from ([text] for text in paragraph_texts(child))
 
-    An empty cell between others is kept, so that later cells keep their column.
+
+def row_texts(rows: Sequence[Row]) -> Iterator[str]:
+    """Yield the rows of a table, with ` | ` between their cells.
+
+    An empty cell between others is kept, so that later cells keep their column. A lone cell between full
+    rows gets a bar too, so that it does not end the table.
     """
-    while cells and not cells[-1]:
-        cells.pop()
-    return CELL_SEPARATOR.join(text.replace("|", "\\|") for text in cells)
+    full_rows = [number for number, row in enumerate(rows) if any(row[1:])]
+    for number, row in enumerate(rows):
+        cells = [text.replace("|", "\\|") for text in row]
+        while cells and not cells[-1]:
+            cells.pop()
+        if is_lone(row) and full_rows and full_rows[0] < number < full_rows[-1]:
+            cells.append("")
+        yield CELL_SEPARATOR.join(cells)
 
 
 def _inline_text(inline: Element) -> str:
     text = (inline.text or "") + "".join(_inline_text(child) + (child.tail or "") for child in inline)
     if inline.tag == "s" and text.strip():
         return f"~~{text}~~"
+    if inline.tag == "a":
+        return link_text(text, inline.get("href", ""))
     return {"br": "\n", RUBY_TAG: ""}.get(inline.tag, text)
 
 

@@ -21,6 +21,7 @@ from pkn_protocol.file_formats import (
     suffix_of,
 )
 from pknd.base.libraries.catalogue import find_culprit
+from pknd.formats.document_links import without_addresses
 from pknd.formats.hidden_content import ASIDE_LABELS, Aside, HiddenContent, in_order
 from pknd.formats.media.facts import Facts
 from pknd.formats.missing_text import ExtractionProblem
@@ -107,6 +108,7 @@ class Extraction:
         """
         self._char_count = self._pending_page_breaks = 0
         self._has_begun_first_page = False
+        self._is_after_table = False
         self._deadline = time.perf_counter() + _TIMEOUT_SECONDS
         self._cpu_time_at_start = time.process_time()
 
@@ -115,7 +117,7 @@ class Extraction:
 
         A placeholder such as "Untitled" is ignored, and so is a file name.
         """
-        title = " ".join(_INVISIBLE_CHARS.sub("", title).split())
+        title = " ".join(_INVISIBLE_CHARS.sub("", without_addresses(title)).split())
         if self.title or len(title) > _MAX_TITLE_CHARS:
             return
         if not _PLACEHOLDER_TITLE.fullmatch(title) and suffix_of(title) not in _SOURCE_FILE_SUFFIXES:
@@ -139,6 +141,10 @@ class Extraction:
         if self.heading_lines:
             self.heading_lines.append(self._next_line - 1)
 
+    def end_table(self) -> None:
+        """Note that a row which follows belongs to another table."""
+        self._is_after_table = bool(self.lines) and "|" in self.lines[-1]
+
     def add_text(self, text: str, *, checks_deadline: bool = True, heading_lines: Sequence[int] = ()) -> None:
         """Add a paragraph to the text. Raise `UnreadableDocument` at the size or time limit.
 
@@ -148,6 +154,11 @@ class Extraction:
         if not text.startswith(ROW_MARK) or text.isspace():
             text = text.strip()
         if text:
+            if self._is_after_table and "|" in text:
+                # Without a further blank line, this would be the table's next row.
+                self.lines[-1] += "\n"
+                self._next_line += 1
+            self._is_after_table = False
             self.lines.append(PAGE_BREAK * self._pending_page_breaks + "\n".join(text.splitlines()))
             self.heading_lines += [self._next_line + number for number in heading_lines]
             self._next_line += self.lines[-1].count("\n") + 2
@@ -172,7 +183,7 @@ class Extraction:
         for index, part in enumerate(block if page_starts else [block]):
             for _ in range(pages_by_index[index]):
                 self.begin_page()
-            for text, is_heading in paragraphs(part):
+            for text, is_heading in paragraphs(part, self.end_table):
                 self.add_text(text, checks_deadline=False, heading_lines=[0] if is_heading else ())
 
     def mark_aside(self, aside: Aside, block: Element) -> bool:

@@ -15,6 +15,7 @@ from pknd.formats.media.documents.blocks import (
     append_text,
     make_element,
 )
+from pknd.formats.media.documents.charts import HiddenPoints, chart_table
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.package import Package, get_attribute, local_name, parse_int, resolve_part
 from pknd.formats.media.documents.pictures import make_picture_name, parse_measure
@@ -55,13 +56,18 @@ def find_part(package: Package, source: str, kind: str, default: str) -> str:
 
 def related_parts(package: Package, source: str, *kinds: str) -> dict[str, str]:
     """Map relationship ids to the parts of the given kinds that the part `source` refers to."""
+    targets = related_targets(package, source, *kinds).items()
+    return {key: part for key, target in targets if (part := resolve_part(source, target)) in package}
+
+
+def related_targets(package: Package, source: str, *kinds: str) -> dict[str, str]:
+    """Map relationship ids to their targets as they are written. That of a hyperlink is its address."""
     folder, name = posixpath.split(source)
     listing = posixpath.join(folder, "_rels", name + ".rels")
     return {
-        relationship.get("Id"): part
+        relationship.get("Id"): relationship.get("Target", "")
         for relationship in (package.iter_elements(listing, "Relationship") if listing in package else ())
         if relationship.get("Type", "").rpartition("/")[2] in kinds
-        and (part := resolve_part(source, relationship.get("Target", ""))) in package
     }
 
 
@@ -72,18 +78,21 @@ def is_switched_on(switch: Element | None) -> bool:
 
 def join_runs(source: Element) -> str:
     """Join an element's runs (pieces of equal formatting) into one text. A word may span several runs."""
-    return "".join(text for text, _ in _iter_runs(source))
+    return "".join(text for text, _, _ in _iter_runs(source))
 
 
-def _iter_runs(source: Element, *, is_struck: bool = False) -> Iterator[tuple[str, bool]]:
+def _iter_runs(source: Element, *, is_struck: bool = False) -> Iterator[tuple[str, bool, Element | None]]:
+    """Yield each piece of text, whether it is struck out, and its link."""
+    link = None
     is_superscript = False
     for child in source:
         name = local_name(child)
         if name == "t" or name in _CHARACTER_BY_TAG:
             text = _CHARACTER_BY_TAG.get(name, child.text or "")
             # Ten to the third is not 103.
-            yield text.translate(_TO_SUPERSCRIPT) if is_superscript else text, is_struck
+            yield text.translate(_TO_SUPERSCRIPT) if is_superscript else text, is_struck, link
         elif name == "rPr":
+            link = child.find("{*}hlinkClick")
             is_struck = child.get("strike", "noStrike") != "noStrike" or is_switched_on(
                 child.find("{*}strike")
             )
@@ -98,7 +107,8 @@ def _iter_runs(source: Element, *, is_struck: bool = False) -> Iterator[tuple[st
 class BlockConverter:
     """Converter of one part's paragraphs, tables and pictures to HTML elements.
 
-    `on_paragraph` is called with each source paragraph and its new, empty HTML element.
+    `on_paragraph` is called with each source paragraph and its new, empty HTML element. With
+    `find_hidden`, each chart is followed by its titles and its visible values.
     """
 
     def __init__(
@@ -107,12 +117,16 @@ class BlockConverter:
         part: str,
         extraction: Extraction,
         on_paragraph: Callable[[Element, Element], None] = lambda source, paragraph: None,
+        find_hidden: HiddenPoints | None = None,
     ) -> None:
         self._package = package
         self._part = part
         self._extraction = extraction
         self._on_paragraph = on_paragraph
+        self._find_hidden = find_hidden
         self._pictures = related_parts(package, part, "image")
+        self._addresses = related_targets(package, part, "hyperlink")
+        self._charts = related_parts(package, part, "chart") if find_hidden else {}
 
     def convert(self, source: Element) -> Element:
         root = make_element("div")
@@ -127,8 +141,7 @@ class BlockConverter:
                     pass
                 case "p":
                     self._on_paragraph(child, paragraph := make_element("p", parent))
-                    for text, is_struck in _iter_runs(child):
-                        append_text(make_element("s", paragraph) if is_struck else paragraph, text)
+                    self._add_runs(child, paragraph)
                     self._add_children(child, parent)
                 case "text":
                     # Comments on slides have no paragraphs.
@@ -138,12 +151,30 @@ class BlockConverter:
                     and (picture := make_picture(child, self._pictures, self._extraction)) is not None
                 ):
                     make_element("p", parent).append(picture)
+                    self._add_chart(get_attribute(child, "id"), parent)
                 case "tbl" | "tr" as name:
                     self._add_children(child, make_element("table" if name == "tbl" else "tr", parent))
                 case "tc":
                     self._add_cell(child, parent)
                 case _:
                     self._add_children(child, parent)
+
+    def _add_runs(self, source: Element, paragraph: Element) -> None:
+        shape_link = source.find("../../*/{*}cNvPr/{*}hlinkClick") if self._addresses else None
+        parent = paragraph
+        for text, is_struck, run_link in _iter_runs(source):
+            link = shape_link if run_link is None else run_link
+            address = None if link is None else self._addresses.get(get_attribute(link, "id"))
+            if address != parent.get("href"):
+                parent = make_element("a", paragraph, href=address) if address else paragraph
+            append_text(make_element("s", parent) if is_struck else parent, text)
+
+    def _add_chart(self, key: str, parent: Element) -> None:
+        # A tiny file could show one chart thousands of times.
+        if self._find_hidden and (part := self._charts.pop(key, None)):
+            chart = self._package.parse_part(part, self._extraction)
+            parent.append(BlockConverter(self._package, part, self._extraction).convert(chart))
+            parent.append(chart_table(chart, self._find_hidden))
 
     def _add_cell(self, source: Element, row: Element) -> None:
         if source.get("hMerge") in TRUE_VALUES or source.get("vMerge") in TRUE_VALUES:

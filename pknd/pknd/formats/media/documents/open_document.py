@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import BinaryIO
 
 from pkn_protocol.file_formats import suffix_of
@@ -21,6 +23,7 @@ from pknd.formats.media.documents.blocks import (
     make_element,
     paragraph_texts,
 )
+from pknd.formats.media.documents.charts import open_chart_table
 from pknd.formats.media.documents.covered_pictures import odf_covered_pictures
 from pknd.formats.media.documents.covered_slides import odp_covered_pictures, odp_texts_beside
 from pknd.formats.media.documents.extraction import Extraction, UnreadableDocument
@@ -36,6 +39,7 @@ from pknd.formats.media.documents.package import (
 )
 from pknd.formats.media.documents.pictures import UNIT_INCHES, make_picture_name, parse_measure
 from pknd.formats.media.documents.sheets import LAST_COLUMN, Sheet
+from pknd.formats.media.documents.slide_order import Place, sort_shapes
 from pknd.formats.media.facts import PICTURE_TYPES
 from pknd.formats.missing_text import ExtractionProblem
 
@@ -90,6 +94,9 @@ def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
     if media_type.endswith(b".presentation"):
         extraction.covered_pictures = odp_covered_pictures(content, styles)
         converter.shapes_beside.update(odp_texts_beside(content, common_styles, styles))
+        converter.read_chart = partial(_read_chart, package, extraction)
+        for group in list(content.iter("{*}page", "{*}g")):
+            sort_shapes(group, lambda shape: get_attribute(shape, "class") == "title", _place_of)
     else:
         extraction.covered_pictures = odf_covered_pictures(content, styles.properties_of)
     converter.is_at_top = True
@@ -114,6 +121,25 @@ def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
             extraction.add_block(block)
 
 
+def _place_of(shape: Element) -> Place | None:
+    """Return the place of a shape, or of a group's first member. Notes stay below their slide."""
+    if local_name(shape) in _ASIDE_BY_TAG:
+        return Place(math.inf, 0)
+    placed = next((part for part in shape.iter("{*}*") if get_attribute(part, "y")), None)
+    return None if placed is None else Place(*(parse_measure(get_attribute(placed, axis)) for axis in "yx"))
+
+
+def _read_chart(package: Package, extraction: Extraction, folder: str) -> Iterator[Element]:
+    part = f"{folder}/{_CONTENT_PART}"
+    if part in package:
+        chart = package.parse_part(part, extraction)
+        yield from (
+            make_element("p", text="".join(line.itertext()))
+            for line in chart.iterfind(".//{*}chart/{*}title/{*}p")
+        )
+        yield open_chart_table(chart)
+
+
 class _BlockConverter:
     """Converter of paragraphs, lists, tables and pictures to HTML elements. It also collects `footnotes`."""
 
@@ -122,6 +148,8 @@ class _BlockConverter:
         self.page_starts: list[int] = []
         self.shapes_beside: set[Element] = set()
         """The shapes that lie beside their slides."""
+        self.read_chart: Callable[[str], Iterable[Element]] = lambda folder: ()
+        """Function from the folder of an embedded object to the blocks that follow its picture."""
         self.is_at_top = False
         """Whether the body has had no text yet, so that a title here is the document's title."""
         self._styles = styles
@@ -217,6 +245,8 @@ class _BlockConverter:
                 return
             case "frame" if source.find("{*}table") is None:
                 self._add_picture(source, parent)
+                for embedded in source.iterchildren("{*}object"):
+                    parent.extend(self.read_chart(resolve_part("", get_attribute(embedded, "href"))))
             case "page" if len(parent):
                 make_element("hr", parent)
             case "table" | "table-row":
@@ -409,6 +439,9 @@ def _read_sheets(
                 rows = range(row, row := row + parse_int(get_attribute(node, "number-rows-repeated")))
                 if is_hidden:
                     sheet.hidden_rows.add(rows.start)
+                elif has_ancestor(node, "{*}table-header-rows") and any(map(len, node)):
+                    # Of the rows that each printed page repeats, the last has the heads.
+                    sheet.declared_heads = {rows.start}
                 elif any(map(len, node)) and sheet.skip_if_full(len(rows)):
                     continue
                 floating_blocks += _add_row_to_sheet(

@@ -26,10 +26,10 @@ _CHUNK_BYTES = 64 * 1024
 _COMPOUND_FILE_MAGIC = b"\xd0\xcf\x11\xe0"
 """First bytes of Office's older container format, in which it wraps password-protected documents."""
 _EMBEDDED_DATA_PART = re.compile(
-    r"\w+/(?:embeddings/.+|pivotcache/pivotcacherecords.*|externallinks/.+\.xml|model/.+)"
+    r"\w+/(?:embeddings/.+|pivotcache/pivotcacherecords.*|externallinks/.+\.xml|model/.+|vbaproject\.bin)"
     r"|object \d+|versions/.+"
 )
-"""Names of the parts with other files' data: a chart's workbook, a pivot table's source, saved versions."""
+"""Names of the parts with further data: a chart's workbook, a pivot table's source, macros, old versions."""
 
 
 class Package:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from functools import cache, partial
 from typing import BinaryIO
 
 from pknd.formats.hidden_content import Aside, HiddenContent
@@ -18,9 +20,12 @@ from pknd.formats.media.documents.office import (
     referenced_ids,
     related_parts,
 )
-from pknd.formats.media.documents.package import get_attribute, parse_int
+from pknd.formats.media.documents.package import Package, get_attribute, parse_int
+from pknd.formats.media.documents.pictures import parse_measure
+from pknd.formats.media.documents.slide_order import Place, sort_shapes
 
-_AUXILIARY_PART_KINDS = ("diagramData", "chart")
+_TITLE_TYPES = ("title", "ctrTitle")
+_EMU_PER_INCH = 914_400
 _NUMBER_STYLES = {"alphaLc": "a", "alphaUc": "A", "romanLc": "i", "romanUc": "I"}
 _LABEL_TEMPLATES = {"ParenBoth": "({})", "ParenR": "{})", "Plain": "{}"}
 
@@ -35,6 +40,7 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
     listed_parts = dict.fromkeys(slides[key] for key in order if key in slides)
     parts = list(listed_parts) or package.numbered_parts("ppt/slides/slide")
     sizes = [dict(size.attrib) for size in package.iter_elements(main, "sldSz")] if slides else []
+    read_template = cache(partial(package.parse_part, extraction=extraction))
     for number, part in enumerate(parts, 1):
         extraction.check_deadline()
         extraction.begin_page()
@@ -48,7 +54,12 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
         shapes_beside = make_element("div")
         shapes_beside.extend(pptx_texts_beside(slide, sizes[0]) if sizes else ())
         original_ids = referenced_ids(slide)
-        blocks = BlockConverter(package, part, extraction, _ParagraphStyler().on_paragraph).convert(slide)
+        _sort_slide(slide, [*map(read_template, _list_templates(package, part))])
+        # The values of a chart's hidden rows stay in its embedded workbook.
+        converter = BlockConverter(
+            package, part, extraction, _ParagraphStyler().on_paragraph, find_hidden=lambda *_: ()
+        )
+        blocks = converter.convert(slide)
         if extraction.lines:
             extraction.add_block(make_element("hr"))
         else:
@@ -56,9 +67,7 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
                 " ".join(text for heading in blocks.iter("h2") for text in paragraph_texts(heading))
             )
         extraction.add_block(blocks)
-        for other in auxiliary_parts(
-            package, part, original_ids - referenced_ids(slide), *_AUXILIARY_PART_KINDS
-        ):
+        for other in auxiliary_parts(package, part, original_ids - referenced_ids(slide), "diagramData"):
             extraction.add_block(
                 BlockConverter(package, other, extraction).convert(package.parse_part(other, extraction))
             )
@@ -81,6 +90,47 @@ def read_pptx(file: BinaryIO, extraction: Extraction) -> None:
             notes_blockquote = BlockConverter(package, notes, extraction).convert(tree)
             notes_blockquote.tag = "blockquote"
             extraction.add_aside(Aside.SPEAKER_NOTES, notes_blockquote)
+
+
+def _list_templates(package: Package, slide: str) -> list[str]:
+    """List a slide's layout and its master, which give its placeholders their places."""
+    layouts = [*related_parts(package, slide, "slideLayout").values()][:1]
+    masters = [
+        master for layout in layouts for master in related_parts(package, layout, "slideMaster").values()
+    ]
+    return [*layouts, *masters[:1]]
+
+
+def _sort_slide(slide: Element, templates: Sequence[Element]) -> None:
+    # A layout's placeholders are told apart by number, and a master's by type.
+    inherited_places = [
+        {
+            key: place
+            for shape in template.iter("{*}sp")
+            if (key := key_of(shape)) and (place := _own_place(shape))
+        }
+        for template, key_of in zip(templates, (_placeholder_number, _placeholder_type), strict=False)
+    ]
+
+    def place_of(shape: Element) -> Place | None:
+        keys = _placeholder_number(shape), _placeholder_type(shape)
+        inherited = (places.get(key or "") for places, key in zip(inherited_places, keys, strict=False))
+        return _own_place(shape) or next(filter(None, inherited), None)
+
+    for group in list(slide.iter("{*}spTree", "{*}grpSp")):
+        sort_shapes(group, lambda shape: _placeholder_type(shape) in _TITLE_TYPES, place_of)
+
+
+def _own_place(shape: Element) -> Place | None:
+    corner = shape.find(".//{*}xfrm/{*}off")
+    if corner is None:
+        return None
+    return Place(*(parse_measure(corner.get(axis, ""), _EMU_PER_INCH) for axis in "yx"))
+
+
+def _placeholder_number(shape: Element) -> str | None:
+    placeholder = shape.find("*/*/{*}ph")
+    return None if placeholder is None else str(placeholder.get("idx", "0"))
 
 
 def _placeholder_type(shape: Element | None) -> str | None:
@@ -108,7 +158,7 @@ class _ParagraphStyler:
             number is None and depth <= min(self._list_level_by_depth, default=0)
         ):
             self._current_text_body, self._counter, self._list_level_by_depth = body, ListCounter(), {}
-        if role in ("title", "ctrTitle"):
+        if role in _TITLE_TYPES:
             paragraph.tag = "h2"
         elif number is not None:
             kind = number.get("type", "")

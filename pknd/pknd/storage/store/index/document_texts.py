@@ -19,6 +19,8 @@ class DocumentText(NamedTuple):
 
     text: str
     problem: ExtractionProblem | None = None
+    has_hidden_rows: bool = False
+    """Whether a sheet has hidden or filtered rows, which the text leaves out."""
 
     @property
     def missing_text(self) -> str | None:
@@ -34,8 +36,13 @@ def _compress(text: str) -> bytes:
 def put_text(db: sqlite3.Connection, doc: int, extracted: DocumentText) -> None:
     """Store the text extracted from an indexed document, and take the document off the extraction queue."""
     db.execute(
-        "INSERT OR REPLACE INTO document_text SELECT doc, ?, ? FROM document WHERE doc = ?",
-        (extracted.problem and extracted.problem.name, _compress(extracted.text), doc),
+        "INSERT OR REPLACE INTO document_text SELECT doc, ?, ?, ? FROM document WHERE doc = ?",
+        (
+            extracted.problem and extracted.problem.name,
+            _compress(extracted.text),
+            extracted.has_hidden_rows,
+            doc,
+        ),
     )
     db.execute("DELETE FROM unread_document WHERE doc = ?", (doc,))
 
@@ -62,11 +69,13 @@ def document_text(db: sqlite3.Connection, doc: int, *, max_bytes: int = 0) -> Do
 
     Return None if no text was extracted yet.
     """
-    row = db.execute("SELECT text, problem FROM document_text WHERE doc = ?", (doc,)).fetchone()
+    row = db.execute(
+        "SELECT text, problem, has_hidden_rows FROM document_text WHERE doc = ?", (doc,)
+    ).fetchone()
     if row is None:
         return None
     text = zlib.decompressobj().decompress(row[0], max_bytes).decode(errors="ignore")
-    return DocumentText(text, ExtractionProblem[row[1]] if row[1] else None)
+    return DocumentText(text, ExtractionProblem[row[1]] if row[1] else None, bool(row[2]))
 
 
 def extraction_problems(

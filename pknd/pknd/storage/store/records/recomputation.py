@@ -151,6 +151,12 @@ def _reread_office_file(db: sqlite3.Connection, version: StoredRecord) -> None:
         _queue_for_indexing(db, version, outdated=True)
 
 
+def _reread_tables(db: sqlite3.Connection, version: StoredRecord) -> None:
+    """Read heads, links and charts, and the workbooks that had no reader. The old text serves meanwhile."""
+    if (kind := document_of(version.record)) and kind.suffixes[0] in STRUCTURED_SUFFIXES:
+        _queue_for_indexing(db, version)
+
+
 def _reread_transcript(db: sqlite3.Connection, version: StoredRecord) -> None:
     body = version.record.body
     if isinstance(body, Item) and ("->" in body.excerpt or "WEBVTT" in body.excerpt):
@@ -272,7 +278,7 @@ _FROM_ITEMS_WITH_HISTORY = (
 RECOMPUTATIONS = {
     "fields": Recomputation("SELECT rowid FROM record", _refill_field_columns),
     "comment_links": Recomputation(f"{_ROWIDS_WHERE} kind = 'comment'", _refill_field_columns),
-    # These six mark texts for the background reader.
+    # These mark texts for the background reader.
     "web_pages": Recomputation(
         _SINGLE_EMPTY_BATCH_SQL,
         lambda db, _: reindex_web_pages(db, [near for (near,) in db.execute("SELECT * FROM near")]),
@@ -292,6 +298,11 @@ RECOMPUTATIONS = {
     ),
     "stamped_scans": Recomputation(
         "SELECT doc FROM document_text WHERE problem IS NULL", _for_each_record(_reread_pdf)
+    ),
+    "tables": Recomputation(
+        "SELECT doc FROM record CROSS JOIN document ON doc = record.rowid WHERE kind = 'file'"
+        " UNION SELECT doc FROM document_text",
+        _for_each_record(_reread_tables),
     ),
     "documents": Recomputation(f"{_ROWIDS_WHERE} head AND shown", _index_documents),
     "item_parts": Recomputation(

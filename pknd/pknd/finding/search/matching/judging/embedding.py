@@ -43,5 +43,6 @@ class Embedding(Protocol):
         query: Query,
         keyword_passage: Passage | None,
         text_of: TextLoader,
+        max_chars: int,
     ) -> Passage | None:
         """Choose the passage to show for a hit: the one nearest in meaning, or `keyword_passage`."""

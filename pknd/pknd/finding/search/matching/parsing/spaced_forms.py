@@ -9,26 +9,28 @@ from itertools import islice
 
 import numpy as np
 
-from pkn_protocol.search.other_forms import MAX_EXPANDED_TERMS, MIN_LONG_NUMBER_DIGITS, grouped_numbers
+from pkn_protocol.search.other_forms import MAX_EXPANDED_TERMS
 from pkn_protocol.search.query import Query, wanted_text
+from pkn_protocol.search.typed_values import TypedValue, find_values
 from pkn_protocol.text.analysis import stem_hash
-from pkn_protocol.text.asked import asked_words, plain_words
-from pkn_protocol.text.dates import dates_in_digits, spell_date
+from pkn_protocol.text.asked import asked_words
+from pkn_protocol.text.dates import spell_date
 from pkn_protocol.text.forms import in_camel_case
 from pkn_protocol.text.inflection import read_as
 from pkn_protocol.text.whole import whole_stems
 from pknd.finding.search.matching.parsing.compounds import SplitCompound, documents_with_sequence
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import Uint32Array
+from pknd.storage.store.index.term_vectors import documents_with_stem_sequence
 from pknd.storage.store.records.lookup import ItemFilter
 
-_MAX_FORMS = 12
-"""Limit on the wordings that one query looks for. A date has about ten."""
-_MAX_LONG_NUMBERS = 2
+_MAX_FORMS = 40
+"""Limit on the wordings that one query looks for. A date has about twenty."""
 _MAX_GROUP_CHARS = 9
 _MAX_GROUPING_STEPS = 200
-"""Limit on the partial groupings of one number. A table of figures has every short group."""
-_LONG_NUMBER = re.compile(rf"(?:[a-z]{{2}}\d\d[a-z]{{4}}|[a-z]{{0,4}})\d{{{MIN_LONG_NUMBER_DIGITS},30}}")
+"""Limit on the partial groupings of one number."""
+_MAX_GROUPED_TEXTS = 1000
+"""Number of the newest texts with all groups of a number, in which these are sought in a row."""
 _NAME = re.compile("[A-Za-z0-9]+")
 _LETTERS_OR_DIGITS = re.compile("[a-z]+|[0-9]+")
 _MAX_CODE_CHARS = 16
@@ -45,11 +47,11 @@ def find_spaced_forms(
     if len(query.terms) > MAX_EXPANDED_TERMS:
         return []
     unquoted = {term.word for term in query.unquoted}
-    forms = _list_forms(index, wanted_text(query.text), sorted({"en", *map(read_as, langs)}))
+    forms = _list_forms(db, index, wanted_text(query.text), sorted({"en", *map(read_as, langs)}))
     indexed_forms = (
         (words, stems)
         for words, stems in dict.fromkeys(forms)
-        if len(stems) > 1 and unquoted.issuperset(words) and all(map(index.posting_list, stems))
+        if unquoted.issuperset(words) and all(map(index.posting_list, stems))
     )
     compounds = []
     for words, stems in islice(indexed_forms, _MAX_FORMS):
@@ -58,22 +60,30 @@ def find_spaced_forms(
     return compounds
 
 
-def _list_forms(index: IndexReader, text: str, langs: Sequence[str]) -> Iterator[_Form]:
-    for token in dict.fromkeys(text.split()):
-        dates = list(dates_in_digits(token))
-        for date in dates[:2]:
-            words = tuple(word.word for word in asked_words(token))
-            for lang, wording in spell_date(*date):
-                if lang in langs:
-                    yield words, tuple(whole_stems(wording, lang))
+def _list_forms(
+    db: sqlite3.Connection, index: IndexReader, text: str, langs: Sequence[str]
+) -> Iterator[_Form]:
+    for value in find_values(text):
+        # A date in digits is also one term with its dashes.
+        words = tuple(word.word for word in asked_words(value.typed)) if value.dates else value.words
+        for stems in _list_stems(db, index, value, langs):
+            # The query's own words need no form, in whatever order.
+            if len(stems) > 1 and set(stems) != set(whole_stems(" ".join(value.words), "en")):
+                yield words, stems
     for name in dict.fromkeys(_NAME.findall(text)):
         for wording in _spaced_wordings(name):
-            yield from (((name.lower(),), tuple(whole_stems(wording, lang))) for lang in langs)
-    other_words = plain_words(" ".join(token for token in text.split() if not any(dates_in_digits(token))))
-    runs = [*grouped_numbers(other_words), *([word] for word in other_words)]
-    for run in [run for run in runs if _LONG_NUMBER.fullmatch("".join(run))][:_MAX_LONG_NUMBERS]:
-        typed_stems = tuple(map(stem_hash, run))
-        yield from ((tuple(run), stems) for stems in _groupings(index, "".join(run)) if stems != typed_stems)
+            all_stems = (tuple(whole_stems(wording, lang)) for lang in langs)
+            yield from (((name.lower(),), stems) for stems in all_stems if len(stems) > 1)
+
+
+def _list_stems(
+    db: sqlite3.Connection, index: IndexReader, value: TypedValue, langs: Sequence[str]
+) -> Iterator[tuple[int, ...]]:
+    for date in filter(all, value.dates):
+        yield from (tuple(whole_stems(wording, lang)) for lang, wording in spell_date(*date) if lang in langs)
+    yield from (tuple(whole_stems(wording, "en")) for wording in value.wordings)
+    for number in value.digits:
+        yield from _groupings(db, index, number)
 
 
 def _spaced_wordings(name: str) -> Iterator[str]:
@@ -90,8 +100,11 @@ def _spaced_wordings(name: str) -> Iterator[str]:
         yield f"{int(name):,}".replace(",", " ")
 
 
-def _groupings(index: IndexReader, number: str) -> Iterator[tuple[int, ...]]:
-    """Yield the divisions of a number whose groups some document has all, those with long groups first."""
+def _groupings(db: sqlite3.Connection, index: IndexReader, number: str) -> Iterator[tuple[int, ...]]:
+    """Yield the divisions of a number whose groups stand in a row in some text.
+
+    It is not enough that a text has all groups, since a table of figures has every short one.
+    """
     stems_by_start = [
         [
             (end, stem_hash(number[start:end]))
@@ -115,5 +128,9 @@ def _groupings(index: IndexReader, number: str) -> Iterator[tuple[int, ...]]:
                 continue
             if docs is not None:
                 remaining = np.intersect1d(docs, remaining, assume_unique=True)
+            if stems and len(remaining):
+                newest = remaining[-_MAX_GROUPED_TEXTS:].tolist()
+                in_row = documents_with_stem_sequence(db, newest, (*stems, stem), limit=len(newest))
+                remaining = np.array(in_row, np.uint32)
             if len(remaining):
                 pending.append((end, (*stems, stem), remaining))

@@ -1,0 +1,93 @@
+"""The values that a chart shows, as a table. Its part keeps a copy of them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Container, Sequence
+
+from pknd.formats.media.documents.blocks import Element, add_cell, append_text, make_element
+from pknd.formats.media.documents.number_formats import format_number
+from pknd.formats.media.documents.package import get_attribute, has_ancestor, parse_int
+
+_MAX_SERIES, _MAX_POINTS = 50, 200
+"""Limits on the size of the table. A chart with more points shows a shape, and no values to read."""
+_LOCAL_CELL = re.compile(r"\.\$?([A-Z])\$?(\d{1,3})\b")
+
+HiddenPoints = Callable[[str, int], Container[int]]
+"""Function from a reference such as `Costs!$B$2:$B$9`, and its number of points, to the hidden ones."""
+
+
+def chart_table(chart: Element, find_hidden: HiddenPoints) -> Element:
+    """Make a table with a row for each category and a column for each series."""
+    names = []
+    columns = []
+    categories: dict[int, str] = {}
+    # Series that the user has filtered out move into an extension.
+    all_series = [series for series in chart.iter("{*}ser") if not has_ancestor(series, "{*}extLst")]
+    for series in all_series[:_MAX_SERIES]:
+        labels, hidden_labels = _read_points(series, ("{*}cat", "{*}xVal"), find_hidden)
+        values, _ = _read_points(series, ("{*}val", "{*}yVal"), find_hidden)
+        if values := {index: value for index, value in values.items() if index not in hidden_labels}:
+            name, _ = _read_points(series, ("{*}tx",), find_hidden)
+            names.append(" ".join(name.values()) or series.findtext("{*}tx/{*}v", ""))
+            columns.append(values)
+            categories = labels | categories
+    indexes = sorted({index for column in columns for index in column})
+    rows = [[categories.get(index, ""), *(column.get(index, "") for column in columns)] for index in indexes]
+    return _build_table(["", *names], rows)
+
+
+def open_chart_table(chart: Element) -> Element:
+    """Make the table of an OpenDocument chart, without the rows and columns that no series draws."""
+    ranges = [get_attribute(series, "values-cell-range-address") for series in chart.iter("{*}series")]
+    columns = set[int]()
+    lines = set[int]()
+    for corners in filter(None, map(_LOCAL_CELL.findall, ranges[:_MAX_SERIES])):
+        (left, top), (right, bottom) = corners[0], corners[-1]
+        columns.update(range(ord(left) - ord("A"), ord(right) - ord("A") + 1))
+        lines.update(range(int(top) - 1, int(bottom)))
+    rows = [
+        [cell.findtext("{*}p", "") for column, cell in enumerate(row) if not column or column in columns]
+        for line, row in enumerate(chart.iter("{*}table-row"))
+        if not line or line in lines
+    ]
+    return _build_table(rows[0] if rows else (), rows[1:])
+
+
+def _build_table(heads: Sequence[str], rows: Sequence[Sequence[str]]) -> Element:
+    """Make a chart's table, or an empty block if it has no values, or too many."""
+    block = make_element("div")
+    if 0 < len(rows) <= _MAX_POINTS:
+        table = make_element("table", block)
+        for cells in (heads, *rows):
+            row = make_element("tr", table)
+            for text in cells:
+                append_text(add_cell(row, tag="th" if cells is heads else "td"), text)
+    return block
+
+
+def _read_points(
+    series: Element, tags: Sequence[str], find_hidden: HiddenPoints
+) -> tuple[dict[int, str], Container[int]]:
+    """Return the visible points of a series' name, categories or values, and the indexes of the others."""
+    source = next(series.iterchildren(*tags), None)
+    if source is None:
+        return {}, ()
+    points = [(parse_int(point.get("idx"), 0), point) for point in source.iter("{*}pt")]
+    count = min(max((index for index, _ in points), default=0) + 1, _MAX_POINTS + 1)
+    hidden = find_hidden(source.findtext("*/{*}f", ""), count)
+    code = source.findtext(".//{*}formatCode")
+    texts: dict[int, str] = {}
+    for index, point in points:
+        if index < count and index not in hidden:
+            text = _format_point(point.findtext("{*}v", ""), point.get("formatCode", code))
+            # Categories may have several levels, the innermost first.
+            texts[index] = f"{text} {texts.get(index, '')}".strip()
+    return texts, hidden
+
+
+def _format_point(value: str, code: str | None) -> str:
+    try:
+        return value if code is None else format_number(float(value), code)
+    except ValueError:
+        return value

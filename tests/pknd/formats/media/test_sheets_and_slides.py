@@ -1,0 +1,171 @@
+"""Heads, links, charts and the order of shapes, and Excel's other formats."""
+
+from __future__ import annotations
+
+import pytest
+from lxml import html
+
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX
+from pknd.formats.capture.traces.changes import reader_of
+from pknd.formats.hidden_content import HiddenContent
+from pknd.formats.html.csv_tables import csv_table
+from pknd.formats.media.reader import MediaReader
+from tests.support.documents import odf, paragraph, related, workbook, xls, xml, zipped
+
+
+@pytest.fixture(scope="module")
+def read():
+    reader = MediaReader()
+
+    def read_both(suffix, data):
+        asked = DOCUMENT_BY_SUFFIX[suffix], reader_of(data), len(data)
+        return reader.read_document(*asked), html.fromstring(f"<div>{reader.read_layout(*asked).html}</div>")
+
+    yield read_both
+    reader.close()
+
+
+def lines(facts):
+    return [line for line in facts.text.split("\n") if line]
+
+
+def heads(page):
+    return [table.xpath(".//th/text()") for table in page.xpath("//table")]
+
+
+def test_each_table_of_a_sheet_has_its_heads(read):
+    rows: list[list[object]] = [
+        ["Stock"],
+        [],
+        ["Part", "Count", "Shelf"],
+        ["nut", 151, 2],
+        [],
+        ["Vans"],
+        ["Van", "Miles"],
+        ["red", 90],
+    ]
+    _, page = read(".xlsx", workbook(rows))
+    in_csv = html.fromstring(csv_table("\n".join(",".join(map(str, row)) for row in rows)))
+    for shown in page, in_csv:
+        assert heads(shown) == [["Part", "Count", "Shelf"], ["Van", "Miles"]]
+        assert shown.xpath("//p/text()") == ["Stock", "Vans"]
+
+
+def test_merged_cells_name_each_of_their_rows_and_columns(read):
+    rows: list[list[object]] = [["Team", "2025", "", "2026"], ["", "Spring", "Autumn", "Spring", "Autumn"]]
+    rows += [["Sales", 1, 2, 3, 4], ["", 5, 6, 7, 8]]
+    merges = "".join(f'<mergeCell ref="{cells}"/>' for cells in ("A1:A2", "B1:C1", "D1:E1", "A3:A4"))
+    facts, page = read(".xlsx", workbook(rows, merges))
+    names = ["Team", "2025 Spring", "2025 Autumn", "2026 Spring", "2026 Autumn"]
+    assert lines(facts) == ["Sheet1", " | ".join(names), "Sales | 1 | 2 | 3 | 4", "Sales | 5 | 6 | 7 | 8"]
+    assert heads(page) == [names] and page.xpath("//td[@rowspan=2]/text()") == ["Sales"]
+
+
+def test_the_row_of_a_filter_stays_the_heads(read):
+    rows = [["Size", 10, 20], ["Diesel", 3, 4]]
+    assert heads(read(".xlsx", workbook(rows))[1]) == [[]]
+    assert heads(read(".xlsx", workbook(rows, '<autoFilter ref="A1:C2"/>'))[1]) == [["Size", "10", "20"]]
+
+
+def test_a_cell_keeps_a_link_to_the_web(read):
+    address = "https://example.org/rules(1)"
+    links = f'<hyperlink ref="A1" r:id="{address}"/><hyperlink ref="B1" r:id="file:///qq"/>'
+    parts = {"xl/_rels/a.xml.rels": related("hyperlink", address, "file:///qq")}
+    facts, page = read(".xlsx", workbook([["Rules", "Copy"]], links, parts))
+    assert lines(facts)[1] == "[Rules](https://example.org/rules%281%29) | Copy"
+    assert page.xpath("//td/a/@href") == ["https://example.org/rules%281%29"]
+
+
+def series(name, values, cells="", labels=("May", "June", "July")):
+    def points(texts):
+        return "".join(f'<pt idx="{index}"><v>{text}</v></pt>' for index, text in enumerate(texts))
+
+    numbers = (
+        f"<numRef><f>{cells}</f><numCache><formatCode>0%</formatCode>{points(values)}</numCache></numRef>"
+    )
+    return (
+        f"<ser><tx><v>{name}</v></tx><cat><strLit>{points(labels)}</strLit></cat><val>{numbers}</val></ser>"
+    )
+
+
+def test_a_workbooks_chart_leaves_out_hidden_cells(read):
+    chart = series("Sold", [0.1, 0.99, 0.3], "Sheet1!$B$1:$B$3") + series("qq", [0.99], "'qq'!$A$1")
+    parts = {
+        "xl/_rels/a.xml.rels": related("drawing", "drawing.xml"),
+        "xl/drawing.xml": xml('<chart r:id="chart.xml"/>'),
+        "xl/_rels/drawing.xml.rels": related("chart", "chart.xml"),
+        "xl/chart.xml": xml(chart),
+    }
+    facts, _ = read(".xlsx", workbook([["x"]], '<row r="2" hidden="1"/>', parts))
+    assert lines(facts)[2:] == ["| Sold", "May | 10%", "July | 30%"]
+
+
+def shape(content, top=None, left=0, placeholder=""):
+    place = "" if top is None else f'<xfrm><off x="{left * 914400}" y="{round(top * 914400)}"/></xfrm>'
+    body = content if content.startswith("<") else paragraph(content)
+    return f"<sp><nvSpPr><nvPr>{placeholder}</nvPr></nvSpPr><spPr>{place}</spPr><txBody>{body}</txBody></sp>"
+
+
+def test_a_slide_is_read_from_its_title_down_with_links_and_charts(read):
+    link = '<p><r><rPr><hlinkClick r:id="https://example.org/"/></rPr><t>Form</t></r></p>'
+    shapes = [
+        shape("30 June", 2.9, 4),
+        shape('<chart r:id="chart.xml"/>', 5),
+        shape(link, 4),
+        shape("Report", 3),
+        shape("Dates to keep", placeholder='<ph idx="1"/>'),
+        shape("Deadlines", 6, placeholder='<ph type="title"/>'),
+    ]
+    kinds = {"chart": "chart.xml", "hyperlink": "https://example.org/", "slideLayout": "layout.xml"}
+    relationships = (f'<Relationship Id="{to}" Type="x/{kind}" Target="{to}"/>' for kind, to in kinds.items())
+    parts = {
+        "ppt/presentation.xml": xml(""),
+        "ppt/slides/slide1.xml": xml(f"<cSld><spTree>{''.join(shapes)}</spTree></cSld>"),
+        "ppt/slides/_rels/slide1.xml.rels": xml("".join(relationships)),
+        "ppt/slides/layout.xml": xml(shape("qq", 1, placeholder='<ph idx="1"/>')),
+        "ppt/slides/chart.xml": xml(series("Sold", [0.1]) + f"<extLst>{series('qq', [1])}</extLst>"),
+    }
+    facts, page = read(".pptx", zipped(parts))
+    assert lines(facts) == [
+        *("Deadlines", "Dates to keep", "Report", "30 June"),
+        *("[Form](https://example.org/)", "| Sold", "May | 10%"),
+    ]
+    assert page.xpath("//a/@href") == ["https://example.org/"]
+
+
+def test_an_open_document_slide_is_read_likewise(read):
+    frames = '<frame y="5in"><object href="./Object 1"/></frame><frame y="3in"><p>Below</p></frame>'
+    frames += '<frame y="1in"><p>Above</p></frame><frame y="6in" class="title"><p>Sales</p></frame>'
+    rows = (("", "Sold", "qq"), ("May", "7", "99"))
+    table = "".join(
+        f"<table-row>{''.join(f'<table-cell><p>{text}</p></table-cell>' for text in row)}</table-row>"
+        for row in rows
+    )
+    parts = {
+        "mimetype": "application/vnd.oasis.opendocument.presentation",
+        "content.xml": xml(f"<body><page>{frames}</page></body>"),
+        "Object 1/content.xml": xml(f'<series values-cell-range-address="local-table.$B$2:.$B$2"/>{table}'),
+    }
+    assert lines(read(".odp", odf("", parts))[0]) == ["Sales", "Above", "Below", "| Sold", "May | 7"]
+
+
+def test_an_old_workbook_names_its_hidden_parts(read):
+    rows = [["Team", "qq", "Pay"], ["Sales", "qq", 12.5], ["", "", 99], ["qq", "qq", 1]]
+    data = xls(
+        {"Staff": rows, "qq": [["qq"]]},
+        hidden_rows=[3],
+        hidden_columns=[1],
+        merged=[(1, 2, 0, 0)],
+        streams={"_VBA_PROJECT_CUR": {"PROJECT": b"qq"}},
+    )
+    facts, page = read(".xls", data)
+    assert lines(facts) == ["Staff", "Team | Pay", "Sales | 12.5", "Sales | 99"]
+    hidden = HiddenContent.SHEETS, HiddenContent.ROWS, HiddenContent.COLUMNS, HiddenContent.EMBEDDED_DATA
+    assert facts.hidden == hidden and heads(page) == [["Team", "Pay"]]
+
+
+def test_macros_are_named_and_a_wrong_suffix_does_no_harm(read):
+    data = workbook([["Wren"]], parts={"xl/vbaProject.bin": b"qq"})
+    for suffix in ".xlsm", ".xls":
+        facts, _ = read(suffix, data)
+        assert lines(facts) == ["Sheet1", "Wren"] and facts.hidden == (HiddenContent.EMBEDDED_DATA,)
