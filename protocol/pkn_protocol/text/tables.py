@@ -6,7 +6,6 @@ Sheets, CSV files and their passages all ask `find_tables`, so a row has the sam
 from __future__ import annotations
 
 import csv
-import io
 from collections import Counter
 from collections.abc import Container, Iterator, Sequence
 from enum import Enum, auto
@@ -30,6 +29,7 @@ _VALUE = lazy_pattern(
 _SEPARATORS = "\t;,|"
 """In order of preference. The semicolon precedes the comma, since its files often have decimal commas."""
 _SEPARATOR_LINE = lazy_pattern(r'\ufeff?"?sep=(.)"?\r?\n')
+_LINE = lazy_pattern(r"[^\r\n]*+(?:\r\n?|\n)|[^\r\n]++")
 _SAMPLED_ROWS, _SAMPLED_CHARS = 50, 20_000
 
 Row = Sequence[str]
@@ -203,14 +203,19 @@ def csv_rows(text: str) -> list[list[str]] | None:
     """Split a CSV text into cells, whichever separator it uses. Return None if it is not valid CSV."""
     separator, start = csv_dialect(text)
     try:
-        return [*csv.reader(io.StringIO(text[start:], newline=""), delimiter=separator)]
+        return [*csv.reader(_split_lines(text[start:]), delimiter=separator)]
     except (csv.Error, ValueError):
         return None
 
 
+def _split_lines(text: str) -> Iterator[str]:
+    """Yield lines with their ends. Unlike `str.splitlines`, take no other character for an end."""
+    return (line[0] for line in _LINE.finditer(text))
+
+
 def _count_equal_rows(text: str, separator: str) -> int:
     """Return the largest number of first rows that a separator splits into equally many cells."""
-    rows = islice(csv.reader(io.StringIO(text, newline=""), delimiter=separator), _SAMPLED_ROWS)
+    rows = islice(csv.reader(_split_lines(text), delimiter=separator), _SAMPLED_ROWS)
     try:
         return max(Counter(len(row) for row in rows if len(row) > 1).values(), default=0)
     except csv.Error:
