@@ -222,7 +222,7 @@ def _lay_out_text(item: ItemDetail, text: str, title: str) -> Iterable[str]:
     width = terminal_width()
     suffix = suffix_of(item.name or "")
     is_csv = item.media_type == "text/csv" or suffix == ".tsv"
-    if width and item.text and (is_csv or (suffix in STRUCTURED_SUFFIXES and " |" in text)):
+    if width and item.text and (is_csv or (suffix in STRUCTURED_SUFFIXES and ("|" in text or "](" in text))):
         from pkn_cli.output.sheets import csv_lines, office_lines
 
         return csv_lines(text, width) if is_csv else office_lines(text, width)

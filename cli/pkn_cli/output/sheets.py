@@ -13,6 +13,7 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import bold, dim, display_width
 from pkn_cli.output.texts import text_lines
 from pkn_cli.output.wrapping import wrap
+from pkn_protocol.text.document_links import LINK, without_addresses
 from pkn_protocol.text.tables import Row, csv_rows, find_tables, is_lone
 
 _CELL_BORDER = re.compile(r"(?<!\\)\|")
@@ -39,10 +40,14 @@ def office_lines(text: str, width: int) -> Iterable[str]:
         for is_table, group in groupby(part.split("\n\n"), key=lambda line: bool(_ROW.fullmatch(line))):
             paragraphs = list(group)
             if is_table and len(paragraphs) > 1:
-                rows = [_split_cells(paragraph) for paragraph in paragraphs]
-                blocks.append(_table_lines(rows, width, has_heads=find_tables(rows[:3])[0].has_heads))
+                rows = [_split_cells(without_addresses(paragraph)) for paragraph in paragraphs]
+                has_heads = any(table.has_heads for table in find_tables(rows[:3])[:1])
+                blocks.append(_table_lines(rows, width, has_heads=has_heads))
+                # An address would not fit into its column.
+                links = (link.expand(r"\1: \2") for link in LINK.finditer("\n".join(paragraphs)))
+                blocks.append(text_lines("\n".join(links), markdown=False))
             else:
-                blocks.append(text_lines("\n\n".join(paragraphs), markdown=False))
+                blocks.append(text_lines(LINK.sub(r"\1 (\2)", "\n\n".join(paragraphs)), markdown=False))
     return _with_gaps(blocks)
 
 
@@ -73,15 +78,23 @@ def _table_lines(source: Sequence[Row], width: int, *, has_heads: bool) -> Itera
 
 
 def _row_lines(row: Row, widths: Sequence[int]) -> Iterator[str]:
-    cells = (
-        [cell] if display_width(cell) <= size else wrap(cell, size)
-        for cell, size in zip(row, widths, strict=False)
-    )
+    cells = (_fold(cell, size) for cell, size in zip(row, widths, strict=False))
     for parts in zip_longest(*cells, fillvalue=""):
         padded = (
             part + " " * (size - display_width(part)) for part, size in zip(parts, widths, strict=False)
         )
         yield _GAP.join(padded).rstrip()
+
+
+def _fold(cell: str, width: int) -> Iterator[str]:
+    """Wrap a cell, and break a word that is wider than its column."""
+    for line in wrap(cell, width):
+        start = 0
+        for end in range(1, len(line) + 1) if display_width(line) > width else ():
+            if display_width(line[start:end]) > width:
+                yield line[start : end - 1]
+                start = end - 1
+        yield line[start:]
 
 
 def _field_lines(heads: Row, row: Row, width: int) -> Iterator[str]:

@@ -11,9 +11,9 @@ from pkn_protocol.file_formats import STRUCTURED_SUFFIXES
 from pkn_protocol.records import limits
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of
+from pkn_protocol.text.document_links import without_addresses
 from pknd.formats.capture.syntax.excerpts import excerpt_of, truncate_utf8
 from pknd.formats.capture.syntax.transcripts import strip_transcript_markup
-from pknd.formats.document_links import without_addresses
 from pknd.formats.missing_text import ExtractionProblem
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import AnyRecord

@@ -12,13 +12,13 @@ from pkn_protocol.control.items import ItemDetail, TextState
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.file_formats import NOTEBOOK
 from pkn_protocol.records import model
+from pkn_protocol.text.document_links import without_addresses
 from pkn_protocol.text.passages import QuotableText, remove_whitespace
 from pknd.base.errors import DomainError
 from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.formats.capture.syntax.org import text_syntax
-from pknd.formats.document_links import without_addresses
 from pknd.formats.html.passages import text_of_html
 from pknd.formats.html.renderer import Renderer
 

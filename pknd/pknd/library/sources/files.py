@@ -11,7 +11,7 @@ from itertools import takewhile
 from operator import eq
 from pathlib import Path
 
-from pkn_protocol.file_formats import ONCE_PLAIN_TEXT
+from pkn_protocol.file_formats import OLD_WORKBOOK, ONCE_PLAIN_TEXT
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.files.reading import format_path
@@ -162,6 +162,9 @@ def digest_of_file(path: Path, parsed: ParsedContent) -> bytes:
     if parsed.media_type in ONCE_PLAIN_TEXT:
         # Hash it as earlier releases did, so that a retracted mail does not count as a changed file.
         parsed = replace(parsed, kind=ItemKind.NOTE, media_type="text/plain")
+    elif parsed.media_type == OLD_WORKBOOK:
+        # Likewise, so that it gets no new version for its type.
+        parsed = replace(parsed, media_type="application/excel")
     fields = (
         parsed.kind,
         parsed.title,

@@ -13,9 +13,9 @@ from pkn_protocol.control.query import FurtherPassage, Hit, SpanOptions, SpanTex
 from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.control.summaries import ItemSummary
 from pkn_protocol.file_formats import SHEET_SUFFIXES, suffix_of
+from pkn_protocol.text.document_links import without_addresses
 from pknd.faces.web.face import FACE
 from pknd.formats.capture.syntax.html import body_text
-from pknd.formats.document_links import without_addresses
 from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES
 
 _ALWAYS_SHOWN_CHARS = MAX_SHOWN_TEXT_BYTES // 4

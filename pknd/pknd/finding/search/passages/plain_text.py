@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pkn_protocol.file_formats import STRUCTURED_SUFFIXES, document_format, suffix_of, text_format
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.model import Item
+from pkn_protocol.text.document_links import without_addresses
 from pknd.finding.search.passages.csv_listings import split_row
 from pknd.finding.search.passages.listings import Listings
 from pknd.finding.search.passages.pieces import CELL_SEPARATOR, Kind, Piece, Syntax
@@ -18,7 +19,6 @@ from pknd.formats.capture.syntax.markdown_stripping import (
     without_conflict_marks,
 )
 from pknd.formats.capture.syntax.transcripts import Transcript
-from pknd.formats.document_links import without_addresses
 from pknd.formats.table_marks import ROW_MARK
 
 _ORG_LINK = lazy_pattern(r"\[\[[^\[\]]*+\]\[([^\[\]]*+)\]\]")

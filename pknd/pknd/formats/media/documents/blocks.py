@@ -11,9 +11,9 @@ from typing import Any, TypeAlias
 
 from lxml import etree
 
+from pkn_protocol.text.document_links import link_text
 from pkn_protocol.text.tables import Row, is_lone
 from pknd.formats.capture.syntax.html_markdown import CONTROL_CHARS
-from pknd.formats.document_links import link_text
 from pknd.formats.table_marks import join_cell_lines
 
 Element: TypeAlias = Any

@@ -20,8 +20,8 @@ from pkn_protocol.file_formats import (
     FileFormat,
     suffix_of,
 )
+from pkn_protocol.text.document_links import without_addresses
 from pknd.base.libraries.catalogue import find_culprit
-from pknd.formats.document_links import without_addresses
 from pknd.formats.hidden_content import ASIDE_LABELS, Aside, HiddenContent, in_order
 from pknd.formats.media.facts import Facts
 from pknd.formats.missing_text import ExtractionProblem

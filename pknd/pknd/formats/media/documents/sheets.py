@@ -7,8 +7,8 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Mapping, Sequence
 from itertools import pairwise, product
 
+from pkn_protocol.text.document_links import LINK, link_text
 from pkn_protocol.text.tables import Table, find_tables
-from pknd.formats.document_links import LINK, link_text
 from pknd.formats.hidden_content import Aside, HiddenContent
 from pknd.formats.media.documents.blocks import Element, add_cell, append_text, make_element, row_texts
 from pknd.formats.media.documents.extraction import MAX_TEXT_CHARS, Extraction, UnreadableDocument

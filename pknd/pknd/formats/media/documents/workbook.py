@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 from functools import cache, lru_cache, reduce
 from typing import BinaryIO
 
-from pknd.formats.document_links import link_text
+from pkn_protocol.text.document_links import link_text
 from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.media.documents.blocks import Element
 from pknd.formats.media.documents.extraction import Extraction
