@@ -517,6 +517,12 @@ class AlertKind(Enum):
         "A file of a followed folder, or a change to it, is not shared because it holds a key or token.",
         Notice("", NextStep(Step.LIST_FOLDERS)),
     )
+    HELPER_REPLACED = (
+        "helper-replaced",
+        Urgency.FAULT,
+        "A stranger or a removed computer answers at a helper's address, so pkn leaves nothing there.",
+        "ask the helper's owner; after a lost disk, its backup or its recovery words bring it back",
+    )
     FOLDER_NARROWED = (
         "folder-narrowed",
         Urgency.FAULT,

@@ -84,6 +84,7 @@ def written(message: m.Message) -> bytes:
         m.Ask,
         m.Join,
         m.Seat,
+        m.Host,
         m.Changed,
         m.Pull,
         m.Introduce,
@@ -104,6 +105,7 @@ def written(message: m.Message) -> bytes:
             | m.Answers
             | m.Unsupported
             | m.Joined
+            | m.Hosted
             | m.Changes
             | m.Arranged
             | m.ParcelList

@@ -80,6 +80,10 @@ OPEN: list[m.Message] = [
     m.Changed("a" * 26 + "/aero"),
     m.Pull("a" * 26 + "/aero", (CID,), (b"t" * 16,)),
     m.Changes((b"block",), ((CID, b"b" * 80),), member=True, more=True, refused=True),
+    m.Host(("PKN1",), 60, "Bea", "a" * 26 + "/aero", reader=True, address="example.org:7867"),
+    m.Hosted(
+        (m.HostedInvitation("PKN1", AuthorId(bytes(32)), "Bea", 5), m.HostedInvitation("PKN2")), helper=True
+    ),
     m.Seat("a" * 26 + "/aero", back=True),
     m.Join(KEY, "Bruno", b"data"),
     m.Joined(m.JoinState.EXPIRED, "Anna", b"data"),

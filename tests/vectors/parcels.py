@@ -27,6 +27,7 @@ SIGNATURE = sign_receipt(BEN.device, PARCEL.body_key)
 REQUESTS: tuple[m.Message, ...] = (
     m.ListParcels(),
     m.Leave(NAME, BEN.author, 2000, b"label"),
+    m.Leave(NAME, BEN.author, 2000, b"label", resumable=True),
     m.Piece(b"data"),
     m.Collect(ANNA.author, NAME, 4),
     m.Confirm(ANNA.author, NAME, SIGNATURE),
@@ -39,7 +40,9 @@ REPLIES: tuple[m.Message, ...] = (
         serves=True,
         more=True,
     ),
+    m.ParcelList(serves=True, unfinished=(m.OwnParcel(NAME, 2000, b"label"),)),
     m.Done(ok=True),
+    m.Done(ok=True, offset=1000),
 )
 MESSAGES = (m.Keeps(), *REQUESTS, *REPLIES)
 

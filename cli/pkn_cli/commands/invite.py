@@ -30,6 +30,7 @@ from pkn_protocol.control.invitations import (
     Invitation,
     InvitationState,
     InviteRequest,
+    host_explanation,
 )
 from pkn_protocol.control.status import IDENTITY
 from pkn_protocol.invitations.message import write_message
@@ -100,7 +101,8 @@ def new(
     anybody. A former member needs an admin to add them.
 
     It has the addresses of this computer, and of up to two friends who can pass the guest on from the
-    internet. Undo: pkn invite remove.
+    internet. If a computer of yours is a connected helper, that server admits the guest instead. Undo: pkn
+    invite remove.
     """
     if circle is None:
         offer_to_make_private(app)
@@ -215,6 +217,8 @@ def remove(app: App, number: int) -> None:
     """Remove an invitation, so that nobody can use it any more."""
     removed_invitation = app.call_for_result(REMOVE_INVITATION.of(number))
     app.say(f"invitation {removed_invitation.number} is removed")
+    if removed_invitation.is_removal_pending:
+        app.warn(host_explanation(removed_invitation) or "")
     if removed_invitation.circle is not None:
         app.note(f"people who joined by it stay in {sanitized(removed_invitation.circle)}")
     if removed_invitation.state is InvitationState.USED and removed_invitation.person:

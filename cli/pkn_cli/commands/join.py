@@ -38,6 +38,7 @@ from pkn_protocol.control.invitations import (
     Joining,
     JoinRequest,
     JoinState,
+    helper_explanation,
     range_explanation,
 )
 from pkn_protocol.control.mailboxes import GUEST_IS_LATE, GUEST_WAITS, MailboxPlace
@@ -85,8 +86,8 @@ def join(
     is from a person who has continued your team, you are asked first. A former member waits for an admin.
 
     If the inviter cannot be reached, the command says why. Your daemon goes on trying until the invitation
-    expires, also after a restart. With --mailbox you need no connection, and waiting for an admin is no
-    failure.
+    expires, also after a restart. With --mailbox, or with a helper that serves you both, you need no
+    connection, and waiting for the answer is no failure.
     """
     if mailbox is not None and not words:
         raise click.UsageError("--mailbox needs an invitation")
@@ -138,6 +139,9 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
     elif join_status.knocking:
         app.say(GUEST_WAITS)
         app.note(f"your request waits in the mailbox; {typed('join')} shows it")
+    elif join_status.left_with:
+        app.say_wrapped(sanitized(helper_explanation(join_status)))
+        app.note(f"your daemon finishes by itself, and trusts nobody until then; {typed('join')} shows it")
     elif join_status.person is not None:
         person = join_status.person
         print_person(person, show_key=False)
@@ -155,7 +159,8 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
             if place := ask_for_mailbox_place(app):
                 _join(app, invitation, name, place, yes=yes)
                 return
-    if join_status.state is not JoinState.JOINED and not join_status.knocking:
+    is_waiting = join_status.knocking or bool(join_status.left_with)
+    if join_status.state is not JoinState.JOINED and not is_waiting:
         raise ReportedFailure(
             "not connected yet",
             f"your daemon goes on trying until {format_time(join_status.expires)}; {typed('join')} "
@@ -230,6 +235,8 @@ def _describe_state(joining: Joining) -> str:
         return joining.ended
     if joining.knocking:
         return GUEST_IS_LATE if joining.late else "waiting for an admin's answer in the mailbox"
+    if joining.left_with:
+        return f"waiting with {', '.join(joining.left_with)} for the inviter's answer"
     if not joining.problems:
         return "connecting to " + ", ".join(joining.addresses)
     return "; ".join(f"{problem.address}: {problem.problem}" for problem in joining.problems)

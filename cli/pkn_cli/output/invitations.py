@@ -10,7 +10,7 @@ from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.qr import qr_code
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.terminal import is_terminal
-from pkn_protocol.control.invitations import Invitation, InvitationState, range_warning
+from pkn_protocol.control.invitations import Invitation, InvitationState, host_explanation, range_warning
 
 _LINES_RESERVED_BESIDE_QR = 5
 """Terminal lines to keep free beside the QR code, for the invitation's text, the notes and the prompt."""
@@ -87,6 +87,8 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
             f"send it to one person, who types: {join_command}; it works once, until "
             f"{format_time(invitation.expires)}"
         )
+    if explanation := host_explanation(invitation):
+        app.note(explanation)
     if invitation.open_port:
         app.note(invitation.open_port)
     if invitation.local and not invitation.mailbox:

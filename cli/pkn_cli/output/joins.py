@@ -38,6 +38,8 @@ def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
             app.note(f"your request to join a team waits in the mailbox. {GUEST_IS_LATE}")
         elif join.state is JoinState.TRYING and (is_team or not teams_only):
             wait_text = "in the mailbox for an admin" if join.knocking else "for a connection"
+            if join.left_with:
+                wait_text = f"with {', '.join(join.left_with)}"
             app.note(
                 f"your request to join a {'team' if is_team else 'friend'} waits {wait_text} "
                 f"until {format_time(join.expires)}; {typed('join')} shows it"

@@ -66,6 +66,7 @@ class StatusReport(AlertList):
         self.add_check(lambda: crash_alerts(env.monotonic() - self._started_at, env.now()))
         self.add_check(network.devices.alerts)
         self.add_check(network.deliveries.alerts)
+        self.add_check(network.successors.alerts)
         self.add_check(network.readership.alerts, slow=True)
 
     async def exposing_defaults(self) -> tuple[OpenDefault, ...]:

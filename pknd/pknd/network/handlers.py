@@ -107,12 +107,14 @@ class PeerHandlers:
         self.wing.leads.on_connected(connection)
 
     async def on_message(self, connection: Connection, message: m.Message) -> None:
-        if isinstance(message, m.Keeps | m.Present):
-            self.wing.courier.receive(connection, message)
         if isinstance(message, m.Keeps):
+            self.wing.courier.on_keeps(connection)
             return
         if isinstance(message, m.Seek | m.Present):
+            was_helper = connection.is_helper
             self.wing.reach.receive(connection, message)
+            # A helper that has sent `Keeps` leaves the flag out, unless it was asked for contacts.
+            connection.is_helper = was_helper or (isinstance(message, m.Present) and message.helper)
             return
         if isinstance(message, m.LiveMessage):
             await self.live.receive(connection, message)
@@ -157,6 +159,8 @@ class PeerHandlers:
                     # Removing an admin voids those of the admin's changes that the removal does not know of.
                     await self.wing.changes.pull(connection, message.circle)
                 yield await self.wing.host.answer(connection.peer, message)
+            case m.Host() if connection.peer.author == self.people.view.me:
+                yield await self.wing.invitations.answer_own_device(connection.peer.device, message)
             case m.Introduce() | m.Meet() | m.Relay() | m.Come():
                 yield await self.wing.reach.answer(connection, message)
             case m.ListParcels() | m.Leave() | m.Piece() | m.Collect() | m.Confirm() | m.Withdraw():

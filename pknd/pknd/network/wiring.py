@@ -45,6 +45,7 @@ from pknd.network.invitations.hiding import HiddenModeGate
 from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.joining import Joiner, PersonAcceptance
 from pknd.network.invitations.leaving import MembershipRequests
+from pknd.network.invitations.own_servers import OwnServers
 from pknd.network.invitations.service import InvitationService
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.network.mailboxes import Mailboxes
@@ -63,6 +64,7 @@ from pknd.network.peers.mdns import LocalDiscovery
 from pknd.network.peers.network_watch import POLL_SECONDS, REASON_SLEPT, NetworkWatch
 from pknd.network.peers.redating import DateRepairer
 from pknd.network.peers.service import PeerDirectory
+from pknd.network.peers.successors import Successors
 from pknd.network.port_mapping.mapper import PortMapper, expects_others
 from pknd.network.reach.holders import reach_holder
 from pknd.network.reach.report import ReachReporter
@@ -121,12 +123,12 @@ class NetworkWing:
         self._create_dialer()
         self._create_peer_discovery()
         self._create_content_services(storage)
-        self._create_parcel_services()
         self._create_record_writers()
         self._create_invitation_services()
         self._create_hidden_mode()
         self._remember_initial_settings()
         self._create_join_services()
+        self._create_parcel_services()
         self._create_mailboxes(storage)
         self._create_social_services()
         self.deliveries = Deliveries(
@@ -148,8 +150,7 @@ class NetworkWing:
         self.leads = LeadKeeper(env, people, self.sync)
         self.changes = ChangeExchange(env, people, self.channel)
         self.blocks = BlockProvider(env, self.sync.may_see)
-        # The lambda uses a service that is created later, because that needs the disk's limits.
-        self.receipts = Receipts(env, people, self.sync.may_see, lambda peer: self.courier.is_helper(peer))
+        self.receipts = Receipts(env, people, self.sync.may_see)
 
     def _create_dialer(self) -> None:
         """Create the services that make connections: the router's port for incoming ones, and the dialer."""
@@ -180,9 +181,7 @@ class NetworkWing:
             call_scope=self._call_scope,
             has_moved=self._network_watch.has_pending_change,
             wall_clock=env.now,
-            on_wrong_device=lambda *found: self.background_writes.begin(
-                self.directory.reassign_address(*found)
-            ),
+            on_wrong_device=lambda *found: self.successors.on_wrong_device(*found),
         )
 
     def _create_peer_discovery(self) -> None:
@@ -214,6 +213,7 @@ class NetworkWing:
             reachability=reachability,
             meeting_problem=self.reach.last_problem,
         )
+        self.successors: Successors = Successors(env, people, channel, self.dialer, self.directory)
         self.introducers = Introducers(channel, self.reach, self.directory.remember_manual_peer)
 
     def _create_content_services(self, storage: StorageWing) -> None:
@@ -252,8 +252,18 @@ class NetworkWing:
         """Create the services that keep other people's parcels on a helper, and take the user's to one."""
         self.keeper = ParcelKeeper(self._env, self._config, self._people)
         self.courier: Courier = Courier(
-            ParcelDependencies(self._env, self._config, self._people, self.channel, self.sync, self.retention)
+            ParcelDependencies(
+                self._env,
+                self._config,
+                self._people,
+                self.channel,
+                self.sync,
+                self.retention,
+                self.joining,
+                self.host,
+            )
         )
+        self.joining.leave_knocks = self.courier.flush
 
     def _create_record_writers(self) -> None:
         """Create the services that write records of the user in the background."""
@@ -273,6 +283,10 @@ class NetworkWing:
             port_mapper=self.port_mapper,
             compare_circle=self._exchange_circle_changes,
             discovery_timer=self._discovery_timer,
+            servers=OwnServers(env, self.channel),
+            is_helper=lambda: self._config.config.helper,
+            # The lambda uses a service that is created later, because that admits guests.
+            list_helpers=lambda: self.courier.list_helpers(),
         )
         self.exchange = StateExchange(env, self._config, self._on_own_state_changed)
         self._stray_records = StrayRecords(env, people, self.channel, self.exchange, self.sync.announce)
@@ -383,10 +397,13 @@ class NetworkWing:
             "tor": self.reach.tor.run,
             "mirror": writing_loop(self._people, self.mirror.run),
             "join": writing_loop(self._people, self.joining.run),
+            "own servers": writing_loop(self._people, self.invitations.servers.run),
             "changes": self.changes.run,
             "mailboxes": self.mailboxes.run,
             "parcels": self.keeper.run,
             "delivery marks": self.courier.run,
+            "own losses": writing_loop(self._people, self.courier.losses.announce_own),
+            "readers' losses": self.courier.losses.hear_others,
             "seats": writing_loop(self._people, self.seats.run),
             "own state": self.exchange.run,
             "reseal": writing_loop(self._people, self._stray_records.run),

@@ -774,6 +774,39 @@ class Joined:
     data: bytes = b""
 
 
+@value_class
+class Host:
+    """A request to the user's own server to keep just these invitations, and perhaps make a new one."""
+
+    kept: tuple[str, ...] = ()
+    minutes: int = 0
+    """The lifetime of a new invitation, or 0 if none is wanted. The remaining fields describe it."""
+    petname: str = ""
+    circle: str = ""
+    reader: bool = False
+    address: str = ""
+    """The server's address as the asker has dialled it, if that is on the internet."""
+
+
+@value_class
+class HostedInvitation:
+    """An entry of `Hosted`. Once it is used, it has its guest with her claimed name, and the time."""
+
+    text: str
+    guest: AuthorId | None = None
+    name: str = ""
+    time: int = 0
+
+
+@value_class
+class Hosted:
+    """The reply to `Host`, with all invitations that the device has made for the asker."""
+
+    invitations: tuple[HostedInvitation, ...] = ()
+    helper: bool = False
+    """Whether the device is a helper. Any other makes no invitation."""
+
+
 Endpoint: TypeAlias = tuple[str, int]
 """An IP address and a port."""
 
@@ -1035,6 +1068,8 @@ class ParcelList:
     waiting: tuple[WaitingParcel, ...] = ()
     serves: bool = False
     more: bool = False
+    unfinished: tuple[OwnParcel, ...] = ()
+    """The parcels whose upload the asking device has begun, and may resume."""
 
 
 @value_class
@@ -1045,6 +1080,8 @@ class Leave:
     reader: AuthorId
     size: int
     label: bytes
+    resumable: bool = False
+    """Whether the helper should keep the parcel unfinished, and go on with one that has this name."""
 
 
 @value_class
@@ -1084,6 +1121,8 @@ class Done:
     """A helper's reply to `Leave`, `Piece`, `Confirm` and `Withdraw`. A refusal gives no reason."""
 
     ok: bool
+    offset: int = 0
+    """After a resumable `Leave`, the number of bytes that the helper has already."""
 
 
 ParcelRequest: TypeAlias = ListParcels | Leave | Piece | Collect | Confirm | Withdraw
@@ -1141,6 +1180,8 @@ Message: TypeAlias = (
     | Join
     | Joined
     | Seat
+    | Host
+    | Hosted
     | Changed
     | Pull
     | Changes

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
+from pkn_protocol.amounts import join_with_and
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.mailboxes import MailboxPlace
 from pkn_protocol.control.people import Person
@@ -100,6 +101,12 @@ class Invitation:
     """The name at which a guest who has Tor reaches this computer, if the invitation carries it."""
     for_server: bool = False
     """Whether the new computer waits until this one dials it."""
+    server: str | None = None
+    """The name of the user's server that admits the guest, so that this computer may be off."""
+    needs_this_computer: bool = False
+    """Whether the user has a server that could not take the invitation."""
+    is_removal_pending: bool = False
+    """In the reply to a removal: `server` was not reached, and still admits a guest."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -187,6 +194,8 @@ class Joining:
     """Whether the daemon also tries to reach the inviter through Tor."""
     needs_tor: bool = False
     """Whether the invitation that is still tried would work through Tor, which does not run here."""
+    left_with: tuple[str, ...] = ()
+    """The names of the helpers who keep the join request for the inviter, so that it needs no connection."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -208,6 +217,27 @@ def range_explanation(joining: Joining) -> str | None:
     if joining.out_of_range is None or joining.out_of_range not in RANGE_WORDS:
         return None
     return "the invitation " + RANGE_WORDS[joining.out_of_range].format(whose="the inviter's")
+
+
+def helper_explanation(joining: Joining) -> str:
+    """Tell the guest that her request waits with helpers."""
+    helpers = join_with_and(joining.left_with)
+    return f"Your request waits with {helpers}. You become friends after the inviter has next been online."
+
+
+def host_explanation(invitation: Invitation) -> str | None:
+    """Tell an inviter who has a server which computer must be on."""
+    if invitation.is_removal_pending:
+        return f"your server {invitation.server} is away, and admits a guest until this computer meets it"
+    if invitation.state is not InvitationState.OPEN:
+        return None
+    if invitation.server is not None:
+        return f"your server {invitation.server} admits the guest, so this computer may be off"
+    if invitation.needs_this_computer:
+        return (
+            "this computer must be on when your guest joins, since your server could not take the invitation"
+        )
+    return None
 
 
 INVITATIONS = Route("GET /v1/invitations", NOTHING, Invitations, "List invitations made here")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from enum import Enum, IntEnum, auto
 from hashlib import blake2b, sha256
@@ -46,7 +46,10 @@ _IP_ENTRY_TYPE, _HOST_NAME_ENTRY_TYPE, _INTRODUCER_ENTRY_TYPE, _PIN_ENTRY_TYPE =
 
 In an invitation link, the first pin entry is the hash that names the circle. An empty second pin entry says
 that the circle has a mailbox. In any invitation, a pin entry of 32 bytes is the key of the inviter's onion.
+In a personal one, a pin entry of 3 bytes is the tag of a helper.
 """
+_HELPER_TAG_BYTES = 3
+_MAX_HELPERS = 2
 _MAX_ENTRY_BYTES = 63
 _IP_ADDRESS_BYTE_LENGTHS = (4, 16)
 _HOST_NAME_PATTERN = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
@@ -108,6 +111,8 @@ class Invitation:
     """Whether the circle has a mailbox on a shared drive, in which the guest can leave a join request."""
     onion: bytes = b""
     """The key of the inviter's onion service in the Tor network, if the invitation has one."""
+    helper_tags: tuple[bytes, ...] = ()
+    """Keyed hashes of the helpers at which the inviter answers a knock."""
 
     @property
     def is_for_server(self) -> bool:
@@ -118,10 +123,17 @@ class Invitation:
         """Tell whether an author made this invitation."""
         return self.key_hash == hash_key(author)
 
+    def names_helper(self, helper: AuthorId) -> bool:
+        return _tag_helper(self.secret, helper) in self.helper_tags
+
 
 def hash_key(author: AuthorId) -> bytes:
     """Return the hash of an author key that an invitation carries."""
     return blake2b(author, digest_size=_HASH_BYTES, person=b"pkn invited key1").digest()
+
+
+def _tag_helper(secret: bytes, helper: AuthorId) -> bytes:
+    return blake2b(helper, key=secret, digest_size=_HELPER_TAG_BYTES, person=b"pkn helper tag 1").digest()
 
 
 def fitting_introducers(
@@ -153,14 +165,29 @@ def with_onion(invitation: Invitation, key: bytes, *, keep: Iterable[Address]) -
 
     Return the invitation unchanged if the key does not fit even then.
     """
+    return _make_room(replace(invitation, onion=key), keep) or invitation
+
+
+def with_helpers(
+    invitation: Invitation, helpers: Sequence[AuthorId], *, keep: Sequence[Address]
+) -> Invitation:
+    """Name the first helpers, as far as they fit. They may displace the addresses that are not in `keep`."""
+    for helper in helpers[:_MAX_HELPERS]:
+        tags = (*invitation.helper_tags, _tag_helper(invitation.secret, helper))
+        invitation = _make_room(replace(invitation, helper_tags=tags), keep) or invitation
+    return invitation
+
+
+def _make_room(invitation: Invitation, keep: Iterable[Address]) -> Invitation | None:
+    """Drop addresses until an invitation fits. Return None if one of `keep` would have to go."""
     kept_addresses = [address for address in keep if address in invitation.addresses]
-    other_entries = _encode_entries((), invitation.introducers, invitation.pin, invitation.mailbox, key)
+    other_bytes = len(_encode_all_entries(replace(invitation, addresses=())))
     fitting = _choose_addresses_that_fit(
-        (*kept_addresses, *invitation.addresses), _encode_address, len(other_entries)
+        (*kept_addresses, *invitation.addresses), _encode_address, other_bytes
     )
-    if MIN_BYTES + len(other_entries) > MAX_BYTES or not set(kept_addresses) <= set(fitting):
-        return invitation
-    return replace(invitation, addresses=fitting, onion=key)
+    if MIN_BYTES + other_bytes > MAX_BYTES or not set(kept_addresses) <= set(fitting):
+        return None
+    return replace(invitation, addresses=fitting)
 
 
 def _choose_addresses_that_fit(
@@ -178,9 +205,7 @@ def _choose_addresses_that_fit(
 
 def encode_invitation(invitation: Invitation) -> bytes:
     """Encode an invitation as bytes. The caller must have chosen addresses that fit."""
-    entries = _encode_entries(
-        invitation.addresses, invitation.introducers, invitation.pin, invitation.mailbox, invitation.onion
-    )
+    entries = _encode_all_entries(invitation)
     length = MIN_BYTES + len(entries)
     if length > MAX_BYTES:
         raise ValueError("too many addresses")
@@ -224,6 +249,11 @@ def decode_invitation(data: bytes) -> Invitation:
     onions = [
         content for entry, content in entries if entry == _PIN_ENTRY_TYPE and len(content) == ONION_KEY_BYTES
     ]
+    helper_tags = [
+        content
+        for entry, content in entries
+        if entry == _PIN_ENTRY_TYPE and len(content) == _HELPER_TAG_BYTES
+    ]
     pin = pins[0] if pins else b""
     if kind == Kind.CIRCLE and len(pin) != PIN_BYTES:
         raise BadInvitation(Flaw.TOO_NEW)
@@ -237,11 +267,19 @@ def decode_invitation(data: bytes) -> Invitation:
         pin,
         pins[1:2] == [b""],
         onions[0] if onions else b"",
+        tuple(helper_tags[:_MAX_HELPERS]) if kind == Kind.PERSON else (),
     )
 
 
 def _checksum(body: bytes) -> bytes:
     return sha256(body).digest()[:_CHECKSUM_BYTES]
+
+
+def _encode_all_entries(invitation: Invitation) -> bytes:
+    entries = _encode_entries(
+        invitation.addresses, invitation.introducers, invitation.pin, invitation.mailbox, invitation.onion
+    )
+    return entries + b"".join(_encode_entry(_PIN_ENTRY_TYPE, tag) or b"" for tag in invitation.helper_tags)
 
 
 def _encode_entries(

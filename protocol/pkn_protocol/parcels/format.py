@@ -30,6 +30,7 @@ from pkn_protocol.mailbox.parcel_files import confirmation_of, own_body_key, sea
 from pkn_protocol.parcels.room import MAX_DEVICES
 from pkn_protocol.records.bodies import TAG_BYTES
 from pkn_protocol.records.ids import CID_BYTES, KEY_BYTES, AuthorId, Cid, DeviceId, raw_cid
+from pkn_protocol.records.limits import TIME_MOST
 from pkn_protocol.records.payload import SEAL_BYTES
 from pkn_protocol.records.signing import Ed25519Key, SigningKey, verify
 from pkn_protocol.values import value_class
@@ -57,6 +58,10 @@ class Label:
     keys: frozenset[bytes]
     """The tags of the keys of `trusted` that the parcel gives."""
     confirmation: bytes
+    reset: int = 0
+    """The `reset` of the reader's profile, as far as the sender knew it then."""
+    knock: bytes = b""
+    """For a knock or its answer, the public half of its key."""
 
 
 class SealedParcel(NamedTuple):
@@ -82,7 +87,7 @@ def seal_first_frame(
     seed: bytes,
 ) -> SealedParcel:
     """Seal records for `devices`. `seed` is 32 random bytes."""
-    cover = _make_cover(author, signer, now, seed)
+    cover = make_cover(author, signer, now, seed)
     file = seal_parcel(cover, records, sorted(devices), seed, signer, seed)
     body_key = own_body_key(seed, cover)
     return SealedParcel(join_frames([file]), body_key, confirmation_of(body_key))
@@ -90,8 +95,13 @@ def seal_first_frame(
 
 def open_parcel(file: bytes, device_key: Ed25519Key) -> OpenedParcel:
     """Open the content of a parcel's first frame. Raises BadFile, also if the device has no slot."""
-    cover, body, body_key = _open_file(file, device_key)
+    cover, body, body_key = open_file(file, device_key)
     return OpenedParcel(cover, read_pack(body).records, body_key)
+
+
+def has_slot(file: bytes, device_key: Ed25519Key) -> bool:
+    """Tell whether the content of a parcel's first frame is for a device. Raises BadFile."""
+    return SealedFile(FileKind.PARCEL, file).open_slot([device_key]) is not None
 
 
 def seal_block(body_key: bytes, number: int, block: bytes) -> bytes:
@@ -119,15 +129,17 @@ def seal_label(
         records=b"".join(cid + tag for cid, tag in sorted(label.records.items())),
         keys=b"".join(sorted(label.keys)),
         confirmation=label.confirmation,
+        reset=label.reset or [],
+        knock=label.knock or [],
     )
     ring_keys = dict.fromkeys(map(bytes, own_devices), bytes(KEY_BYTES))
-    cover = _make_cover(author, signer, now, seed)
+    cover = make_cover(author, signer, now, seed)
     return seal_file(FileKind.PARCEL, cover, [fields], signer, seed, ring_keys=ring_keys)
 
 
 def open_label(file: bytes, device_key: Ed25519Key) -> tuple[Cover, Label]:
     """Open a label, whose cover says who wrote it. Raises BadFile, also if the device has no slot."""
-    cover, body, _ = _open_file(file, device_key)
+    cover, body, _ = open_file(file, device_key)
     if not body:
         raise BadFile("a label is empty")
     with errors_as_bad_file():
@@ -140,6 +152,8 @@ def open_label(file: bytes, device_key: Ed25519Key) -> tuple[Cover, Label]:
             {Cid(entry[:CID_BYTES]): entry[CID_BYTES:] for entry in records},
             frozenset(split_evenly(fields.bytes("keys", 0, len(file)), TAG_BYTES, MAX_KEYS)),
             fields.bytes("confirmation", KEY_BYTES),
+            fields.optional_integer("reset", 1, TIME_MOST) or 0,
+            fields.optional_bytes("knock", KEY_BYTES, KEY_BYTES) or b"",
         )
 
 
@@ -152,13 +166,14 @@ def is_receipt(label: Label, device: DeviceId, signature: bytes) -> bool:
     return device in label.devices and verify(device, _RECEIPT_CONTEXT + label.confirmation, signature)
 
 
-def _make_cover(author: AuthorId, signer: FileSigner, now: int, seed: bytes) -> Cover:
+def make_cover(author: AuthorId, signer: FileSigner, now: int, seed: bytes) -> Cover:
     # Two people share no team's secret, so the cover's is random, and only the slots have it.
     secret = raw_cid(derive_key(b"parcel secret", seed))
     return Cover(secret, author, DeviceId(signer.key.public), now)
 
 
-def _open_file(file: bytes, device_key: Ed25519Key) -> tuple[Cover, list[bytes], bytes]:
+def open_file(file: bytes, device_key: Ed25519Key) -> tuple[Cover, list[bytes], bytes]:
+    """Return a file's cover, the frames of its body, and its body key. Raises BadFile."""
     envelope = SealedFile(FileKind.PARCEL, file)
     slot = envelope.open_slot([device_key])
     if slot is None:

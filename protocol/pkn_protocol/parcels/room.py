@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 LIFETIME_MS = 30 * 24 * 3_600_000
+UNFINISHED_LIFETIME_MS = 7 * 24 * 3_600_000
+"""Time for which a helper keeps an unfinished parcel after its sender last went on with it."""
 SMALL_BYTES = 64 * 1024
 """A parcel up to this size may use the reserve, so that files never keep out an answer or a key."""
 MAX_DEVICES = 16

@@ -6,6 +6,7 @@ See SPEC, Parcels at a helper, The sender.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import field
 from typing import NamedTuple
 
 from pkn_protocol.parcels.format import MAX_RECORDS, Label
@@ -31,6 +32,8 @@ class LeftParcel:
     time: int
     label: Label
     confirmed_by: frozenset[DeviceId] = frozenset()
+    is_whole: bool = True
+    """Whether its upload has ended."""
 
 
 class StoredFacts(NamedTuple):
@@ -49,6 +52,8 @@ class Decisions:
     known_tags: Collection[bytes]
     stored: Mapping[Cid, StoredFacts]
     """Those records of the parcels that this device holds."""
+    resets: Mapping[AuthorId, int] = field(default_factory=dict)
+    """The `reset` of each reader who has announced a loss."""
 
     def forbid(self, label: Label) -> bool:
         """Tell whether a parcel must go because of its reader or its slots."""
@@ -64,6 +69,11 @@ class Decisions:
     def lack_record(self, label: Label) -> bool:
         """Tell whether a parcel has a record that this device could read, and does not hold."""
         return any(tag in self.known_tags and cid not in self.stored for cid, tag in label.records.items())
+
+
+def predates_loss(label: Label, resets: Mapping[AuthorId, int]) -> bool:
+    """Tell whether a parcel's reader may have confirmed it, and then lost it. It is then worth nothing."""
+    return label.reset < resets.get(label.reader, 0)
 
 
 def is_held_back(record: StoredFacts, untrusted_at: int | None) -> bool:
@@ -112,7 +122,8 @@ def is_spare(parcel: LeftParcel, due: Due) -> bool:
 
 
 def has_due(parcel: LeftParcel, due: Due) -> bool:
-    return bool(parcel.label.records.keys() & due.records.keys() or parcel.label.keys & due.keys)
+    has_record = not parcel.label.records.keys().isdisjoint(due.records.keys())
+    return has_record or bool(parcel.label.keys & due.keys)
 
 
 def plan_parcels(due: Due, left: Sequence[LeftParcel], device: DeviceId, *, is_tight: bool = False) -> Plan:

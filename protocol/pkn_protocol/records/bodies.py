@@ -394,6 +394,8 @@ _BODY_READER_BY_KIND: dict[str, Callable[[Fields], Body]] = {
     "profile": lambda fields: Profile(
         fields.text("name", limits.NAME_BYTES),
         fields.optional_text("description", limits.DESCRIPTION_BYTES) or "",
+        fields.added("reset", lambda fields, name, most: fields.integer(name, 1, most), limits.TIME_MOST)
+        or 0,
     ),
     "vouch": lambda fields: Vouch(AuthorId(fields.bytes("person", KEY_BYTES)), fields.flag("vouched")),
     "device": lambda fields: Device(
@@ -423,7 +425,9 @@ _BODY_WRITER_BY_TYPE: dict[type, Callable[..., dict[str, Value]]] = {
     DeviceRetraction: lambda body: _omit_empty_fields(
         device=body.device, payload=None if body.remaining is None else write_payload(body.remaining)
     ),
-    Profile: lambda body: _omit_empty_fields(name=body.name, description=body.description),
+    Profile: lambda body: _omit_empty_fields(
+        name=body.name, description=body.description, reset=body.reset or None
+    ),
     Vouch: lambda body: {"person": body.person, "vouched": body.vouched},
     Device: lambda body: {"device": body.device, "name": body.name, "countersig": body.countersignature},
     Setting: lambda body: {"key": body.key, "value": body.value},

@@ -242,6 +242,8 @@ class Profile:
 
     name: str
     description: str = ""
+    reset: int = 0
+    """A number that grows when the author has lost records, so that her earlier receipts no longer hold."""
 
 
 @value_class

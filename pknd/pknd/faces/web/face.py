@@ -21,7 +21,7 @@ from pkn_protocol.control.backups import Safety, describe_backup, describe_only_
 from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle, CircleMember
 from pkn_protocol.control.deliveries import stage_mark, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.invitations import range_explanation
+from pkn_protocol.control.invitations import helper_explanation, range_explanation
 from pkn_protocol.control.items import MAX_COPIED_BYTES, Comment, ItemDetail, ShareBy
 from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_IS_LATE, GUEST_WAITS
 from pkn_protocol.control.people import Person, Trust
@@ -384,6 +384,7 @@ class Face:
             "safety_only_here": describe_only_here,
             "sharing_paused": SHARING_PAUSED,
             "guest_waits": GUEST_WAITS,
+            "helper_explanation": helper_explanation,
             "range_explanation": range_explanation,
             "guest_is_late": GUEST_IS_LATE,
             "marked": icons.marked,

@@ -126,7 +126,7 @@ class Introductions:
         used_names = {circle.name.casefold() for circle in view.circles.values()}
         name = await store.write(lambda db: _reserve_team_name(db, view.me, base_name, used_names))
         await self._social_wing.circles.create(name, CircleRequest())
-        link = await self._network.invitations.invite(InviteRequest(circle=name))
+        link = await self._network.invitations.invite_here(InviteRequest(circle=name))
         text = (
             f"# Connect with {my_name}\n\nAccept it at the comment that brought this note."
             f" It works for seven days. With a pkn before 0.7:\n\n    {join_command(link.invitation)}"

@@ -46,7 +46,20 @@ _MIN_SLOW_RTT_SECONDS = 0.3
 """Round-trip time from which a line counts as slow. Fixed timeouts leave room for shorter ones."""
 _MAX_SLOW_RTT_SECONDS = 2.5
 """Most that one round trip adds to a timeout, so that a peer cannot stall this side by late pongs."""
-_REQUEST_TYPES = (m.Ping, m.Fetch, m.Have, m.Get, m.Ask, m.Join, m.Seat, m.Introduce, m.Meet, m.Relay, m.Come)
+_REQUEST_TYPES = (
+    m.Host,
+    m.Ping,
+    m.Fetch,
+    m.Have,
+    m.Get,
+    m.Ask,
+    m.Join,
+    m.Seat,
+    m.Introduce,
+    m.Meet,
+    m.Relay,
+    m.Come,
+)
 VIOLATION_CODES = frozenset(
     {
         CloseCode.BAD_MESSAGE,

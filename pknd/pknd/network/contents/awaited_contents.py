@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 
 from cachetools import FIFOCache
@@ -19,7 +20,8 @@ from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.records.walk import PayloadWalk, check_length
 from pkn_protocol.values import dataclass
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, put_blocks, set_complete
+from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES, get_block, put_blocks, set_complete
+from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import first_missing_block
 from pknd.storage.store.records.lookup import get_by_rowid, is_in_row
 from pknd.storage.store.rows import select_in
@@ -82,6 +84,16 @@ class AwaitedContents:
         return await self._env.store.write(
             partial(self._commit_blocks, blocks=blocks, complete=completed_contents)
         ), skipped_count
+
+    def read_next_stored(self, db: sqlite3.Connection) -> Section | None:
+        """Read an expected block that an earlier, unfinished transfer of the same content has stored."""
+        query = "SELECT 1 FROM block_use WHERE record = ? AND cid = ?"
+        for cid, contents in self._contents_by_next_block.items():
+            if any(db.execute(query, (content.row, cid)).fetchone() for content in contents):
+                with suppress(OriginalChanged):
+                    if block := get_block(db, self._env.store.files, cid):
+                        return Section(cid, block, 0)
+        return None
 
     def _expect_next_block(self, content: _AwaitedContent) -> None:
         if content.walk.wanted is not None:

@@ -20,7 +20,7 @@ from pkn_protocol.sync.marks import Mark, OwnRecord
 from pknd.network.channel.network import Network
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.sync.left_records import confirming_devices, helpers_with
+from pknd.storage.store.records.sync.left_records import confirming_devices, heard_resets, helpers_with
 from pknd.storage.store.records.sync.marks import (
     MetDevice,
     OwnDeletion,
@@ -105,6 +105,7 @@ def _read_readership(
     confirmed |= people.intersection(
         author_of(db, device) for form in forms for device in _receipts(db, view, form.serial)
     )
+    confirmed |= people & _commenters(db, version)
     parcels = helpers_with(db, (form.serial for form in forms))
     # A helper that has read a note has given its receipt, which only waits for the other readers' keys.
     confirmed |= people & {helper for helper, reader in parcels if reader is None}
@@ -192,6 +193,17 @@ def _unconfirmed(deletions: list[OwnDeletion], mark: Mark | None) -> list[OwnDel
         for deletion in deletions
         if deletion.serial > mark.serial or deletion.time > mark.instant or deletion.id in mark.refused
     ]
+
+
+def _commenters(db: sqlite3.Connection, version: Cid) -> set[AuthorId]:
+    """Return the people who have commented on a version, and have announced no loss since."""
+    resets = heard_resets(db)
+    rows = db.execute(
+        "SELECT author, time FROM record WHERE kind = 'comment' AND shown"
+        " AND item = (SELECT item FROM record WHERE id = ?1) AND subject = ?1",
+        (version,),
+    )
+    return {author for author, time in rows if time > resets.get(author, 0)}
 
 
 def _helpers_for(

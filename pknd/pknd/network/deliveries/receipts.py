@@ -74,12 +74,10 @@ class Receipts:
         env: Environment,
         people: CurrentView,
         may_see: Callable[[Connection, bytes], bool],
-        is_helper: Callable[[Connection], bool],
     ) -> None:
         self._store = env.store
         self._people = people
         self._may_see = may_see
-        self._is_helper = is_helper
         self._wakeups: dict[Connection, Wakeup] = {}
         self._now = env.now
         self._backlogs: dict[Connection, _Backlog] = {}
@@ -198,7 +196,7 @@ class Receipts:
         # A reader set has further readers, for whom the record stays due at helpers.
         add_record_receipts(db, peer.device, [cid for cid in audiences if is_reader_set(audiences[cid])])
         # A helper passes a note on only to those who have its key.
-        passed_on = {cid for cid in audiences if audiences[cid] == TRUSTED and self._is_helper(connection)}
+        passed_on = {cid for cid in audiences if audiences[cid] == TRUSTED and connection.is_helper}
         deliveries.record_receipts(db, set(ids) - passed_on)
         if passed_on:
             note_read_by_helper(db, peer.author, peer.device, passed_on)
@@ -247,7 +245,7 @@ def recipients(view: PeopleView, audience: str) -> frozenset[AuthorId]:
 def _list_pending_deliveries(
     db: sqlite3.Connection, view: PeopleView, peer: AuthorId
 ) -> tuple[list[PendingDelivery], list[PendingDelivery]]:
-    """List the sealed records and the public deletions for which a peer could give a receipt."""
+    """List the sealed and the public records for which a peer could give a receipt."""
     audiences = [
         audience
         for audience in deliveries.pending_audiences(db)
@@ -255,10 +253,10 @@ def _list_pending_deliveries(
     ]
     if not audiences:
         return [], []
-    public_deletions = deliveries.pending_public_deletions(db) if PUBLIC_AUDIENCE in audiences else []
+    public = deliveries.pending_public_records(db) if PUBLIC_AUDIENCE in audiences else []
     confirmed = read_by_helper(db, peer)
     pending = deliveries.pending_deliveries(db, audiences)
-    return [record for record in pending if record.sealed_id not in confirmed], public_deletions
+    return [record for record in pending if record.sealed_id not in confirmed], public
 
 
 async def _probe_blocks(connection: Connection, cids: Sequence[Cid]) -> set[bytes]:

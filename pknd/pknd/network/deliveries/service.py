@@ -41,6 +41,7 @@ from pknd.storage.store.records.admission.removed_devices import removed_devices
 from pknd.storage.store.records.items.states import current_version
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.records.sync.deliveries import (
+    PUBLIC_AUDIENCE,
     DeliveryStage,
     UndeliveredCounts,
     comment_stages,
@@ -53,12 +54,13 @@ from pknd.storage.store.records.sync.deliveries import (
 from pknd.storage.store.records.sync.left_records import (
     friends_without_key,
     helpers_by_audience,
+    largest_unleft,
     readers_with_parcels,
 )
 from pknd.storage.store.records.sync.marks import trust_shown
 from pknd.storage.store.social.circle_members import member_changes_after
 from pknd.storage.store.social.peers import last_heard_times
-from pknd.storage.store.social.people import devices_of
+from pknd.storage.store.social.people import devices_of, untrust_times
 from pknd.storage.store.store import Store
 
 SAFE = "safe"
@@ -87,6 +89,16 @@ class PageStages(NamedTuple):
     """The names of the helpers who have some of these."""
 
 
+class Unleft(NamedTuple):
+    """The stored facts that explain why records are in no parcel."""
+
+    largest_bytes: Mapping[str, int] = {}
+    """By audience, the size of the largest content that is on the user's computers only."""
+    addressable: Collection[AuthorId] = ()
+    """The people with a known device."""
+    untrusted: Collection[AuthorId] = ()
+
+
 class _Parcels(NamedTuple):
     """What helpers have of the user's undelivered records."""
 
@@ -96,11 +108,17 @@ class _Parcels(NamedTuple):
     """By audience, the readers for whom all of these lie in parcels."""
     without_key: Mapping[AuthorId, bool] = {}
     """The friends who lack the key of a note that a helper has read, each with whether a helper keeps it."""
+    unleft: Unleft = Unleft()
 
     @staticmethod
-    def read(db: sqlite3.Connection, view: PeopleView) -> _Parcels:
+    def read(db: sqlite3.Connection, view: PeopleView, only: Collection[Cid] | None) -> _Parcels:
+        """Read the facts for all undelivered records, or `only` for some."""
+        addressable = {author for (author,) in db.execute("SELECT DISTINCT author FROM device")}
         return _Parcels(
-            helpers_by_audience(db), readers_with_parcels(db), friends_without_key(db, view.trusted)
+            helpers_by_audience(db, only),
+            readers_with_parcels(db, only),
+            friends_without_key(db, view.trusted),
+            Unleft(largest_unleft(db, only), addressable, untrust_times(db).keys()),
         )
 
     def need_meeting(self, view: PeopleView, audience: str) -> bool:
@@ -144,8 +162,9 @@ class MailboxAccess(Protocol):
 class CourierAccess(Protocol):
     """The part of the service for parcels at helpers that delivery reports need."""
 
-    async def flush(self) -> None: ...
-    def explain_obstacle(self, audience: str) -> str | None: ...
+    async def flush(self, *, with_large: bool) -> None: ...
+    def explain_obstacle(self, audience: str, unleft: Unleft) -> str | None: ...
+    def find_doubtful_readers(self, helpers: Collection[AuthorId], audience: str) -> frozenset[AuthorId]: ...
 
 
 class Deliveries:
@@ -179,7 +198,7 @@ class Deliveries:
         """Give the mailboxes and helpers a moment to take records, then count the undelivered ones."""
         groups = await self.undelivered()
         if any(not group.online and group.stage != MAILBOX for group in groups):
-            await self._flush(None)
+            await self._flush(None, with_large=True)
         return UndeliveredList(await self.undelivered())
 
     async def confirm_and_count(self) -> tuple[Undelivered, ...]:
@@ -199,7 +218,7 @@ class Deliveries:
 
         # A damaged store must not keep the daemon from stopping. Every command reports the damage anyway.
         with suppress(DomainError):
-            await asyncio.gather(self._mailboxes.flush(), self._flush_helpers())
+            await asyncio.gather(self._mailboxes.flush(), self._flush_helpers(with_large=True))
             await self._store.changes.wait_until(is_sent, Topic.RECEIPTS, seconds=_SHUTDOWN_WAIT_SECONDS)
             return await self.undelivered()
         return ()
@@ -269,14 +288,15 @@ class Deliveries:
         stamp = self._store.changes.count(Topic.RECEIPTS)
         rows = await self._store.read(read_stages)
         offline_audiences = {audience for _, _, audience, _ in rows if not self._is_online(audience)}
-        await asyncio.gather(*map(self._flush, offline_audiences))
+        has_file = any(kind == "file" for _, kind, _, _ in rows)
+        await asyncio.gather(*(self._flush(audience, with_large=has_file) for audience in offline_audiences))
         if stamp != self._store.changes.count(Topic.RECEIPTS):
             rows = await self._store.read(read_stages)
         if not rows:
             return await self._status_of_private(record)
         cid, kind, audience, stage = min(rows, key=lambda row: (row[3], row[2] not in offline_audiences))
         tally = _tally_of_record(kind if cid == version else "comment", audience, stage)
-        group = self._describe_tally(tally, await self._read_obstacles())
+        group = self._describe_tally(tally, await self._read_obstacles([row[0] for row in rows]))
         return replace(group, online=group.online and not offline_audiences)
 
     async def stages_of_page(self, item: ItemDetail) -> PageStages:
@@ -300,7 +320,7 @@ class Deliveries:
         text_stage = self._lowest_stage(db, heads)
         files_stage = self._lowest_stage(db, file_ids)
         comments = self._read_comment_stages(db, item, own_comments)
-        reason = self._explain_stage(db, heads[0], text_stage or files_stage)
+        reason = self._explain_stage(db, [*heads, *file_ids], text_stage or files_stage)
         audiences = {row[2] for row in delivery_stages(db, [*heads, *file_ids])}
         audiences.update(row[1] for row in comment_stages(db, own_comments))
         helpers = helper_names(db, self._people.view, audiences)
@@ -331,20 +351,29 @@ class Deliveries:
                     stages[comment.id] = min(note_stage, stages.get(comment.id, note_stage))
         return {comment_id: STAGE_NAMES[stage] for comment_id, stage in stages.items()}
 
-    def _explain_stage(self, db: sqlite3.Connection, version: Cid, stage: int) -> str | None:
-        """Return the reason why a version gets no further, if there is one."""
-        stored = get_record(db, version) if stage else None
+    def _explain_stage(self, db: sqlite3.Connection, versions: Sequence[Cid], stage: int) -> str | None:
+        """Return the reason why a page's versions or files get no further, if there is one."""
+        stored = get_record(db, versions[0]) if stage else None
         if stored is None:
             return None
-        audience = stored.record.audience or ""
-        return self._explain_obstacle(audience, stage, _Parcels.read(db, self._people.view))
+        audience = stored.record.audience or PUBLIC_AUDIENCE
+        return self._explain_obstacle(audience, stage, _Parcels.read(db, self._people.view, versions))
 
     def _explain_obstacle(self, audience: str, stage: int, parcels: _Parcels) -> str | None:
         if stage == DeliveryStage.HELPER:
-            return parcels.explain(self._people.view, audience)
+            return parcels.explain(self._people.view, audience) or self._explain_doubt(audience, parcels)
         is_posted = stage == DeliveryStage.MAILBOX
-        helper_obstacle = None if is_posted else self._courier.explain_obstacle(audience)
+        helper_obstacle = None if is_posted else self._courier.explain_obstacle(audience, parcels.unleft)
         return helper_obstacle or self._mailboxes.explain_obstacle(audience, is_posted=is_posted)
+
+    def _explain_doubt(self, audience: str, parcels: _Parcels) -> str | None:
+        view = self._people.view
+        helpers = parcels.helpers.get(audience, ())
+        readers = self._courier.find_doubtful_readers(helpers, audience) if helpers else ()
+        if not readers:
+            return None
+        cause = f"{view.join_names(helpers)} is in no team with them"
+        return f"it may not reach {view.join_names(readers)}, since {cause}"
 
     async def _status_of_private(self, record: str) -> Undelivered | None:
         """Warn a user who may expect a mailbox to carry a private item to their other machine."""
@@ -392,16 +421,16 @@ class Deliveries:
         stalled_readers = self._receipts.find_stalled_readers()
         return {person: since for person, since in stalled_readers.items() if person in trusted}
 
-    async def _flush(self, circle: str | None) -> None:
+    async def _flush(self, circle: str | None, *, with_large: bool) -> None:
         if circle in self._people.view.circles:
             await self._flush_mailboxes(circle)
         else:
-            await asyncio.gather(self._flush_mailboxes(circle), self._flush_helpers())
+            await asyncio.gather(self._flush_mailboxes(circle), self._flush_helpers(with_large=with_large))
 
-    async def _flush_helpers(self) -> None:
+    async def _flush_helpers(self, *, with_large: bool) -> None:
         with suppress(TimeoutError):
             async with asyncio.timeout(_HELPER_WAIT_SECONDS):
-                await self._courier.flush()
+                await self._courier.flush(with_large=with_large)
 
     async def _flush_mailboxes(self, circle: str | None) -> None:
         with suppress(TimeoutError):
@@ -412,7 +441,7 @@ class Deliveries:
         """Tell whether an audience has readers. A team of one counts, since its invitations may be open."""
         return audience in self._people.view.circles or bool(recipients(self._people.view, audience))
 
-    async def _read_obstacles(self) -> _Obstacles:
+    async def _read_obstacles(self, only: Collection[Cid] | None = None) -> _Obstacles:
         view = self._people.view
 
         def read(db: sqlite3.Connection) -> _Obstacles:
@@ -420,7 +449,7 @@ class Deliveries:
             untrusting = frozenset(person for person, has_done_so in has_trusted.items() if not has_done_so)
             return _Obstacles(
                 untrusting.difference(*view.colleagues.values()),
-                _Parcels.read(db, view),
+                _Parcels.read(db, view, only),
             )
 
         return _Obstacles() if self._store.is_damaged else await self._store.read(read)
@@ -446,6 +475,7 @@ class Deliveries:
             reason = (
                 f"{reason}; {missing_trust}" if reason else f"{missing_trust}, so the whole text may wait"
             )
+        is_doubtful = bool(helpers and self._courier.find_doubtful_readers(helpers, audience))
         is_fetched_soon = not (readers - untrusting).isdisjoint(self._network.connected_authors())
         return Undelivered(
             label,
@@ -459,7 +489,7 @@ class Deliveries:
             reason=reason,
             needs_trust=bool(untrusting_readers) and not is_fetched_soon,
             helpers=tuple(sorted(map(view.label, helpers))),
-            needs_meeting=bool(helpers) and obstacles.parcels.need_meeting(view, audience),
+            needs_meeting=bool(helpers) and (is_doubtful or obstacles.parcels.need_meeting(view, audience)),
         )
 
     def _is_online(self, audience: str) -> bool:

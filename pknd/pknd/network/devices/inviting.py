@@ -93,7 +93,7 @@ class DeviceInvitations:
 
     async def _create_invitation(self, request: InviteDeviceRequest, minutes: int) -> Invitation:
         if request.server is None:
-            return await self._invitations.invite(
+            return await self._invitations.invite_here(
                 InviteRequest(minutes, None, request.addresses), Kind.DEVICE
             )
         if request.addresses:

@@ -262,6 +262,7 @@ class JoinService:
         view = self._people.view
         circle = None if attempt is None else view.circles.get(attempt.circle or "")
         mailbox_invitations = {mailbox.invitation for mailbox in await self._env.store.read(saved_mailboxes)}
+        helpers = attempt.helpers if attempt is not None and is_trying else ()
         return shapes.Joining(
             number=saved.number,
             kind=content.kind.name.lower(),
@@ -278,7 +279,8 @@ class JoinService:
             person=None if attempt is None else await self._describe_inviter(attempt),
             through_tor=self._joiner.goes_through_tor(content),
             needs_tor=is_trying and bool(content.onion) and not self._joiner.goes_through_tor(content),
-            out_of_range=None if attempt is None else _find_range_obstacle(attempt),
+            out_of_range=None if attempt is None or helpers else _find_range_obstacle(attempt),
+            left_with=tuple(sorted(map(view.label, helpers))),
             circle=None
             if circle is None
             else await self._env.store.read(lambda db: describe_circle(db, view, circle)),

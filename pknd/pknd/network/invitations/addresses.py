@@ -94,14 +94,14 @@ def is_private(host: str) -> bool:
 
 def range_of(invitation: Invitation, vouched: Collection[Address] = ()) -> InvitationRange:
     """Judge from where an invitation works. The user has said that the internet reaches `vouched`."""
-    public = [address for address in invitation.addresses if _is_on_internet(address.host)]
+    public = [address for address in invitation.addresses if is_on_internet(address.host)]
     # Nearly every home with IPv6 has such an address, and a router that refuses connections to it.
     has_open_address = any(address in vouched or not is_ipv6(address.host) for address in public)
-    has_introducer = any(_is_on_internet(address.host) for address in invitation.introducers)
+    has_introducer = any(is_on_internet(address.host) for address in invitation.introducers)
     if has_open_address or has_introducer or invitation.mailbox or invitation.onion:
         return InvitationRange.INTERNET
     return InvitationRange.IPV6 if public else InvitationRange.NETWORK
 
 
-def _is_on_internet(host: str) -> bool:
+def is_on_internet(host: str) -> bool:
     return is_public(host) or scope_of_host(host) is NetworkScope.INTERNET

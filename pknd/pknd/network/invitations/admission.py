@@ -22,7 +22,7 @@ from pknd.network.invitations.circles import CircleAdmission, find_proved_circle
 from pknd.network.invitations.leaving import answer_member
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
-from pknd.storage.store.social.invitations import SavedInvitation, mark_joined, saved_invitations
+from pknd.storage.store.social.invitations import SavedInvitation, admissible_invitations, mark_joined
 
 MarkUsed = Callable[[sqlite3.Connection], None]
 """Callback that marks an invitation as used. It must run in the transaction that admits the guest."""
@@ -116,7 +116,7 @@ class InvitationHost:
         is_repeat = saved.person is not None
         guest = Guest(peer, message.name, saved.petname, message.data, is_repeat, saved.number)
         try:
-            data = await admit(guest, self._make_mark_used_callback(saved.number, guest))
+            data = await admit(guest, self._make_mark_used_callback(saved.number, peer.author, guest.name))
         except InvitationUnusable as error:
             return m.Joined(error.state)
         if not is_repeat:
@@ -124,11 +124,27 @@ class InvitationHost:
         view = self._people.view
         return m.Joined(m.JoinState.ADMITTED, view.names.get(view.me, ""), data)
 
-    def _make_mark_used_callback(self, number: int, guest: Guest) -> MarkUsed:
+    async def admit_absent_guest(self, number: int, guest: AuthorId, name: str) -> m.JoinState:
+        """Decide on a guest who has proved the secret of a personal invitation by a knock at a helper."""
+        async with self._lock:
+            invitations = await self._env.store.read(admissible_invitations)
+            saved = next((saved for saved in invitations if saved.number == number), None)
+            state = _join_state(saved, guest, self._env.now())
+            if saved is None or saved.person is not None or state is not m.JoinState.ADMITTED:
+                return state
+            try:
+                mark_used = self._make_mark_used_callback(number, guest, name)
+                await trust_by_invitation(self._people, guest, saved.petname, mark_used)
+            except InvitationUnusable as error:
+                return error.state
+        log.event("invitation.used", number=number)
+        return state
+
+    def _make_mark_used_callback(self, number: int, guest: AuthorId, name: str) -> MarkUsed:
         now = self._env.now()
 
         def mark_used(db: sqlite3.Connection) -> None:
-            if not mark_joined(db, number, guest.peer.author, guest.name, now):
+            if not mark_joined(db, number, guest, name, now):
                 raise InvitationUnusable
 
         return mark_used
@@ -166,7 +182,7 @@ def _find_proved_invitation(
     db: sqlite3.Connection, transcript: bytes, message: m.Join
 ) -> SavedInvitation | None:
     """Find the user's invitation whose secret matches the proof in a guest's join request."""
-    for saved_invitation in saved_invitations(db, own=True):
+    for saved_invitation in admissible_invitations(db):
         content = saved_invitation.content
         if content.kind is not Kind.CIRCLE and compare_digest(
             proof_of(content.kind, content.secret, transcript), message.proof

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import field, replace
 from typing import Protocol
 from weakref import WeakSet
@@ -69,6 +69,7 @@ from pknd.storage.store.social.invitations import (
 from pknd.storage.store.social.mailboxes import saved_mailboxes
 
 ANSWER_TIMEOUT_SECONDS = 20.0
+_KNOCK_WAIT_SECONDS = 3.0
 FIRST_BACKOFF_SECONDS = 2.0
 MAX_BACKOFF_SECONDS = 300.0
 CLOCK_TOLERANCE_MS = 10 * MINUTE_MS
@@ -163,6 +164,10 @@ class JoinAttempt:
     These peers are not asked again before `ask_again_at`, however many tries there are until then.
     """
     ask_again_at: float = 0.0
+    was_unreached: bool = False
+    """Whether a try has failed to reach the inviter, so that a knock at helpers is worth leaving."""
+    helpers: set[AuthorId] = field(default_factory=set)
+    """The helpers who have the user's knock."""
 
     def retry_now(self, now: float) -> None:
         """Try again as soon as possible."""
@@ -214,6 +219,8 @@ class Joiner:
         self._discovery_timer = discovery_timer
         self.attempts: dict[int, JoinAttempt] = {}
         self._wakeup = Wakeup()
+        self.leave_knocks: Callable[[], Awaitable[None]] | None = None
+        """Callback that brings the knocks at all connected helpers up to date."""
 
     def start_attempt(self, saved: SavedInvitation) -> JoinAttempt:
         """Try an invitation now, and retry it until it succeeds or ends."""
@@ -261,6 +268,31 @@ class Joiner:
         await self._end_attempt(
             self.attempts.get(saved.number) or self.start_attempt(saved), _REFUSAL_MESSAGES[state]
         )
+
+    async def on_knock_answered(
+        self, saved: SavedInvitation, inviter: AuthorId, name: str, state: m.JoinState
+    ) -> bool:
+        """Take the inviter's answer to a knock at a helper. Return False if that has to wait."""
+        if state is m.JoinState.NOT_NOW or self._env.store.pause.is_blocked(f"invitation {saved.number}"):
+            return False
+        attempt = self.attempts.get(saved.number) or JoinAttempt(saved, saved.content, 0)
+        if state is not m.JoinState.ADMITTED:
+            if saved.end_reason is None:
+                await self._end_attempt(attempt, _REFUSAL_MESSAGES[state])
+            return True
+
+        def record_join(db: sqlite3.Connection) -> None:
+            if not mark_joined(db, saved.number, inviter, name, self._env.now()):
+                raise _InvitationGivenUp
+
+        with contextlib.suppress(_InvitationGivenUp):
+            await trust_by_invitation(self._people, inviter, saved.petname, record_join)
+            attempt.problems = ()
+            attempt.end_reason = None
+            attempt.inviter = inviter
+            attempt.inviter_name = name
+            log.event("invitation.accepted", number=saved.number)
+        return True
 
     def on_connected(self, connection: Connection) -> None:
         """Retry each invitation for which the newly connected peer may be able to admit the user."""
@@ -327,7 +359,8 @@ class Joiner:
         except _InvitationGivenUp:
             return
         except InviterNotReached as error:
-            attempt.problems = error.problems
+            attempt.problems = () if attempt.is_over else error.problems
+            await self._knock_at_helpers(attempt)
         except DomainError as error:
             attempt.problems = (Unreached("", error.line()),)
         except Exception as error:
@@ -340,6 +373,13 @@ class Joiner:
             attempt.failures += 1
             attempt.try_finished.set()
             self._wakeup.set()
+
+    async def _knock_at_helpers(self, attempt: JoinAttempt) -> None:
+        if attempt.content.helper_tags and not attempt.was_unreached and self.leave_knocks:
+            attempt.was_unreached = True
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(_KNOCK_WAIT_SECONDS):
+                    await self.leave_knocks()
 
     async def _try_to_join(self, attempt: JoinAttempt) -> None:
         saved = attempt.saved

@@ -5,9 +5,12 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
+from functools import partial
 
+from pkn_protocol.channel import messages as m
 from pkn_protocol.control import invitations as shapes
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.invitations.invitation import (
     MINUTE_MS,
@@ -19,17 +22,20 @@ from pkn_protocol.invitations.invitation import (
     fitting_addresses,
     fitting_introducers,
     hash_key,
+    with_helpers,
     with_onion,
 )
 from pkn_protocol.invitations.links import pin_of
 from pkn_protocol.invitations.text import write_invitation
 from pkn_protocol.reach.onions import is_onion, onion_name
-from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.records.model import Record
+from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.invitations.addresses import is_local, range_of, shorten_addresses
 from pknd.network.invitations.circles import admin_addresses
 from pknd.network.invitations.introducers import Introducers
+from pknd.network.invitations.own_servers import OwnServers
 from pknd.network.peers.discovery_timer import DiscoveryTimer
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
@@ -37,10 +43,12 @@ from pknd.social.circles.control.section_checks import check_allows_links
 from pknd.social.circles.members.reader_links import add_reader_link, is_reader_invitation
 from pknd.social.circles.members.seats import is_invitation_suspended
 from pknd.social.circles.membership import find_managed_circle, stored_membership
+from pknd.social.circles.teams.team_membership import TeamMembership
 from pknd.social.people.petnames import validate_petname
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
 from pknd.storage.environment import Environment
+from pknd.storage.store.social.device_names import device_names
 from pknd.storage.store.social.invitations import (
     SavedInvitation,
     find_invitation,
@@ -49,6 +57,7 @@ from pknd.storage.store.social.invitations import (
     save_invitation,
     saved_invitations,
     set_invitation_circle,
+    set_invitation_devices,
 )
 
 DEFAULT_MINUTES = 7 * 24 * 60
@@ -68,7 +77,8 @@ The number is limited because each join request is checked against every stored 
 class InvitationService:
     """Service that creates, lists and removes the user's invitations.
 
-    `addresses` returns the addresses at which others may reach this machine.
+    `addresses` returns the addresses at which others may reach this machine. `list_helpers` returns the
+    helpers at which it answers knocks.
     """
 
     def __init__(
@@ -80,7 +90,13 @@ class InvitationService:
         port_mapper: PortMapper,
         compare_circle: Callable[[str], Awaitable[object]],
         discovery_timer: DiscoveryTimer,
+        servers: OwnServers,
+        is_helper: Callable[[], bool],
+        list_helpers: Callable[[], Awaitable[list[AuthorId]]],
     ) -> None:
+        self.servers = servers
+        self._is_helper = is_helper
+        self._list_helpers = list_helpers
         self._env = env
         self._people = people
         self._own_addresses = addresses
@@ -89,33 +105,111 @@ class InvitationService:
         self._compare_circle = compare_circle
         self._discovery_timer = discovery_timer
 
-    async def invite(self, request: shapes.InviteRequest, kind: Kind = Kind.PERSON) -> shapes.Invitation:
-        """Make an invitation.
+    async def invite(self, request: shapes.InviteRequest) -> shapes.Invitation:
+        """Make an invitation for a person or a team, by the user's own server if that can be done.
+
+        Raises:
+            DomainError: as `invite_here`.
+        """
+        minutes, petname, circle = self._check_request(request)
+        # Given addresses lead to this computer, and a restored one may show an outdated team.
+        if not (self._is_helper() or request.addresses or self._env.store.pause.is_active):
+            wanted = m.Host((), minutes, petname or "", circle or "", request.reader)
+            saved = await self.servers.delegate(wanted, partial(self._store_hosted, wanted))
+            if saved is not None:
+                return await self._announce_change(saved)
+        return await self.invite_here(request)
+
+    async def answer_own_device(self, device: DeviceId, request: m.Host) -> m.Hosted:
+        """As the user's server, remove and make invitations for another computer of hers."""
+
+        def read_hosted(db: sqlite3.Connection) -> list[SavedInvitation]:
+            return [saved for saved in saved_invitations(db, own=True) if saved.origin == device]
+
+        for saved in await self._env.store.read(read_hosted):
+            if saved.text not in request.kept:
+                await self.remove(saved.number)
+        view = self._people.view
+        is_understood = not request.circle or request.circle in view.circles
+        if request.minutes and is_understood and self._is_helper() and not self._env.store.pause.is_active:
+            team = audience_label(view, request.circle) if request.circle else None
+            addresses = (request.address,) if request.address else ()
+            wanted = shapes.InviteRequest(
+                request.minutes, request.petname or None, addresses, team, request.reader
+            )
+            try:
+                number = (await self.invite_here(wanted)).number
+                await self._env.store.write(
+                    lambda db: set_invitation_devices(db, number, host=None, origin=device)
+                )
+            except DomainError as error:
+                log.event("invitation.not_hosted", LogLevel.WARNING, error=error.line())
+        entries = (
+            m.HostedInvitation(saved.text, saved.person, saved.name or "", saved.joined_at or 0)
+            for saved in await self._env.store.read(read_hosted)
+        )
+        return m.Hosted(tuple(entries), self._is_helper())
+
+    async def invite_here(self, request: shapes.InviteRequest, kind: Kind = Kind.PERSON) -> shapes.Invitation:
+        """Make an invitation that leads to this machine.
 
         Raises:
             DomainError: the requested lifetime is too long, a name or an address is invalid, or the user has
                 too many invitations.
         """
+        minutes, petname, circle = self._check_request(request)
+        given_addresses = tuple(Address(*parse_address(address)) for address in request.addresses)
+        kind = kind if circle is None else Kind.CIRCLE
+        async with self._port_mapper.open_for_invitation():
+            return await self._create_invitation(
+                kind, minutes, petname, given_addresses, circle, reader=request.reader
+            )
+
+    def _check_request(self, request: shapes.InviteRequest) -> tuple[int, str | None, str | None]:
+        """Return the minutes, the petname and the circle's id. Raises DomainError."""
         minutes = DEFAULT_MINUTES if request.minutes is None else request.minutes
         if not 1 <= minutes <= MAX_MINUTES:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "an invitation lasts from a minute to a year", "choose another time"
             )
         petname = validate_petname(request.petname)
-        given_addresses = tuple(Address(*parse_address(address)) for address in request.addresses)
         circle = None
         if request.circle is not None:
-            kind = Kind.CIRCLE
             circle = find_managed_circle(self._people.view, request.circle).id
             check_allows_links(self._people.view, self._people.view.circles[circle])
             if petname is not None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "a link is for many people", "leave out the name")
         elif request.reader:
             raise DomainError(ErrorCode.BAD_REQUEST, "only a team has readers", "name the team")
-        async with self._port_mapper.open_for_invitation():
-            return await self._create_invitation(
-                kind, minutes, petname, given_addresses, circle, reader=request.reader
+        return minutes, petname, circle
+
+    async def _store_hosted(self, request: m.Host, text: str, host: DeviceId) -> SavedInvitation:
+        if request.circle:
+            # The server has written a team's link into its log.
+            await self._compare_circle(request.circle)
+
+        def store(db: sqlite3.Connection) -> SavedInvitation:
+            saved = self._save_new(db, text, request.petname or None)
+            set_invitation_devices(db, saved.number, host=host, origin=None)
+            if members := stored_membership(db, request.circle or None):
+                is_in_log = request.reader or isinstance(members, TeamMembership)
+                basis = None if is_in_log else members.add_invitation(db, self._env, saved)
+                saved = replace(saved, circle=request.circle, basis=basis)
+                set_invitation_circle(db, saved.number, request.circle, basis)
+            return replace(saved, host=host)
+
+        return await self._env.store.write(store)
+
+    def _save_new(self, db: sqlite3.Connection, text: str, petname: str | None) -> SavedInvitation:
+        now = self._env.now()
+        forget_old_invitations(db, own=True, before=now - REMEMBERED_MS)
+        if len(saved_invitations(db, own=True)) >= MAX_SAVED_INVITATIONS:
+            raise DomainError(
+                ErrorCode.TOO_MANY,
+                f"you already have {MAX_SAVED_INVITATIONS} invitations, the maximum",
+                Notice("remove some of them", NextStep(Step.LIST_INVITATIONS)),
             )
+        return save_invitation(db, text, own=True, petname=petname, now=now)
 
     async def invite_server(self, minutes: int) -> shapes.Invitation:
         """Make an invitation without addresses, for a computer of the user that waits to be dialled."""
@@ -188,6 +282,10 @@ class InvitationService:
             # The addresses of the local network give way to the onion only if nothing else leads here.
             has_other_way = explicit or range_of(content) is shapes.InvitationRange.INTERNET
             content = with_onion(content, onion, keep=preferred if has_other_way else ())
+        if kind is Kind.PERSON:
+            content = with_helpers(
+                content, await self._list_helpers(), keep=(*explicit, *content.addresses[:1])
+            )
         if missing := [address for address in given_addresses if address not in content.addresses]:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
@@ -204,18 +302,10 @@ class InvitationService:
         *,
         reader: bool = False,
     ) -> shapes.Invitation:
-        now = self._env.now()
         records: list[Record] = []
 
         def store_invitation(db: sqlite3.Connection) -> SavedInvitation:
-            forget_old_invitations(db, own=True, before=now - REMEMBERED_MS)
-            if len(saved_invitations(db, own=True)) >= MAX_SAVED_INVITATIONS:
-                raise DomainError(
-                    ErrorCode.TOO_MANY,
-                    f"you already have {MAX_SAVED_INVITATIONS} invitations, the maximum",
-                    Notice("remove some of them", NextStep(Step.LIST_INVITATIONS)),
-                )
-            saved = save_invitation(db, write_invitation(content), own=True, petname=petname, now=now)
+            saved = self._save_new(db, write_invitation(content), petname)
             if circle is not None and (members := stored_membership(db, circle)):
                 if reader:
                     records.extend(add_reader_link(db, self._env, members, saved))
@@ -224,7 +314,7 @@ class InvitationService:
                 set_invitation_circle(db, saved.number, circle, saved.basis)
             return saved
 
-        invitation = await self._commit_change(store_invitation)
+        invitation = await self._announce_change(await self._env.store.write(store_invitation))
         if records:
             await self._people.on_circles_changed(records)
         await self._env.store.pause.allow(f"invitation {invitation.number}")
@@ -258,12 +348,13 @@ class InvitationService:
             remove_invitation(db, number)
             return saved
 
-        return await self._commit_change(revoke_and_remove)
+        saved = await self._env.store.write(revoke_and_remove)
+        description = await self._announce_change(saved)
+        is_unheard = saved.host is not None and not await self.servers.compare(saved.host)
+        is_open = description.state is shapes.InvitationState.OPEN or description.suspended
+        return replace(description, is_removal_pending=is_unheard and is_open)
 
-    async def _commit_change(
-        self, work: Callable[[sqlite3.Connection], SavedInvitation]
-    ) -> shapes.Invitation:
-        saved_invitation = await self._env.store.write(work)
+    async def _announce_change(self, saved_invitation: SavedInvitation) -> shapes.Invitation:
         if saved_invitation.circle:
             await self._people.refresh()
             await self._compare_circle(saved_invitation.circle)
@@ -284,6 +375,10 @@ class InvitationService:
         )
         if is_suspended:
             state = shapes.InvitationState.EXPIRED
+        server = (
+            None if saved.host is None else await self._env.store.read(partial(_name_server, saved=saved))
+        )
+        is_for_guest = content.kind is not Kind.DEVICE and server is None and not self._is_helper()
         description = shapes.Invitation(
             number=saved.number,
             invitation=saved.text,
@@ -292,19 +387,24 @@ class InvitationService:
             expires=content.expires,
             state=state,
             addresses=tuple(join_address(address.host, address.port) for address in content.addresses),
-            local=is_local(content.addresses) and not (content.introducers or content.onion),
+            local=is_local(content.addresses)
+            and not (content.introducers or content.onion or content.helper_tags),
             petname=saved.petname if guest is None else self._people.view.petname(guest),
             person=None if guest is None or content.kind is Kind.DEVICE else did_key(guest),
             name=saved.name,
             used=saved.joined_at,
             introducers=tuple(join_address(address.host, address.port) for address in content.introducers),
-            open_port=self._port_mapper.notice if state is shapes.InvitationState.OPEN else None,
+            open_port=self._port_mapper.notice
+            if state is shapes.InvitationState.OPEN and not server
+            else None,
             circle=saved.circle and audience_label(self._people.view, saved.circle),
             suspended=is_suspended,
             mailbox=content.mailbox,
             reader=is_reader_invitation(self._people.view.teams.get(saved.circle or ""), saved),
             range=range_of(content, self._introducers.configured_address()),
             onion=onion_name(content.onion) if content.onion else None,
+            server=server,
+            needs_this_computer=is_for_guest and await self._env.store.read(self.servers.has_server),
         )
         if content.is_for_server:
             return replace(
@@ -315,6 +415,11 @@ class InvitationService:
                 range=shapes.InvitationRange.INTERNET,
             )
         return description
+
+
+def _name_server(db: sqlite3.Connection, saved: SavedInvitation) -> str:
+    names = (name for device, name in device_names(db).items() if device == saved.host)
+    return next(names, "without a name")
 
 
 def _refuse_onion_names(addresses: tuple[Address, ...]) -> None:

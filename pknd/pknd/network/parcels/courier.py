@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
 from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from pkn_protocol.channel import messages as m
 from pkn_protocol.control.status import LEAVE_PARCELS, ParcelsState
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId
@@ -18,7 +17,10 @@ from pkn_protocol.records.reader_sets import is_reader_set
 from pknd.base.tasks import Tasks
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
+from pknd.network.deliveries.service import Unleft
 from pknd.network.parcels.dependencies import ParcelDependencies, chosen_helpers
+from pknd.network.parcels.losses import Losses
+from pknd.network.parcels.obstacles import explain_uncarried_audience, explain_unleft, find_doubtful_readers
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.sync.left_records import (
@@ -27,6 +29,7 @@ from pknd.storage.store.records.sync.left_records import (
     has_left_parcels,
     has_left_records,
 )
+from pknd.storage.store.social.peers import peers
 
 if TYPE_CHECKING:
     from pknd.network.parcels.visit import Visit
@@ -41,10 +44,9 @@ class Courier:
     def __init__(self, deps: ParcelDependencies) -> None:
         self._deps = deps
         self._store = deps.env.store
+        self.losses = Losses(deps)
         self._visits: dict[Connection, Visit] = {}
         self._first_notices: dict[Connection, Wakeup] = {}
-        self._always_on: set[Connection] = set()
-        """The peers that call themselves helpers, also those of earlier releases."""
 
     def state(self) -> ParcelsState:
         """Report whether the user leaves parcels, and with whom she could."""
@@ -57,29 +59,49 @@ class Courier:
         serving = {visit.link.helper for visit in self._visits.values() if visit.is_served}
         return chosen_helpers(self._deps.people.view) & serving
 
-    def is_helper(self, connection: Connection) -> bool:
-        return connection in self._always_on
+    async def list_helpers(self) -> list[AuthorId]:
+        """List the helpers with whom the user leaves parcels, the connected ones first."""
+        if not self._deps.consent:
+            return []
+        connected = self._deps.network.connected_authors()
+        absent = {row.author for row in await self._store.read(peers) if row.is_helper} - connected
+        return [*sorted(self._helpers()), *sorted(chosen_helpers(self._deps.people.view) & absent)]
 
-    def explain_obstacle(self, audience: str) -> str | None:
+    def explain_obstacle(self, audience: str, unleft: Unleft) -> str | None:
         """Say why a connected helper does not have the user's records for an audience, if that is known."""
         view = self._deps.people.view
+        serving = {visit.link.helper for visit in self._visits.values() if visit.is_served}
+        if not (only_member(audience) or is_reader_set(audience) or audience == TRUSTED):
+            return explain_uncarried_audience(view, serving, audience) if serving else None
         readers = view.readers(audience) - view.blocked
-        helpers = self._helpers() if audience == TRUSTED else self._helpers() - readers
-        is_carried = only_member(audience) or is_reader_set(audience) or audience == TRUSTED
-        if not (is_carried and helpers):
+        if audience != TRUSTED and readers <= serving:
             return None
+        helpers = self._helpers()
+        if not helpers:
+            condition = "if you trusted it, or if it were an admin of your team"
+            return f"{view.join_names(serving)} could pass that on {condition}" if serving else None
         if self._deps.consent is None:
             return (
                 f"{view.join_names(helpers)} could pass that on, if you turn on the setting {LEAVE_PARCELS}"
             )
-        if self._deps.consent and self._store.pause.is_active:
+        if not self._deps.consent:
+            return None
+        if self._store.pause.is_active:
             return f"nothing is left with {view.join_names(helpers)} while sharing is paused"
         full = {
             visit.link.helper
             for visit in self._visits.values()
             if readers & visit.outbox.refused_sizes.keys()
         }
-        return f"there is no room for that with {view.join_names(full)}" if full else None
+        if full:
+            return f"there is no room for that with {view.join_names(full)}"
+        busy = {visit.link.helper for visit in self._visits.values() if visit.outbox.is_sending_to(readers)}
+        if busy:
+            return f"a large file is on its way to {view.join_names(busy)}, and resumes after a break"
+        return explain_unleft(view, helpers, audience, unleft)
+
+    def find_doubtful_readers(self, helpers: Collection[AuthorId], audience: str) -> frozenset[AuthorId]:
+        return find_doubtful_readers(self._deps.people.view, helpers, audience)
 
     async def run(self) -> None:
         """Keep the delivery marks true while no helper is connected, as parcels expire and trust changes."""
@@ -101,24 +123,20 @@ class Courier:
         finally:
             del self._first_notices[connection]
             self._visits.pop(connection, None)
-            self._always_on.discard(connection)
             await tasks.stop()
             for visit in self._visits.values():
                 visit.on_peer_gone(connection.peer.author)
 
-    def receive(self, connection: Connection, message: m.Keeps | m.Present) -> None:
-        if connection not in self._first_notices:
-            return
-        if isinstance(message, m.Keeps) or message.helper:
-            self._always_on.add(connection)
-        if isinstance(message, m.Keeps):
-            self._first_notices[connection].set()
-            if visit := self._visits.get(connection):
-                visit.on_notice()
+    def on_keeps(self, connection: Connection) -> None:
+        connection.is_helper = True
+        if first_notice := self._first_notices.get(connection):
+            first_notice.set()
+        if visit := self._visits.get(connection):
+            visit.on_notice()
 
-    async def flush(self) -> None:
+    async def flush(self, *, with_large: bool = False) -> None:
         """Bring the parcels at all connected helpers up to date now. The work outlives a cancelled call."""
-        rounds = [visit.begin_round() for visit in self._visits.values()]
+        rounds = [visit.begin_flush(with_large=with_large) for visit in self._visits.values()]
         if rounds:
             await asyncio.wait(rounds)
 

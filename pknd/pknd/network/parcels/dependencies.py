@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
+from pkn_protocol.mailbox.parts import MAX_PAYLOAD_BYTES
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 from pknd.network.channel.network import Network
+from pknd.network.invitations.admission import InvitationHost
+from pknd.network.invitations.joining import Joiner
 from pknd.network.retention import Retention
 from pknd.network.sync.service import Sync
 from pknd.social.people.service import People
+from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+
+_MAX_UNNAMED_BYTES = 32 * 1024 * 1024
+"""Largest content for `trusted` that is copied for each friend. They fetch no larger one unasked."""
 
 
 @value_class
@@ -21,6 +28,8 @@ class ParcelDependencies:
     network: Network
     sync: Sync
     retention: Retention
+    joiner: Joiner
+    host: InvitationHost
 
     @property
     def consent(self) -> bool | None:
@@ -31,6 +40,11 @@ class ParcelDependencies:
     def may_leave_with(self, helper: AuthorId) -> bool:
         """Tell whether the user's parcels may lie with a helper. A pause of sharing only stops new ones."""
         return bool(self.consent) and helper in chosen_helpers(self.people.view)
+
+
+def max_carried_bytes(audience: str) -> int:
+    """Return the size of the largest content that parcels carry. Of a larger one they have the summary."""
+    return _MAX_UNNAMED_BYTES if audience == TRUSTED else MAX_PAYLOAD_BYTES
 
 
 def chosen_helpers(view: PeopleView) -> frozenset[AuthorId]:

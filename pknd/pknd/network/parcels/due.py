@@ -9,42 +9,43 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from pkn_protocol.mailbox.parts import MAX_PAYLOAD_BYTES
 from pkn_protocol.parcels.format import MAX_KEYS, Label
 from pkn_protocol.parcels.room import LIFETIME_MS, MAX_DEVICES
 from pkn_protocol.parcels.sending import Decisions, Due, DueRecord, StoredFacts, is_held_back
 from pkn_protocol.records.circles import only_member
-from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES
 from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.sync.marks import OwnRecord
+from pknd.network.parcels.dependencies import max_carried_bytes
 from pknd.social.trust.own_circles import TRUSTED, grantable_epochs
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.admission.removed_devices import removed_devices
 from pknd.storage.store.records.sync.deliveries import DELETION_KINDS
-from pknd.storage.store.records.sync.left_records import keys_by_reader
+from pknd.storage.store.records.sync.left_records import heard_resets, keys_by_reader
 from pknd.storage.store.records.sync.marks import last_serial, met_devices
 from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.social.circles import circles_of
 from pknd.storage.store.social.people import devices_of, untrust_times
 
-_MAX_UNNAMED_BYTES = 32 * 1024 * 1024
-"""Largest content for `trusted` that is copied for each friend. They fetch no larger one unasked."""
-
 
 class _Unsettled(NamedTuple):
-    """The serials of one key's records that may yet be due, while `conditions` stay the same."""
+    """One key's records that may yet be due, while `conditions` stay the same."""
 
     conditions: object
     serials: list[int]
+    unready_serials: list[int]
+    due: Mapping[AuthorId, Mapping[Cid, DueRecord]]
 
 
 class Backlog(NamedTuple):
-    """The result of one round that spares the next from reading records which all their readers have."""
+    """The result of one round, which spares the next from judging the same records again."""
 
     last_serial: int
     by_tag: Mapping[bytes, _Unsettled]
+    evidence: object
+    """While this stays the same, so do the records that were due."""
 
 
 class Dues(NamedTuple):
@@ -65,6 +66,8 @@ class _Candidate(NamedTuple):
     """Whether a mark says too little, since a reader with the record may lack its content."""
     may_open: bool
     """Whether it is open, or would be as the current version with its content."""
+    is_past: bool
+    """Whether it is an old record of another device, which this one leaves only after a reader's loss."""
 
 
 class _Judge:
@@ -78,6 +81,15 @@ class _Judge:
             for reader, devices in self.devices.items()
         }
         self._untrusted_at = untrust_times(db)
+        self._resets = heard_resets(db)
+
+    def evidence(self, db: sqlite3.Connection, serial: int) -> object:
+        """Describe all that could have settled a record up to `serial`."""
+        query = (
+            "SELECT (SELECT count(*) FROM record_receipt),"
+            " (SELECT count(*) FROM undelivered) - (SELECT count(*) FROM undelivered WHERE record > ?)"
+        )
+        return self._marks, db.execute(query, (serial,)).fetchone()
 
     def conditions(self, readers: Collection[AuthorId]) -> object:
         """Describe all that could make a settled record due again. Later comparisons only cover more."""
@@ -85,15 +97,18 @@ class _Judge:
             reader: (
                 self.devices[reader],
                 self._untrusted_at.get(reader),
+                self._resets.get(reader),
                 [replace(mark, serial=0, instant=0) for mark in self._marks[reader]],
             )
             for reader in readers
         }
 
-    def due_records(self, candidates: Iterable[_Candidate], reader: AuthorId) -> list[DueRecord]:
-        return [
-            candidate.due for candidate in candidates if self._lacks(reader, candidate, candidate.is_open)
-        ]
+    def due_records(self, candidates: Iterable[_Candidate], reader: AuthorId) -> dict[Cid, DueRecord]:
+        return {
+            candidate.due.id: candidate.due
+            for candidate in candidates
+            if self._lacks(reader, candidate, candidate.is_open)
+        }
 
     def unsettled_serials(self, candidates: Iterable[_Candidate], readers: Collection[AuthorId]) -> list[int]:
         reachable_readers = [reader for reader in readers if self.devices[reader]]
@@ -104,6 +119,9 @@ class _Judge:
         ]
 
     def _lacks(self, reader: AuthorId, candidate: _Candidate, is_open: bool) -> bool:
+        # This device has no marks for what readers got from the user's other devices.
+        if candidate.is_past and reader not in self._resets:
+            return False
         if not candidate.confirmed_by.isdisjoint(self.devices[reader]):
             return False
         if not is_open and any(mark.covers(candidate.own) for mark in self._marks[reader]):
@@ -127,20 +145,27 @@ def read_decisions(db: sqlite3.Connection, me: AuthorId, labels: Collection[Labe
         removed_devices=removed_devices(db),
         known_tags={tag for (tag,) in db.execute("SELECT tag FROM epoch WHERE author = ?", (me,))},
         stored={cid: StoredFacts(time, kind in DELETION_KINDS) for cid, time, kind in rows},
+        resets=heard_resets(db),
     )
 
 
 def read_due(
-    db: sqlite3.Connection, env: Environment, view: PeopleView, helper: AuthorId, backlog: Backlog | None
+    db: sqlite3.Connection,
+    env: Environment,
+    view: PeopleView,
+    helper: AuthorId,
+    backlog: Backlog | None,
+    stamp: object,
 ) -> Dues:
     """Read what each reader lacks. The helper is no reader: it gets its own records over the connection.
 
-    `backlog` is that of the previous round, if there was one.
+    `backlog` is that of the previous round, if there was one. `stamp` changes with the user's decisions.
     """
     circles = dict(_carried_circles(db, view, helper))
     people = (view.trusted - {helper}).union(*circles.values())
     judge = _Judge(db, people)
-    records: dict[AuthorId, list[DueRecord]] = {reader: [] for reader in people}
+    records: dict[AuthorId, dict[Cid, DueRecord]] = {reader: {} for reader in people}
+    is_fresh = backlog is not None and backlog.evidence == (stamp, judge.evidence(db, backlog.last_serial))
     new_serials = _new_serials(db, view.me, backlog.last_serial) if backlog else {}
     unsettled = {}
     judged_count = 0
@@ -148,28 +173,37 @@ def read_due(
         conditions = judge.conditions(readers)
         for tag in _carried_tags(db, view.me, circle) if readers else ():
             known = backlog.by_tag.get(tag) if backlog else None
-            if known is not None and known.conditions == conditions:
-                serials = [*known.serials, *new_serials.get(tag, ())]
-            else:
+            if known is None or known.conditions != conditions:
+                known = _Unsettled(conditions, [], [], {})
                 serials = _all_serials(db, view.me, tag)
+            else:
+                serials = [*known.unready_serials, *new_serials.get(tag, ())]
+            if not is_fresh:
+                serials += known.serials
+                known = _Unsettled(conditions, [], [], {})
             candidates, unready_serials = _read_candidates(db, env, circle, tag, serials)
             judged_count += len(candidates) * len(readers)
+            due = {
+                reader: {**known.due.get(reader, {}), **judge.due_records(candidates, reader)}
+                for reader in readers
+            }
             for reader in readers:
-                records[reader] += judge.due_records(candidates, reader)
-            waiting_serials = judge.unsettled_serials(candidates, readers)
-            unsettled[tag] = _Unsettled(conditions, [*unready_serials, *waiting_serials])
+                records[reader] |= due[reader]
+            waiting_serials = [*known.serials, *judge.unsettled_serials(candidates, readers)]
+            unsettled[tag] = _Unsettled(conditions, waiting_serials, unready_serials, due)
     trusted_tags = frozenset(_carried_tags(db, view.me, TRUSTED))
     confirmed_keys = keys_by_reader(db, view.trusted)
     by_reader = {
         reader: Due(
             frozenset(judge.devices[reader]),
-            {record.id: record for record in due_records},
+            due_records,
             trusted_tags - confirmed_keys.get(reader, trusted_tags),
         )
         for reader, due_records in records.items()
         if judge.devices[reader]
     }
-    return Dues(by_reader, judged_count, Backlog(last_serial(db), unsettled))
+    serial = last_serial(db)
+    return Dues(by_reader, judged_count, Backlog(serial, unsettled, (stamp, judge.evidence(db, serial))))
 
 
 def slot_devices(db: sqlite3.Connection, person: AuthorId) -> list[DeviceId]:
@@ -214,6 +248,7 @@ def _read_candidates(
 ) -> tuple[list[_Candidate], list[int]]:
     """Read the records that may go into parcels, and the serials of those that are not ready for it yet."""
     now = env.now()
+    max_bytes = max_carried_bytes(circle)
     rows = db.execute(
         "SELECT sealed.rowid, sealed.id, sealed.time, sealed.expires, length(sealed.block),"
         " sealed.signer = ?2, record.kind, record.head, size, complete, stage NOT NULL,"
@@ -232,15 +267,10 @@ def _read_candidates(
         size, is_complete, is_undelivered, confirmed_by = row[8:]
         is_recent = time > now - LIFETIME_MS
         is_unopened = kind is None
-        if is_unopened or (is_head and is_complete == 0 and size <= MAX_PAYLOAD_BYTES):
+        if is_unopened or (is_head and is_complete == 0 and size <= max_bytes):
             unready_serials.append(serial)
             continue
-        # This device has no marks for what readers got from the user's other devices.
-        if not (is_from_here or is_undelivered or is_recent):
-            continue
-        if circle == TRUSTED and (size or 0) > _MAX_UNNAMED_BYTES:
-            continue
-        has_payload = bool(is_complete) and size <= (MAX_PAYLOAD_BYTES if is_head else SEALED_CHUNK_BYTES)
+        has_payload = bool(is_complete) and size <= (max_bytes if is_head else SEALED_CHUNK_BYTES)
         payload_bytes = size if has_payload else 0
         is_large = payload_bytes > SEALED_CHUNK_BYTES
         lacks_content = bool(is_undelivered or (is_reader_set(circle) and kind == "file" and is_recent))
@@ -251,6 +281,7 @@ def _read_candidates(
             frozenset(DeviceId(bytes.fromhex(key)) for key in (confirmed_by or "").split(",") if key),
             is_open=has_payload and bool(is_head) and lacks_content,
             may_open=lacks_content,
+            is_past=not (is_from_here or is_undelivered or is_recent),
         )
         candidates.append(candidate)
     return candidates, unready_serials

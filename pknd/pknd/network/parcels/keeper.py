@@ -13,7 +13,9 @@ from pathlib import Path
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.parcels.room import LIFETIME_MS, Usage, has_room, total_room
+from pkn_protocol.invitations.invitation import hash_key
+from pkn_protocol.parcels.knocks import address_of
+from pkn_protocol.parcels.room import LIFETIME_MS, UNFINISHED_LIFETIME_MS, Usage, has_room, total_room
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import dataclass
 from pkn_system import system
@@ -31,7 +33,6 @@ from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.rows import slice_into_batches
 from pknd.storage.store.social.parcels import (
     KeptParcel,
-    add_parcel,
     add_receipt,
     all_parcels,
     find_parcel,
@@ -40,6 +41,7 @@ from pknd.storage.store.social.parcels import (
     parcels_from,
     receipts_for,
     remove_parcels,
+    save_parcel,
     unconfirmed_parcels,
 )
 
@@ -53,7 +55,10 @@ _LABELS_PER_REPLY = 8
 class _Upload:
     parcel: KeptParcel
     label: bytes
+    is_resumable: bool
     received_bytes: int = 0
+    is_listed: bool = False
+    """Whether the store has the unfinished parcel, which then outlives its connection."""
 
 
 class ParcelKeeper:
@@ -94,7 +99,7 @@ class ParcelKeeper:
 
     @asynccontextmanager
     async def serving(self, connection: Connection) -> AsyncIterator[None]:
-        """Tell a connected peer when its list changes. An unfinished parcel ends with the connection."""
+        """Tell a connected peer when its list changes. Its upload ends with the connection."""
         self._list_changed[connection] = Wakeup()
         tasks = Tasks()
         tasks.begin(self._send_notices(connection))
@@ -104,7 +109,7 @@ class ParcelKeeper:
             await tasks.stop()
             del self._list_changed[connection]
             self._served.discard(connection)
-            await self._abandon_upload(connection)
+            await self._suspend_upload(connection)
 
     async def answer(self, connection: Connection, request: m.ParcelRequest) -> AsyncIterator[m.Message]:
         if isinstance(request, m.ListParcels):
@@ -115,7 +120,7 @@ class ParcelKeeper:
         elif isinstance(request, m.Collect):
             yield await self._read_piece(connection, request)
         else:
-            yield m.Done(ok=await self._change(connection, request))
+            yield await self._change(connection, request)
 
     def _serves(self, person: AuthorId) -> bool:
         view = self._people.view
@@ -150,7 +155,10 @@ class ParcelKeeper:
 
     def _notify(self, people: Collection[AuthorId], cause: Connection | None = None) -> None:
         for connection, list_changed in self._list_changed.items():
-            if connection.peer.author in people and connection is not cause:
+            if (
+                any(reader in people for reader in _addresses_of(connection.peer.author))
+                and connection is not cause
+            ):
                 list_changed.set()
 
     async def _list(self, connection: Connection) -> Iterator[m.ParcelList]:
@@ -158,13 +166,16 @@ class ParcelKeeper:
             return iter([m.ParcelList()])
         peer = connection.peer
         left = await self._drop_dead(await self._store.read(partial(parcels_from, sender=peer.author)))
-        waiting = await self._store.read(lambda db: unconfirmed_parcels(db, peer.author, peer.device))
+        waiting = await self._store.read(
+            lambda db: unconfirmed_parcels(db, _addresses_of(peer.author), peer.device)
+        )
+        left = [parcel for parcel in left if parcel.is_whole or parcel.device == peer.device]
         entries = await self._store.read(partial(self._describe, parcels=left, sender=peer.author))
         offers = [
             m.WaitingParcel(parcel.name, parcel.size, parcel.sender)
             for parcel in await self._drop_dead(waiting)
         ]
-        return _split_list(entries, offers)
+        return _split_list(entries, {parcel.name for parcel in left if not parcel.is_whole}, offers)
 
     def _describe(
         self, db: sqlite3.Connection, parcels: Sequence[KeptParcel], sender: AuthorId
@@ -185,7 +196,8 @@ class ParcelKeeper:
 
     async def _read_piece(self, connection: Connection, request: m.Collect) -> m.Piece | m.Done:
         parcel = await self._store.read(lambda db: find_parcel(db, request.sender, request.name))
-        may_fetch = parcel is not None and connection.peer.author in (parcel.reader, parcel.sender)
+        person = connection.peer.author
+        may_fetch = parcel is not None and (person == parcel.sender or _waits_for(parcel, person))
         if parcel is None or not may_fetch or not self._is_live(parcel):
             return m.Done(ok=False)
         try:
@@ -196,76 +208,115 @@ class ParcelKeeper:
 
     async def _change(
         self, connection: Connection, request: m.Leave | m.Piece | m.Confirm | m.Withdraw
-    ) -> bool:
-        try:
-            async with self._lock:
+    ) -> m.Done:
+        async with self._lock:
+            try:
                 match request:
                     case m.Leave():
                         return await self._begin_upload(connection, request)
                     case m.Piece():
-                        return await self._continue_upload(connection, request.data)
+                        return m.Done(await self._continue_upload(connection, request.data))
                     case m.Confirm():
-                        return await self._keep_receipt(connection, request)
+                        return m.Done(await self._keep_receipt(connection, request))
                     case m.Withdraw():
-                        return await self._withdraw(connection, request.names)
-        except (DiskFull, OSError) as error:
-            log.event("parcels.not_kept", LogLevel.WARNING, error=str(error))
-            await self._abandon_upload(connection)
-            return False
+                        return m.Done(await self._withdraw(connection, request.names))
+            except (DiskFull, OSError) as error:
+                log.event("parcels.not_kept", LogLevel.WARNING, error=str(error))
+                await self._suspend_upload(connection)
+                return m.Done(ok=False)
 
-    async def _begin_upload(self, connection: Connection, request: m.Leave) -> bool:
-        await self._abandon_upload(connection)
+    async def _begin_upload(self, connection: Connection, request: m.Leave) -> m.Done:
+        await self._suspend_upload(connection)
         peer = connection.peer
-        expires = self._env.now() + LIFETIME_MS
-        parcel = KeptParcel(peer.author, request.name, peer.device, request.reader, request.size, expires)
-        size = request.size + len(request.label)
-        uploads = list(self._uploads.values())
+        expires = self._env.now() + UNFINISHED_LIFETIME_MS
+        parcel = KeptParcel(
+            peer.author, request.name, peer.device, request.reader, request.size, expires, is_whole=False
+        )
+        upload = _Upload(parcel, request.label, request.resumable)
+        earlier = await self._store.read(lambda db: find_parcel(db, parcel.sender, parcel.name))
+        if earlier is None:
+            if not await self._has_room_for(upload):
+                return m.Done(ok=False)
+        elif request.resumable and earlier._replace(expires=expires) == parcel:
+            await self._resume(upload)
+        else:
+            return m.Done(ok=False)
+        self._uploads[connection] = upload
+        return m.Done(ok=True, offset=upload.received_bytes)
+
+    async def _has_room_for(self, upload: _Upload) -> bool:
+        parcel = upload.parcel
+        size = parcel.size + len(upload.label)
+        promised_bytes = _with_uploads(Usage(), self._uploads.values()).bytes
+        unlisted = [other for other in self._uploads.values() if not other.is_listed]
+        own = [other for other in unlisted if other.parcel.sender == parcel.sender]
+        for_reader = [other for other in own if other.parcel.reader == parcel.reader]
 
         def is_acceptable(db: sqlite3.Connection) -> bool:
-            own = [upload for upload in uploads if upload.parcel.sender == parcel.sender]
-            if find_parcel(db, parcel.sender, parcel.name) or any(u.parcel.name == parcel.name for u in own):
+            if any(other.parcel.name == parcel.name for other in own):
                 return False
-            for_reader = [upload for upload in own if upload.parcel.reader == parcel.reader]
-            promised_bytes = _with_uploads(Usage(), uploads).bytes
             if shutil.disk_usage(self._env.home).free < size + promised_bytes + MIN_FREE_DISK_BYTES:
                 return False
             return has_room(
                 size,
                 self._max_disk(),
-                total=_with_uploads(parcel_usage(db), uploads),
+                total=_with_uploads(parcel_usage(db), unlisted),
                 sender=_with_uploads(parcel_usage(db, parcel.sender), own),
                 pair=_with_uploads(parcel_usage(db, parcel.sender, parcel.reader), for_reader),
             )
 
-        if not await self._store.read(is_acceptable):
+        is_accepted = await self._store.read(is_acceptable)
+        if not is_accepted:
             log.event("parcels.no_room", bytes=size)
-            return False
-        self._uploads[connection] = _Upload(parcel, request.label)
-        return True
+        return is_accepted
+
+    async def _resume(self, upload: _Upload) -> None:
+        # The sender's earlier connection may not have been found dead yet.
+        self._end_uploads([upload.parcel])
+        stored_bytes = await asyncio.to_thread(self._file_size, upload.parcel)
+        # A power cut may have spoilt the last piece, and no other.
+        upload.received_bytes = max(0, stored_bytes - m.PIECE_BYTES)
+        upload.is_listed = True
+        await self._store.write(lambda db: save_parcel(db, upload.parcel, upload.label))
 
     async def _continue_upload(self, connection: Connection, data: bytes) -> bool:
         upload = self._uploads.get(connection)
-        if upload is None or not data or upload.received_bytes + len(data) > upload.parcel.size:
-            await self._abandon_upload(connection)
+        if upload is None:
             return False
         parcel = upload.parcel
+        if not data or upload.received_bytes + len(data) > parcel.size:
+            await self._delete([parcel])
+            return False
         offset = upload.received_bytes
         is_last = offset + len(data) == parcel.size
-        await asyncio.to_thread(_write_file, self._path_of(parcel), offset, data, is_last=is_last)
+        is_kept = is_last or upload.is_resumable
+        await asyncio.to_thread(_write_file, self._path_of(parcel), offset, data, sync=is_kept)
         upload.received_bytes += len(data)
         if is_last:
-            await self._store.write(lambda db: add_parcel(db, parcel, upload.label))
+            whole = parcel._replace(expires=self._env.now() + LIFETIME_MS, is_whole=True)
+            await self._store.write(lambda db: save_parcel(db, whole, upload.label))
             self._uploads.pop(connection, None)
             self._notify([parcel.reader, parcel.sender], connection)
+        elif is_kept and not upload.is_listed:
+            await self._store.write(lambda db: save_parcel(db, parcel, upload.label))
+            upload.is_listed = True
         return True
 
-    async def _abandon_upload(self, connection: Connection) -> None:
-        if upload := self._uploads.pop(connection, None):
+    async def _suspend_upload(self, connection: Connection) -> None:
+        """End a connection's upload, and delete its bytes unless it can be resumed."""
+        upload = self._uploads.pop(connection, None)
+        if upload is not None and not upload.is_listed:
             await asyncio.to_thread(system.delete, self._path_of(upload.parcel))
+
+    def _end_uploads(self, parcels: Collection[KeptParcel]) -> None:
+        keys = {(parcel.sender, parcel.name) for parcel in parcels}
+        for connection, upload in list(self._uploads.items()):
+            if (upload.parcel.sender, upload.parcel.name) in keys:
+                del self._uploads[connection]
 
     async def _keep_receipt(self, connection: Connection, request: m.Confirm) -> bool:
         parcel = await self._store.read(lambda db: find_parcel(db, request.sender, request.name))
-        if parcel is None or parcel.reader != connection.peer.author:
+        if parcel is None or not _waits_for(parcel, connection.peer.author):
             return False
         await self._store.write(lambda db: add_receipt(db, parcel, connection.peer.device, request.signature))
         self._notify([parcel.sender])
@@ -285,7 +336,7 @@ class ParcelKeeper:
         """Delete those of the parcels that are no longer kept, or whose file is lost. Return the others."""
 
         def find_dead() -> set[KeptParcel]:
-            return {parcel for parcel in parcels if not (self._is_live(parcel) and self._is_whole(parcel))}
+            return {parcel for parcel in parcels if not (self._is_live(parcel) and self._has_file(parcel))}
 
         dead = await asyncio.to_thread(find_dead) if parcels else set()
         if dead:
@@ -294,15 +345,20 @@ class ParcelKeeper:
             self._notify({parcel.sender for parcel in dead})
         return [parcel for parcel in parcels if parcel not in dead]
 
-    def _is_whole(self, parcel: KeptParcel) -> bool:
+    def _has_file(self, parcel: KeptParcel) -> bool:
+        size = self._file_size(parcel)
+        return size == parcel.size if parcel.is_whole else size > 0
+
+    def _file_size(self, parcel: KeptParcel) -> int:
         try:
-            return self._path_of(parcel).stat().st_size == parcel.size
+            return self._path_of(parcel).stat().st_size
         except FileNotFoundError:
-            return False
+            return 0
 
     async def _delete(self, parcels: Collection[KeptParcel]) -> None:
         """Delete the files first, so that a withdrawal also holds on a full disk."""
         if parcels:
+            self._end_uploads(parcels)
             await asyncio.to_thread(self._delete_files, [self._path_of(parcel) for parcel in parcels])
             await self._store.write(partial(remove_parcels, parcels=parcels))
 
@@ -327,9 +383,22 @@ class ParcelKeeper:
         return self._config.config.disk_limit(self._env.home)
 
 
-def _split_list(left: Sequence[m.OwnParcel], waiting: Sequence[m.WaitingParcel]) -> Iterator[m.ParcelList]:
-    for entries in slice_into_batches(left, _LABELS_PER_REPLY):
-        yield m.ParcelList(left=tuple(entries), serves=True, more=True)
+def _waits_for(parcel: KeptParcel, person: AuthorId) -> bool:
+    return parcel.is_whole and parcel.reader in _addresses_of(person)
+
+
+def _addresses_of(person: AuthorId) -> tuple[AuthorId, AuthorId]:
+    """Return the readers that mean a person: her key, and its hash from her invitations."""
+    return person, address_of(hash_key(person))
+
+
+def _split_list(
+    own: Sequence[m.OwnParcel], unfinished_names: Collection[bytes], waiting: Sequence[m.WaitingParcel]
+) -> Iterator[m.ParcelList]:
+    for entries in slice_into_batches(own, _LABELS_PER_REPLY):
+        left = tuple(entry for entry in entries if entry.name not in unfinished_names)
+        unfinished = tuple(entry for entry in entries if entry.name in unfinished_names)
+        yield m.ParcelList(left=left, unfinished=unfinished, serves=True, more=True)
     for offers in slice_into_batches(waiting, m.MAX_LISTED_PARCELS):
         yield m.ParcelList(waiting=tuple(offers), serves=True, more=True)
     yield m.ParcelList(serves=True)
@@ -346,12 +415,12 @@ def _read_file(path: Path, offset: int) -> bytes:
         return file.read(m.PIECE_BYTES)
 
 
-def _write_file(path: Path, offset: int, data: bytes, *, is_last: bool) -> None:
+def _write_file(path: Path, offset: int, data: bytes, *, sync: bool) -> None:
     path.parent.mkdir(mode=0o700, exist_ok=True)
     with open(path, "r+b" if offset else "wb", opener=system.open_descriptor) as file:
         file.seek(offset)
         file.write(data)
-        if is_last:
+        if sync:
             file.flush()
             system.sync_file(file.fileno())
             system.sync_path(path.parent)

@@ -27,6 +27,7 @@ class Listing(NamedTuple):
     left: list[m.OwnParcel]
     waiting: list[m.WaitingParcel]
     serves: bool
+    unfinished: list[m.OwnParcel]
 
 
 class HelperLink:
@@ -41,6 +42,7 @@ class HelperLink:
         """Ask for the user's parcels. An earlier release serves nobody."""
         left: list[m.OwnParcel] = []
         waiting: list[m.WaitingParcel] = []
+        unfinished: list[m.OwnParcel] = []
         serves = False
         stream = self.connection.stream(m.ListParcels(), timeout_s=_REPLY_TIMEOUT_SECONDS)
         async with aclosing(stream) as replies:
@@ -49,13 +51,20 @@ class HelperLink:
                     break
                 left += reply.left
                 waiting += reply.waiting
+                unfinished += reply.unfinished
                 serves = reply.serves
-                is_padding = not (reply.left or reply.waiting)
-                if is_padding or len(left) > MAX_PER_SENDER or len(waiting) > MAX_PARCELS:
+                is_padding = not (reply.left or reply.waiting or reply.unfinished)
+                if is_padding or len(left) + len(unfinished) > MAX_PER_SENDER or len(waiting) > MAX_PARCELS:
                     break
-        return Listing(left, waiting, serves)
+        return Listing(left, waiting, serves, unfinished)
 
-    async def ask(self, request: m.Leave | m.Piece | m.Confirm | m.Withdraw) -> bool:
+    async def leave(self, request: m.Leave) -> int | None:
+        """Begin or resume an upload. Return the offset of its next piece, or None after a refusal."""
+        reply = await self.connection.request(request, timeout_s=_REPLY_TIMEOUT_SECONDS)
+        is_accepted = isinstance(reply, m.Done) and reply.ok and reply.offset < request.size
+        return reply.offset if isinstance(reply, m.Done) and is_accepted else None
+
+    async def ask(self, request: m.Piece | m.Confirm | m.Withdraw) -> bool:
         """Send a request, and tell whether the helper has carried it out."""
         reply = await self.connection.request(request, timeout_s=_REPLY_TIMEOUT_SECONDS)
         return isinstance(reply, m.Done) and reply.ok
@@ -96,6 +105,11 @@ class FrameReader:
         if length > MAX_FRAME_BYTES:
             raise BadFile("a frame is too large")
         return await self._read(length)
+
+    def skip_frame(self, length: int) -> None:
+        """Pass over a frame of `length` bytes in all, without fetching it."""
+        self._offset += max(0, length - len(self._buffer))
+        del self._buffer[:length]
 
     async def _read(self, length: int) -> bytes:
         while len(self._buffer) < length:

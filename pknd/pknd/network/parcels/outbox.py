@@ -8,13 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Collection, Mapping, Sequence
-from contextlib import aclosing
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.mailbox.files import BadFile
-from pkn_protocol.mailbox.parts import MAX_PAYLOAD_BYTES
 from pkn_protocol.parcels.format import Label, is_receipt, open_label
 from pkn_protocol.parcels.room import LIFETIME_MS, SMALL_BYTES
 from pkn_protocol.parcels.sending import (
@@ -26,22 +25,26 @@ from pkn_protocol.parcels.sending import (
     has_due,
     is_spare,
     plan_parcels,
+    predates_loss,
 )
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.network.parcels.dependencies import ParcelDependencies, chosen_helpers
+from pknd.network.parcels.dependencies import ParcelDependencies, chosen_helpers, max_carried_bytes
 from pknd.network.parcels.due import Backlog, read_decisions, read_due
 from pknd.network.parcels.link import HelperLink, Listing
-from pknd.network.parcels.packing import Packed, UnreadablePayload, pack, read_pieces
+from pknd.network.parcels.packing import Packed, pack, repack
 from pknd.network.parcels.unpacking import take_own_parcel
+from pknd.network.parcels.uploads import Outcome, Uploader
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.sync.deliveries import record_receipts
 from pknd.storage.store.records.sync.left_records import (
     LeftRecord,
     add_key_receipts,
     add_record_receipts,
+    change_left_records,
     deliver_unlocked,
-    replace_left_records,
+    heard_resets,
 )
+from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.social.people import devices_of
 
 DECISION_TOPICS = (Topic.PEOPLE, Topic.SETTINGS, Topic.REMOVALS, Topic.OWN_STATE)
@@ -60,11 +63,18 @@ class Outbox:
         self._link = link
         self._parcels: dict[bytes, LeftParcel] = {}
         self._taken_names: set[bytes] = set()
-        self._noted_records: set[LeftRecord] | None = None
+        self._uploader = Uploader(deps.env, link, self._is_still_allowed)
+        self._unfinished: dict[bytes, Packed | m.OwnParcel] = {}
+        """What is needed to resume each parcel that is not whole: itself, or its entry in the list."""
+        self._noted: dict[bytes, LeftParcel] | None = None
+        """The parcels whose records the store has noted as left."""
+        self._listing_count = 0
         self._unreadable: set[Cid] = set()
         self._backlog: Backlog | None = None
         self._judged_at = -1
         """The count of changes at which the parcels were last judged."""
+        self.is_interrupted = False
+        """Whether the last round has put off large parcels for the sake of the next."""
         self.refused_sizes: dict[AuthorId, int] = {}
         """By reader, the smallest parcel for which the helper had no room since the last listing."""
         self.connected_readers: Collection[AuthorId] = ()
@@ -73,25 +83,40 @@ class Outbox:
 
     async def read_listing(self, listing: Listing) -> None:
         """Take the helper's list: store its receipts, and withdraw the parcels that are not the user's."""
-        parcels = await asyncio.to_thread(self._open_labels, listing.left)
+        entries = [*listing.left, *listing.unfinished]
+        parcels = await asyncio.to_thread(self._open_labels, entries)
+        unfinished: dict[bytes, Packed | m.OwnParcel] = {}
+        for entry in listing.unfinished:
+            if entry.name in parcels:
+                parcels[entry.name] = replace(parcels[entry.name], is_whole=False)
+                unfinished[entry.name] = self._unfinished.get(entry.name, entry)
+        if (open_name := self._uploader.open_name) in self._unfinished:
+            # An earlier release does not list it.
+            parcels[open_name] = self._parcels[open_name]
+            unfinished[open_name] = self._unfinished[open_name]
         newly_confirmed = [
             parcel
             for name, parcel in parcels.items()
             if parcel.confirmed_by and self._parcels.get(name) != parcel
         ]
         for name, parcel in self._parcels.items():
-            if name not in parcels and parcel.device == self._env.keys.device:
+            if name not in parcels and parcel.is_whole and parcel.device == self._env.keys.device:
                 self.resume_times[parcel.label.reader] = self._env.monotonic() + _DOUBT_SECONDS
         self._taken_names &= parcels.keys()
         self.refused_sizes.clear()
         # A label that this device cannot open may hide something that the user has taken back.
-        await self._link.withdraw({entry.name for entry in listing.left} - parcels.keys())
+        await self._link.withdraw({entry.name for entry in entries} - parcels.keys())
         if newly_confirmed:
             await self._store.write(partial(self._store_receipts, parcels=newly_confirmed))
         self._parcels = parcels
+        self._unfinished = unfinished
+        self._listing_count += 1
+        self._judged_at = -1
 
     async def withdraw_outdated(self) -> None:
         """Withdraw the parcels that the user's later decisions forbid."""
+        if self._judged_at == self._store.changes.count(*DECISION_TOPICS):
+            return
         decisions = await self._withdraw_forbidden()
         unknown = [
             parcel
@@ -99,19 +124,25 @@ class Outbox:
             if decisions.lack_record(parcel.label) and self._may_have_news(parcel)
         ]
         for parcel in unknown:
+            self._judged_at = -1
             await take_own_parcel(self._deps, self._link, parcel.name, parcel.size)
             self._taken_names.add(parcel.name)
         if unknown:
             await self._withdraw_forbidden()
         await self._note_left_records()
 
-    async def leave_due(self) -> int:
-        """Leave what readers lack, and withdraw what they no longer need. Return `Dues.judged_count`."""
-        if not self._may_leave():
+    async def leave_due(self, is_round_due: Callable[[], bool], *, with_large: bool) -> int:
+        """Leave what readers lack, and withdraw what they no longer need. Return `Dues.judged_count`.
+
+        Large parcels come last, and stop as soon as `is_round_due` says so.
+        """
+        self.is_interrupted = not with_large
+        if not self.may_leave():
             return 0
         view = self._deps.people.view
+        stamp = (self._store.changes.count(*DECISION_TOPICS), self._listing_count)
         dues, judged_count, self._backlog = await self._store.read(
-            lambda db: read_due(db, self._env, view, self._link.helper, self._backlog)
+            lambda db: read_due(db, self._env, view, self._link.helper, self._backlog, stamp)
         )
         await self._withdraw(
             [parcel.name for parcel, due in self._own_parcels(dues) if is_spare(parcel, due)]
@@ -122,18 +153,38 @@ class Outbox:
         self.resume_times = {reader: time for reader, time in self.resume_times.items() if time > now}
         readers = sorted(dues.keys() - self.connected_readers - self.resume_times.keys())
         refused_before = dict(self.refused_sizes)
-        await self._leave_planned({reader: dues[reader] for reader in readers}, refused_before)
+        await self._leave_planned({reader: dues[reader] for reader in readers}, refused_before, is_round_due)
         if refused := [
             reader for reader, size in self.refused_sizes.items() if refused_before.get(reader) != size
         ]:
             await self._make_room(dues)
             for reader in refused:
                 del self.refused_sizes[reader]
-            await self._leave_planned({reader: dues[reader] for reader in refused}, refused)
+            await self._leave_planned({reader: dues[reader] for reader in refused}, refused, is_round_due)
         await self._note_left_records()
         return judged_count
 
-    def _may_leave(self) -> bool:
+    def has_knock(self, knock: bytes) -> bool:
+        return any(parcel.label.knock == knock for parcel in self._parcels.values())
+
+    async def leave_knock(self, packed: Packed) -> bool:
+        """Leave a knock or its answer, and tell whether the helper has it now."""
+        if packed.size >= self.refused_sizes.get(packed.label.reader, m.PARCEL_BYTES):
+            return False
+        return await self._upload(packed, self._env.now(), packed.size, None)
+
+    async def withdraw_knocks(self, *, keep: Collection[bytes], keep_for: Collection[AuthorId]) -> None:
+        """Withdraw this device's knocks and answers, except some by their keys or their readers."""
+        own = (parcel for parcel in self._parcels.values() if parcel.device == self._env.keys.device)
+        ended = (parcel for parcel in own if parcel.label.knock and parcel.label.knock not in keep)
+        await self._withdraw([parcel.name for parcel in ended if parcel.label.reader not in keep_for])
+
+    def is_sending_to(self, readers: Collection[AuthorId]) -> bool:
+        """Tell whether a large parcel for one of these readers is unfinished."""
+        unfinished = (parcel.label for parcel in self._parcels.values() if not parcel.is_whole)
+        return self._uploader.large_reader in readers or any(label.reader in readers for label in unfinished)
+
+    def may_leave(self) -> bool:
         is_stopped = self._store.pause.is_active or self._deps.people.is_this_device_removed
         return self._deps.may_leave_with(self._link.helper) and not is_stopped
 
@@ -158,8 +209,11 @@ class Outbox:
         return parcels
 
     def _store_receipts(self, db: sqlite3.Connection, parcels: Sequence[LeftParcel]) -> None:
+        resets = heard_resets(db)
         for parcel in parcels:
             label = parcel.label
+            if predates_loss(label, resets):
+                continue
             devices = parcel.confirmed_by.intersection(devices_of(db, label.reader))
             for device in devices:
                 add_record_receipts(db, device, label.records)
@@ -168,14 +222,21 @@ class Outbox:
                 record_receipts(db, _without_oversized(db, label.records))
         deliver_unlocked(db, self._deps.people.view.trusted)
 
-    async def _withdraw_forbidden(self, pending: Label | None = None) -> Decisions:
-        self._judged_at = self._store.changes.count(*DECISION_TOPICS)
-        labels = [parcel.label for parcel in self._parcels.values()] + ([pending] if pending else [])
-        decisions = await self._store.read(lambda db: read_decisions(db, self._env.keys.author, labels))
+    async def _withdraw_forbidden(self) -> Decisions:
+        judged_at = self._store.changes.count(*DECISION_TOPICS)
+        decisions = await self._read_decisions([parcel.label for parcel in self._parcels.values()])
         await self._withdraw(
             [name for name, parcel in self._parcels.items() if self._must_go(parcel, decisions)]
         )
+        for name, parcel in list(self._parcels.items()):
+            if predates_loss(parcel.label, decisions.resets):
+                # Another device has left it, and an earlier release would only leave it again.
+                del self._parcels[name]
+        self._judged_at = judged_at
         return decisions
+
+    async def _read_decisions(self, labels: Collection[Label]) -> Decisions:
+        return await self._store.read(lambda db: read_decisions(db, self._env.keys.author, labels))
 
     def _must_go(self, parcel: LeftParcel, decisions: Decisions) -> bool:
         label = parcel.label
@@ -185,14 +246,15 @@ class Outbox:
             return True
         if parcel.device == self._env.keys.device:
             has_lost_keys = bool(label.keys) and label.reader not in view.trusted
-            return has_lost_keys or not self._deps.may_leave_with(helper)
+            is_void = has_lost_keys or predates_loss(label, decisions.resets)
+            return is_void or not self._deps.may_leave_with(helper)
         # Another device may know of a consent or a trust that this one has not heard of.
         is_rejected = helper in decisions.untrusted_at and helper not in chosen_helpers(view)
         return is_rejected or self._deps.consent is False
 
     def _may_have_news(self, parcel: LeftParcel) -> bool:
         """Tell whether a record that only the parcel has may be unknown to this device, and not deleted."""
-        return parcel.name not in self._taken_names and not self._is_remembered(parcel)
+        return parcel.is_whole and parcel.name not in self._taken_names and not self._is_remembered(parcel)
 
     def _is_remembered(self, parcel: LeftParcel) -> bool:
         """Tell whether this device has left a parcel, and has not returned to an earlier state since."""
@@ -200,15 +262,21 @@ class Outbox:
         is_forgotten = rollback is not None and parcel.time <= rollback.time
         return parcel.device == self._env.keys.device and not is_forgotten
 
+    def _without_knocks(self) -> list[LeftParcel]:
+        return [parcel for parcel in self._parcels.values() if not parcel.label.knock]
+
     def _own_parcels(self, dues: Mapping[AuthorId, Due]) -> list[tuple[LeftParcel, Due]]:
         """List the parcels that this device may replace, each with what its reader lacks."""
-        parcels = filter(self._is_remembered, self._parcels.values())
+        parcels = filter(self._is_remembered, self._without_knocks())
         return [(parcel, dues[parcel.label.reader]) for parcel in parcels if parcel.label.reader in dues]
 
     async def _withdraw(self, names: Collection[bytes]) -> None:
+        if self._uploader.open_name in names:
+            await self._uploader.abandon()
         await self._link.withdraw(names)
         for name in names:
             self._parcels.pop(name, None)
+            self._unfinished.pop(name, None)
             self.refused_sizes.clear()
 
     async def _make_room(self, dues: Mapping[AuthorId, Due]) -> None:
@@ -220,7 +288,12 @@ class Outbox:
             for parcel in delivered:
                 del self._parcels[parcel.name]
 
-    async def _leave_planned(self, dues: Mapping[AuthorId, Due], tight_readers: Collection[AuthorId]) -> None:
+    async def _leave_planned(
+        self,
+        dues: Mapping[AuthorId, Due],
+        tight_readers: Collection[AuthorId],
+        is_round_due: Callable[[], bool],
+    ) -> None:
         def make_plans(parcels: Sequence[LeftParcel]) -> dict[AuthorId, Plan]:
             plans = {}
             for reader, due in dues.items():
@@ -230,88 +303,140 @@ class Outbox:
                 )
             return plans
 
-        plans = await asyncio.to_thread(make_plans, list(self._parcels.values()))
+        plans = await asyncio.to_thread(make_plans, self._without_knocks())
         parcels = [(reader, records) for reader, plan in plans.items() for records in plan.parcels]
-        # One reader's film must not hold up the answer for another.
-        parcels.sort(key=lambda parcel: _is_large(parcel[1]))
+        replaced = [
+            self._parcels[name] for plan in plans.values() for name in plan.replaced if name in self._parcels
+        ]
         unserved = set()
+        # One reader's film must not hold up the answer for another.
         for reader, records in parcels:
-            if _is_large(records):
-                await self._note_left_records()
-            if not await self._leave(reader, dues[reader], records):
+            if not _is_bulky(records) and not await self._leave(reader, dues[reader], records, None):
                 unserved.add(reader)
-        await self._withdraw([name for reader in plans.keys() - unserved for name in plans[reader].replaced])
+        served = [parcel for parcel in replaced if parcel.label.reader not in unserved]
+        await self._withdraw(
+            [parcel.name for parcel in served if parcel.size <= SMALL_BYTES or not parcel.is_whole]
+        )
+        await self._note_left_records()
+        for name in list(self._unfinished):
+            parcel = self._parcels.get(name)
+            if parcel and parcel.label.reader in dues and not await self._resume(parcel, is_round_due):
+                unserved.add(parcel.label.reader)
+        for reader, records in parcels:
+            if _is_bulky(records) and not await self._leave(reader, dues[reader], records, is_round_due):
+                unserved.add(reader)
+        served = [parcel for parcel in served if parcel.label.reader not in unserved]
+        await self._withdraw([parcel.name for parcel in served if parcel.name in self._parcels])
 
-    async def _leave(self, reader: AuthorId, due: Due, records: Sequence[DueRecord]) -> bool:
+    async def _leave(
+        self,
+        reader: AuthorId,
+        due: Due,
+        records: Sequence[DueRecord],
+        is_round_due: Callable[[], bool] | None,
+    ) -> bool:
         """Leave one parcel, and tell whether the helper has it now."""
         readable = [record for record in records if record.id not in self._unreadable]
         size = sum(record.size for record in readable)
         if (records and not readable) or size >= self.refused_sizes.get(reader, m.PARCEL_BYTES):
             return False
+        if is_round_due and self.is_interrupted:
+            return False
         packed = await pack(self._deps, reader, due, readable, self._unreadable)
-        if packed is None or not await self._is_still_allowed(packed.label, is_new=True):
-            return False
-        is_taken = await self._upload(packed)
-        if is_taken:
-            device = self._env.keys.device
-            self._parcels[packed.name] = LeftParcel(
-                packed.name, packed.size, device, self._env.now(), packed.label
-            )
-        elif is_taken is not None:
-            self.refused_sizes[reader] = size
-        return bool(is_taken)
+        return packed is not None and await self._upload(packed, self._env.now(), size, is_round_due)
 
-    async def _upload(self, packed: Packed) -> bool | None:
-        """Send a parcel, and tell whether the helper took it. Return None if this side gave it up."""
-        if not await self._link.ask(
-            m.Leave(packed.name, packed.label.reader, packed.size, packed.sealed_label)
-        ):
+    async def _resume(self, parcel: LeftParcel, is_round_due: Callable[[], bool]) -> bool:
+        if self.is_interrupted or parcel.size >= self.refused_sizes.get(parcel.label.reader, m.PARCEL_BYTES):
             return False
-        try:
-            async with aclosing(read_pieces(self._env, packed)) as pieces:
-                async for piece in pieces:
-                    if not await self._is_still_allowed(packed.label):
-                        break
-                    if not await self._link.ask(m.Piece(piece)):
-                        return False
-                else:
-                    return True
-        except UnreadablePayload:
+        known = self._unfinished[parcel.name]
+        packed = (
+            known if isinstance(known, Packed) else await repack(self._env, self._link, known, parcel.label)
+        )
+        if packed is None:
+            await self._withdraw([parcel.name])
+            self.is_interrupted = True  # The next round leaves its records in a new parcel.
+            return False
+        return await self._upload(packed, parcel.time, parcel.size, is_round_due)
+
+    async def _upload(
+        self, packed: Packed, time: int, size: int, is_round_due: Callable[[], bool] | None
+    ) -> bool:
+        """Send a parcel or its rest, and tell whether the helper has it all. A refusal counts for `size`."""
+        if not await self._is_still_allowed(packed.label, is_new=True):
+            return False
+        outcome = await self._uploader.send(packed, is_round_due)
+        is_whole = outcome is Outcome.TAKEN
+        self._parcels[packed.name] = LeftParcel(
+            packed.name, packed.size, self._env.keys.device, time, packed.label, is_whole=is_whole
+        )
+        was_begun = self._unfinished.pop(packed.name, None) is not None
+        if outcome is Outcome.INTERRUPTED:
+            self._unfinished[packed.name] = packed
+        elif not is_whole:
+            del self._parcels[packed.name]
+            await self._link.withdraw([packed.name] if was_begun else [])
+        if outcome is Outcome.REFUSED:
+            self.refused_sizes[packed.label.reader] = size
+        if outcome is Outcome.UNREADABLE:
             self._unreadable.update(packed.label.records)
-        # An empty piece makes the helper delete the others.
-        await self._link.ask(m.Piece(b""))
-        return None
+        if is_round_due:
+            self.is_interrupted = outcome is Outcome.INTERRUPTED or (is_whole and is_round_due())
+            await self._note_left_records()
+        return is_whole
 
     async def _is_still_allowed(self, label: Label, *, is_new: bool = False) -> bool:
-        if is_new or self._judged_at != self._store.changes.count(*DECISION_TOPICS):
-            decisions = await self._withdraw_forbidden(label)
-            if decisions.forbid(label) or decisions.lack_record(label):
+        has_decided = self._judged_at != self._store.changes.count(*DECISION_TOPICS)
+        if has_decided:
+            await self.withdraw_outdated()
+        if is_new or has_decided:
+            decisions = await self._read_decisions([label])
+            if (
+                decisions.forbid(label)
+                or decisions.lack_record(label)
+                or predates_loss(label, decisions.resets)
+            ):
                 return False
-        return self._may_leave()
+        return self.may_leave()
 
     async def _note_left_records(self) -> None:
-        records = set[LeftRecord]()
-        for parcel in self._parcels.values():
-            label = parcel.label
-            ids = [*label.records, *([None] if label.keys else [])]
-            records.update(LeftRecord(label.reader, cid, parcel.time + LIFETIME_MS) for cid in ids)
-        if records == self._noted_records:
+        """Store what has changed among the whole parcels. The first time, store all of them."""
+        parcels = {name: parcel for name, parcel in self._parcels.items() if parcel.is_whole}
+        noted = self._noted
+        if noted is not None and noted.keys() == parcels.keys():
             return
 
         def note(db: sqlite3.Connection) -> None:
-            whole = set(_without_oversized(db, {record.id for record in records if record.id}))
-            left = [record for record in records if record.id is None or record.id in whole]
-            replace_left_records(db, self._link.helper, self._link.device, left)
+            added = _list_left_records(db, [parcels[name] for name in parcels.keys() - (noted or {}).keys()])
+            removed = None
+            if noted is not None:
+                removed = _list_left_records(db, [noted[name] for name in noted.keys() - parcels.keys()])
+            change_left_records(db, self._link.helper, self._link.device, added=added, removed=removed)
 
         await self._store.write(note)
-        self._noted_records = records
+        self._noted = {name: (noted or {}).get(name, parcel) for name, parcel in parcels.items()}
 
 
-def _is_large(records: Sequence[DueRecord]) -> bool:
-    return any(record.is_large for record in records)
+def _is_bulky(records: Sequence[DueRecord]) -> bool:
+    return any(record.size > SMALL_BYTES for record in records)
+
+
+def _list_left_records(db: sqlite3.Connection, parcels: Sequence[LeftParcel]) -> list[LeftRecord]:
+    whole = set(_without_oversized(db, {cid for parcel in parcels for cid in parcel.label.records}))
+    return [
+        LeftRecord(parcel.label.reader, cid, parcel.time + LIFETIME_MS)
+        for parcel in parcels
+        for cid in [*whole.intersection(parcel.label.records), *([None] if parcel.label.keys else [])]
+    ]
 
 
 def _without_oversized(db: sqlite3.Connection, sealed_ids: Collection[Cid]) -> list[Cid]:
     """Leave out the records whose payloads are too large for a parcel, which has only their summaries."""
-    query = "SELECT 1 FROM record JOIN payload ON payload.record = record.inner WHERE id = ? AND size > ?"
-    return [cid for cid in sealed_ids if not db.execute(query, (cid, MAX_PAYLOAD_BYTES)).fetchone()]
+    rows = select_from_values(
+        db,
+        "SELECT sealed.id, record.audience, size FROM found CROSS JOIN record AS sealed"
+        " ON sealed.id = column1 CROSS JOIN record ON record.rowid = sealed.inner"
+        " CROSS JOIN payload ON payload.record = record.rowid",
+        [(cid,) for cid in sealed_ids],
+    )
+    oversized = {cid for cid, audience, size in rows if size > max_carried_bytes(audience)}
+    return [cid for cid in sealed_ids if cid not in oversized]

@@ -4,15 +4,23 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Collection
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import NamedTuple
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.mailbox.files import BadFile
-from pkn_protocol.parcels.format import OpenedParcel, open_block, open_parcel, sign_receipt
+from pkn_protocol.parcels.format import (
+    BLOCK_OVERHEAD_BYTES,
+    OpenedParcel,
+    has_slot,
+    open_block,
+    open_parcel,
+    sign_receipt,
+)
+from pkn_protocol.parcels.room import SMALL_BYTES
 from pkn_protocol.records.car import Section
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, raw_cid
@@ -43,40 +51,60 @@ class _Contents(NamedTuple):
     """All other records, except expired ones."""
 
 
-async def take_parcel(deps: ParcelDependencies, link: HelperLink, parcel: m.WaitingParcel) -> None:
-    """Store a parcel for the user, and confirm it if nothing of it is missing then."""
+async def take_parcel(
+    deps: ParcelDependencies,
+    link: HelperLink,
+    parcel: m.WaitingParcel,
+    offer_knock: Callable[[bytes], None] | None,
+) -> None:
+    """Store a parcel for the user, and confirm it if nothing of it is missing then.
+
+    While knocks or answers are expected, `offer_knock` gets each small parcel that is not taken.
+    """
     view = deps.people.view
     is_known = parcel.sender in view.neighbours or parcel.sender in view.all_time_colleagues
     is_shut_out = deps.config.config.hidden and not is_known
-    if parcel.sender == view.me or parcel.sender in view.blocked or is_shut_out:
+    offer_knock = offer_knock if parcel.size <= SMALL_BYTES else None
+    if parcel.sender == view.me or parcel.sender in view.blocked or (is_shut_out and not offer_knock):
         return
-    body_key = await _fetch_and_store(deps, link, parcel)
-    if body_key is not None:
-        signature = sign_receipt(deps.env.keys.device_key, body_key)
-        await link.ask(m.Confirm(parcel.sender, parcel.name, signature))
+    frames = FrameReader(link, parcel.sender, parcel.name, parcel.size)
+    with _unless_gone_or_bad(parcel.sender):
+        file = await frames.read_frame()
+        if offer_knock and (
+            is_shut_out or not await asyncio.to_thread(has_slot, file, deps.env.keys.device_key)
+        ):
+            offer_knock(file)
+        elif body_key := await _open_and_store(deps, parcel, file, frames):
+            signature = sign_receipt(deps.env.keys.device_key, body_key)
+            await link.ask(m.Confirm(parcel.sender, parcel.name, signature))
 
 
 async def take_own_parcel(deps: ParcelDependencies, link: HelperLink, name: bytes, size: int) -> None:
     """Store the records of a parcel that the user has left, such as another device's retraction."""
-    await _fetch_and_store(deps, link, m.WaitingParcel(name, size, deps.env.keys.author))
+    parcel = m.WaitingParcel(name, size, deps.env.keys.author)
+    frames = FrameReader(link, parcel.sender, name, size)
+    with _unless_gone_or_bad(parcel.sender):
+        await _open_and_store(deps, parcel, await frames.read_frame(), frames)
 
 
-async def _fetch_and_store(
-    deps: ParcelDependencies, link: HelperLink, parcel: m.WaitingParcel
-) -> bytes | None:
-    """Return the body key if all of the parcel is stored."""
-    frames = FrameReader(link, parcel.sender, parcel.name, parcel.size)
+@contextmanager
+def _unless_gone_or_bad(sender: AuthorId) -> Iterator[None]:
     try:
-        opened = await asyncio.to_thread(open_parcel, await frames.read_frame(), deps.env.keys.device_key)
-        if opened.cover.author != parcel.sender:
-            raise BadFile("another person has signed it")
-        is_stored = await _store(deps, opened, frames, parcel.size)
+        yield
     except ParcelGone:
-        return None
+        pass  # Its sender has withdrawn it.
     except BadFile as error:
-        log.event("parcels.not_opened", LogLevel.WARNING, sender=parcel.sender.hex()[:16], error=str(error))
-        return None
-    return opened.body_key if is_stored else None
+        log.event("parcels.not_opened", LogLevel.WARNING, sender=sender.hex()[:16], error=str(error))
+
+
+async def _open_and_store(
+    deps: ParcelDependencies, parcel: m.WaitingParcel, file: bytes, frames: FrameReader
+) -> bytes | None:
+    """Return the body key if all of the parcel is stored. `file` is its first frame."""
+    opened = await asyncio.to_thread(open_parcel, file, deps.env.keys.device_key)
+    if opened.cover.author != parcel.sender:
+        raise BadFile("another person has signed it")
+    return opened.body_key if await _store(deps, opened, frames, parcel.size) else None
 
 
 async def _store(deps: ParcelDependencies, opened: OpenedParcel, frames: FrameReader, size: int) -> bool:
@@ -140,8 +168,9 @@ def _sort_contents(opened: OpenedParcel, now: int) -> _Contents:
 async def _store_blocks(
     deps: ParcelDependencies, body_key: bytes, frames: FrameReader, records: Collection[Cid]
 ) -> None:
-    """Store a large payload, unless its record is gone or has it already."""
-    if not await deps.env.store.read(partial(_lacks_payload, records=records)):
+    """Store a large payload, unless its record is gone or has it already. Stored blocks are not fetched."""
+    store = deps.env.store
+    if not await store.read(partial(_lacks_payload, records=records)):
         return
     awaited = AwaitedContents(deps.env)
     await awaited.expect(list(records))
@@ -152,7 +181,11 @@ async def _store_blocks(
 
     number = 0
     while frames.has_more:
-        section = await asyncio.to_thread(open_section, number, await frames.read_frame())
+        section = await store.read(awaited.read_next_stored)
+        if section is None:
+            section = await asyncio.to_thread(open_section, number, await frames.read_frame())
+        else:
+            frames.skip_frame(len(section.block) + BLOCK_OVERHEAD_BYTES)
         await awaited.store_blocks([section], has_room=True)
         number += 1
 

@@ -5,17 +5,21 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.parcels.room import LIFETIME_MS
 from pkn_protocol.records.ids import AuthorId
 from pknd.base.tasks import Tasks, run_with_restarts
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.parcels.dependencies import ParcelDependencies
+from pknd.network.parcels.knocks import Knocks
 from pknd.network.parcels.link import HelperLink
 from pknd.network.parcels.outbox import DECISION_TOPICS, Outbox
 from pknd.network.parcels.unpacking import take_parcel
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.sync.left_records import list_untracked_public_files, track_public_files
 
 _RELIST_SECONDS = 3600.0
 """Interval at which lost parcels are noticed, and refused or unconfirmed ones are tried again."""
@@ -27,27 +31,37 @@ _PAUSE_SECONDS_PER_RECORD = 0.0001
 
 
 class Visit:
-    """The user's business with one helper: a loop that sends, and one that fetches."""
+    """The user's business with one helper: a loop that sends, and two that fetch."""
 
     def __init__(self, deps: ParcelDependencies, connection: Connection, tasks: Tasks) -> None:
         self.link = HelperLink(connection)
         self.outbox = Outbox(deps, self.link)
+        self._knocks = Knocks(deps, self.link, self.outbox)
         self.is_served = False
         self._deps = deps
         self._store = deps.env.store
         self._tasks = tasks
         topics = (*DECISION_TOPICS, Topic.OWN_ITEMS, Topic.REMARKS, Topic.RECEIPTS, Topic.MARKS)
-        self._round_due = self._store.changes.wakeup(*topics)
-        self._fetch_due = self._store.changes.wakeup(Topic.PEOPLE, Topic.SETTINGS)
+        self._round_due = self._store.changes.wakeup(*topics, Topic.INVITATIONS)
+        self._fetch_due = {
+            is_small: self._store.changes.wakeup(Topic.PEOPLE, Topic.SETTINGS) for is_small in (True, False)
+        }
         self._round_lock = asyncio.Lock()
+        self._round_count = 0
+        """The number of rounds that run or wait for the lock."""
+        self._is_finished = asyncio.Event()
+        """Whether the last round has put nothing off."""
+        self._is_finished.set()
         self._is_list_stale = True
         self._is_caught_up = asyncio.Event()
         self._waiting: Sequence[m.WaitingParcel] = ()
-        self._tried: set[m.WaitingParcel] = set()
+        self._tried: dict[bool, set[m.WaitingParcel]] = {True: set(), False: set()}
 
     def begin(self) -> None:
         self._tasks.begin(run_with_restarts("leaving parcels", self._send))
-        self._tasks.begin(run_with_restarts("fetching parcels", self._fetch))
+        # A long file must not hold up an answer that comes meanwhile.
+        for is_small in (True, False):
+            self._tasks.begin(run_with_restarts("fetching parcels", partial(self._fetch, is_small=is_small)))
 
     def on_notice(self) -> None:
         self._is_list_stale = True
@@ -58,8 +72,15 @@ class Visit:
         if person in self.outbox.connected_readers:
             self._round_due.set()
 
-    def begin_round(self) -> asyncio.Task[int | None]:
-        return self._tasks.begin(self._try_round())
+    def begin_flush(self, *, with_large: bool) -> asyncio.Task[None]:
+        """Leave the small parcels now. With `with_large`, the task also waits for the large ones."""
+
+        async def flush() -> None:
+            await self._try_round(with_large=False)
+            if with_large and self.is_served:
+                await self._is_finished.wait()
+
+        return self._tasks.begin(flush())
 
     async def _send(self) -> None:
         clock = self._deps.env.monotonic
@@ -76,7 +97,8 @@ class Visit:
             if clock() >= relist_at:
                 relist_at = clock() + _RELIST_SECONDS
                 self._is_list_stale = True
-                self._tried.clear()
+                for tried in self._tried.values():
+                    tried.clear()
 
     async def _pause(self, seconds: float) -> None:
         """Let time pass between two rounds. Withdrawals do not wait."""
@@ -86,17 +108,19 @@ class Visit:
         while clock() < end and await decided.wait(end - clock()):
             await self._try_round(is_leaving=False)
 
-    async def _try_round(self, *, is_leaving: bool = True) -> int | None:
+    async def _try_round(self, *, is_leaving: bool = True, with_large: bool = True) -> int | None:
         """Run a round. If it fails, nobody knows what the helper has done, so the next one asks again."""
         judged_count = None
+        self._round_count += 1
         try:
             with suppress(ConnectionClosed, TimeoutError):
-                judged_count = await self._run_round(is_leaving=is_leaving)
+                judged_count = await self._run_round(is_leaving=is_leaving, with_large=with_large)
         finally:
+            self._round_count -= 1
             self._is_list_stale |= judged_count is None
         return judged_count
 
-    async def _run_round(self, *, is_leaving: bool) -> int:
+    async def _run_round(self, *, is_leaving: bool, with_large: bool) -> int:
         async with self._round_lock:
             if self.link.helper not in self._deps.people.view.known_people:
                 return 0
@@ -104,9 +128,8 @@ class Visit:
                 self._is_list_stale = False
                 listing = await self.link.list_parcels()
                 self.is_served = listing.serves
-                # A long file must not hold up an answer.
                 self._waiting = sorted(listing.waiting, key=lambda parcel: parcel.size)
-                self._fetch_due.set()
+                self._wake_fetches()
                 await self.outbox.read_listing(listing)
             await self.outbox.withdraw_outdated()
             if not self._is_caught_up.is_set():
@@ -116,30 +139,66 @@ class Visit:
                 )
                 self._is_caught_up.set()
                 await self.outbox.withdraw_outdated()
-            return await self.outbox.leave_due() if self.is_served and is_leaving else 0
+            if not (self.is_served and is_leaving):
+                return 0
+            were_knocks_expected = self._knocks.are_expected
+            await self._knocks.run_round(self._waiting)
+            if self._knocks.are_expected != were_knocks_expected:
+                self._wake_fetches()
+            await self._track_public_files()
+            judged_count = await self.outbox.leave_due(self._is_another_round_due, with_large=with_large)
+            if self.outbox.is_interrupted:
+                self._is_finished.clear()
+                self._round_due.set()
+            else:
+                self._is_finished.set()
+            return judged_count
+
+    def _wake_fetches(self) -> None:
+        for fetch_due in self._fetch_due.values():
+            fetch_due.set()
+
+    def _offer_knock(self, parcel: m.WaitingParcel, file: bytes) -> None:
+        self._knocks.offer(parcel, file)
+        self._round_due.set()
+
+    async def _track_public_files(self) -> None:
+        me = self._deps.env.keys.author
+        since = self._deps.env.now() - LIFETIME_MS
+        if await self._store.read(lambda db: list_untracked_public_files(db, me, since=since)):
+            await self._store.write(lambda db: track_public_files(db, me, since=since))
+
+    def _is_another_round_due(self) -> bool:
+        return self._round_count > 1 or self._round_due.is_set()
 
     def _has_helper_records(self) -> bool:
         return self._deps.sync.has_caught_up_with(self.link.connection)
 
-    async def _fetch(self) -> None:
-        """Take each waiting parcel once, and again when the user's trust has changed."""
+    async def _fetch(self, *, is_small: bool) -> None:
+        """Take each small or each large waiting parcel once, and again when the user's trust has changed."""
         await self._is_caught_up.wait()
+        tried = self._tried[is_small]
         rights = None
         while True:
             view = self._deps.people.view
-            present_rights = (view.distances, view.colleagues, view.blocked, self._deps.config.config.hidden)
+            is_hidden = self._deps.config.config.hidden
+            expects_knocks = self._knocks.are_expected
+            present_rights = (view.distances, view.colleagues, view.blocked, is_hidden, expects_knocks)
             if rights != present_rights:
                 rights = present_rights
-                self._tried.clear()
+                tried.clear()
             waiting = self._waiting
-            self._tried.intersection_update(waiting)
-            for parcel in [parcel for parcel in waiting if parcel not in self._tried]:
+            tried.intersection_update(waiting)
+            for parcel in waiting:
+                if parcel in tried or (parcel.size <= m.PIECE_BYTES) != is_small:
+                    continue
                 if (
                     self.link.helper not in self._deps.people.view.known_people
                     or waiting is not self._waiting
                 ):
                     break
-                self._tried.add(parcel)
+                tried.add(parcel)
+                offer_knock = partial(self._offer_knock, parcel) if expects_knocks else None
                 with suppress(ConnectionClosed, TimeoutError):
-                    await take_parcel(self._deps, self.link, parcel)
-            await self._fetch_due.wait()
+                    await take_parcel(self._deps, self.link, parcel, offer_knock)
+            await self._fetch_due[is_small].wait()

@@ -71,9 +71,7 @@ class Dialer:
         call_scope: Callable[[Key], CallScope] = lambda key: CallScope.ANYWHERE,
         has_moved: Callable[[], Awaitable[bool]] | None = None,
         wall_clock: Callable[[], int] = int,
-        on_wrong_device: Callable[[DeviceId, Address, DeviceId], object] = lambda device, address, other: (
-            None
-        ),
+        on_wrong_device: Callable[[DeviceId, Address, DeviceId], Awaitable[None]] | None = None,
     ) -> None:
         """Create a dialer without targets.
 
@@ -83,8 +81,8 @@ class Dialer:
         which neighbours are chosen. `call_scope` says at which of its addresses a target may be dialled.
         `has_moved` tells whether this machine is in another network, before `forget_network` reports it.
 
-        `on_wrong_device` is called when another device answers at an address that only an invitation vouched
-        for. Its arguments are the expected device, the address, and the device that answered.
+        `on_wrong_device` is awaited when another device has answered at an address. Its arguments are the
+        expected device, the address, and the device that answered.
         """
         self._on_wrong_device = on_wrong_device
         self._call_scope = call_scope
@@ -354,15 +352,13 @@ class Dialer:
                 self._newly_dialled_devices.add(device)
 
     async def _race_addresses(self, dial: Dial, outcomes: set[DialOutcome]) -> DeviceId | None:
+        wrong_devices: dict[Address, DeviceId] = {}
+
         def on_failure(address: Address, failure: DialFailure) -> None:
             outcomes.add(failure.outcome)
             self._plan.on_address_failed(dial.key, address, failure, self._wall_clock())
-            if (
-                dial.expected_device
-                and failure.answering_device
-                and self.address_book(dial.key).is_unproven(address)
-            ):
-                self._on_wrong_device(dial.expected_device, address, failure.answering_device)
+            if failure.answering_device:
+                wrong_devices[address] = failure.answering_device
             was_refused = failure.outcome is DialOutcome.REFUSED
             log.event(
                 "peer.refused" if was_refused else "peer.not_reached",
@@ -381,6 +377,9 @@ class Dialer:
             for address in dial.addresses
         }
         connection = await race_dials(attempts, on_failure)
+        for address, device in wrong_devices.items():
+            if dial.expected_device and self._on_wrong_device:
+                await self._on_wrong_device(dial.expected_device, address, device)
         return None if connection is None else connection.peer.device
 
     def _recognise_device(self, instance: str, blinded: bytes) -> DeviceId | None:

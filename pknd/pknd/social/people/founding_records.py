@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
@@ -56,11 +57,10 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
     if name is None and stored_name is None and recovery_progress(db) is None:
         STARTED_WITHOUT_NAME.put(db, True)
     if name is not None and name != stored_name:
-        description = (
-            profile.record.body.description if profile and isinstance(profile.record.body, Profile) else ""
-        )
+        body = profile.record.body if profile else None
+        renamed = replace(body, name=name) if isinstance(body, Profile) else Profile(name)
         replaces = (profile.record.id,) if profile is not None else ()
-        own_records.store(sign_own(env, "profile", Profile(name, description), time=now, replaces=replaces))
+        own_records.store(sign_own(env, "profile", renamed, time=now, replaces=replaces))
     # Write this file last. After a refused start it would look like the remains of a lost database.
     block = device_block(db, keys.device)
     if block is not None and folder.is_dir():

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Protocol
 
@@ -76,11 +77,11 @@ class Identity:
         me = self._env.keys.author
         stored_profile = await self._env.store.read(lambda db: current_record(db, me, "profile"))
         profile = stored_profile.record.body if stored_profile is not None else None
-        description = profile.description if isinstance(profile, Profile) else ""
         if isinstance(profile, Profile) and profile.name == name:
             return
         replaced_ids = () if stored_profile is None else (stored_profile.record.id,)
-        await self._publisher.write_public("profile", Profile(name, description), replaces=replaced_ids)
+        renamed = replace(profile, name=name) if isinstance(profile, Profile) else Profile(name)
+        await self._publisher.write_public("profile", renamed, replaces=replaced_ids)
 
     async def recovery_words(self) -> str:
         """Return the 24 recovery words, and record that the user has seen them."""

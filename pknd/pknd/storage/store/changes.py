@@ -79,6 +79,8 @@ class Topic(IntEnum):
     """
     OWN_STATE = auto()
     """A change in the state that the user's devices share: trust, keys, names or addresses."""
+    INVITATIONS = auto()
+    """An invitation was made, accepted, used, ended or removed."""
 
     # No table backs the following topics. The service that owns each one calls `notify`.
     PEOPLE = auto()
@@ -167,6 +169,7 @@ _TRIGGER_EVENTS_BY_TOPIC: dict[Topic, tuple[str, ...]] = {
         "INSERT ON record WHEN new.audience = 'private' AND new.item IN (SELECT twin FROM feed_twin)",
     ),
     Topic.CONVERSATIONS: ("INSERT ON touched",),
+    Topic.INVITATIONS: tuple(f"{event} ON invitation" for event in ("INSERT", "UPDATE", "DELETE")),
     Topic.OWN_STATE: (
         *(f"{event} ON {table}" for event in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),
         "INSERT ON feed",

@@ -682,7 +682,9 @@ CREATE TABLE invitation (
     ended TEXT,
     proved INTEGER NOT NULL DEFAULT 0,
     circle TEXT,
-    basis BLOB
+    basis BLOB,
+    host BLOB,
+    origin BLOB
 );
 
 CREATE TABLE feed (
@@ -1649,6 +1651,13 @@ CREATE TRIGGER count_record INSTEAD OF INSERT ON count_record BEGIN
     INSERT INTO count_undelivered SELECT new.sign, record, stage FROM undelivered WHERE record = new.record;
 END;
 
+CREATE TABLE unfinished_parcel (
+    sender BLOB NOT NULL,
+    name BLOB NOT NULL,
+    PRIMARY KEY (sender, name),
+    FOREIGN KEY (sender, name) REFERENCES parcel (sender, name) ON DELETE CASCADE
+) WITHOUT ROWID;
+
 INSERT INTO roster_stamp VALUES (randomblob(16));
 INSERT INTO last_deleted_record VALUES (0);
 INSERT INTO _sqlite_migrations (migration_set, name, applied_at)
@@ -1747,5 +1756,6 @@ SELECT 'pkn', column1, datetime() FROM (VALUES
     ('0092_totals'),
     ('0093_source_hashes'),
     ('0094_refusals'),
-    ('0095_tables')
+    ('0095_tables'),
+    ('0096_unfinished_parcels')
 );

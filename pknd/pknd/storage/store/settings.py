@@ -119,6 +119,10 @@ GRANTED_DEVICES = Setting("granted:", BYTES)  # by an epoch's tag: the devices t
 OWN_READER_SET = Setting("reader-set:", BYTES)  # by an own set's audience: the keys of its readers
 SPARE_BYTES_AT_FLOOR = Setting("spare-at-cut:", DIGITS)  # by author: the spare bytes when their floor rose
 OPENED_WITHOUT_ROOM = Setting("opened-without-room:", DIGITS)  # by author: the size of the largest such text
+LOST_BY_BLOCK = Setting("lost-by-block:", BYTES)  # by author, empty: a block has deleted their keys
+ANNOUNCED_ROLLBACK = Setting("announced-rollback", DIGITS)  # the time of the last one that led to a reset
+HEARD_RESET = Setting("reset:", DIGITS)  # by author: the `reset` for which their receipts were forgotten
+PUBLIC_FILES_TRACKED = Setting("public-files-tracked", DIGITS)  # up to this serial they got a delivery mark
 LEADS_BY_DEFAULT = Setting("leads-by-default", BYTES)  # empty: the identity began when pkn had leads
 PARCELS_BY_DEFAULT = Setting("parcels-by-default", BYTES)  # empty: it began when helpers kept parcels
 

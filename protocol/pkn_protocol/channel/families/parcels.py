@@ -51,6 +51,7 @@ def _read_list(fields: Fields) -> m.ParcelList:
         tuple(map(_read_waiting, listed(fields, "waiting", m.MAX_LISTED_PARCELS))),
         flag(fields, "serves"),
         flag(fields, "more"),
+        tuple(map(_read_left, listed(fields, "unfinished", m.MAX_LISTED_PARCELS))),
     )
 
 
@@ -60,6 +61,7 @@ def _write_list(message: m.ParcelList) -> dict[str, Value]:
         "waiting": [[parcel.name, parcel.size, parcel.sender] for parcel in message.waiting],
         "serves": message.serves,
         "more": message.more,
+        **({"unfinished": list(map(_write_left, message.unfinished))} if message.unfinished else {}),
     }
 
 
@@ -69,7 +71,21 @@ def _read_leave(fields: Fields) -> m.Leave:
         AuthorId(key(fields, "reader")),
         fields.integer("size", 1, m.PARCEL_BYTES),
         fields.bytes("label", 1, m.LABEL_BYTES),
+        flag(fields, "resumable"),
     )
+
+
+def _write_leave(message: m.Leave) -> dict[str, Value]:
+    fields: dict[str, Value] = {"name": message.name, "reader": message.reader, "size": message.size}
+    return fields | {"label": message.label} | ({"resumable": True} if message.resumable else {})
+
+
+def _read_done(fields: Fields) -> m.Done:
+    return m.Done(flag(fields, "ok"), fields.optional_integer("offset", 0, m.PARCEL_BYTES) or 0)
+
+
+def _write_done(message: m.Done) -> dict[str, Value]:
+    return {"ok": message.ok, "offset": message.offset} if message.offset else {"ok": message.ok}
 
 
 def _read_collect(fields: Fields) -> m.Collect:
@@ -94,16 +110,7 @@ PARCELS: Table = (
     ("keeps", Row(m.Keeps, KIB, Stage.OPEN, lambda f: m.Keeps(), lambda x: {})),
     ("parcels", Row(m.ListParcels, KIB, Stage.OPEN, lambda f: m.ListParcels(), lambda x: {})),
     ("parcel_list", Row(m.ParcelList, 256 * KIB, Stage.OPEN, _read_list, _write_list)),
-    (
-        "leave",
-        Row(
-            m.Leave,
-            32 * KIB,
-            Stage.OPEN,
-            _read_leave,
-            lambda x: {"name": x.name, "reader": x.reader, "size": x.size, "label": x.label},
-        ),
-    ),
+    ("leave", Row(m.Leave, 32 * KIB, Stage.OPEN, _read_leave, _write_leave)),
     (
         "piece",
         Row(m.Piece, 256 * KIB, Stage.OPEN, lambda f: m.Piece(_read_data(f)), lambda x: {"data": x.data}),
@@ -129,5 +136,5 @@ PARCELS: Table = (
         ),
     ),
     ("withdraw", Row(m.Withdraw, 32 * KIB, Stage.OPEN, _read_withdraw, lambda x: {"names": list(x.names)})),
-    ("done", Row(m.Done, KIB, Stage.OPEN, lambda f: m.Done(flag(f, "ok")), lambda x: {"ok": x.ok})),
+    ("done", Row(m.Done, KIB, Stage.OPEN, _read_done, _write_done)),
 )

@@ -9,7 +9,13 @@ from urllib.parse import quote, urlencode
 from aiohttp import web
 from markupsafe import Markup
 
-from pkn_protocol.control.invitations import Invitation, InviteRequest, JoinRequest, range_warning
+from pkn_protocol.control.invitations import (
+    Invitation,
+    InviteRequest,
+    JoinRequest,
+    host_explanation,
+    range_warning,
+)
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.invitations.invitation import BadInvitation, Flaw
 from pkn_protocol.invitations.message import InvitationMessage, write_message
@@ -108,6 +114,7 @@ async def _show_invitation(request: web.Request) -> web.StreamResponse:
         invitation=invitation,
         message=message,
         warning=range_warning(invitation),
+        host=host_explanation(invitation),
         mailto="mailto:?" + urlencode(mail, quote_via=quote),
         code=qr_code(invitation.invitation),
     )
@@ -126,6 +133,9 @@ async def _remove_invitation(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.read_form(request)
     removed_invitation = await face.network.invitations.remove(int(request.match_info["number"]))
+    if removed_invitation.is_removal_pending:
+        host = host_explanation(removed_invitation)
+        return face.render(request, "invitation.html", invitation=removed_invitation, host=host)
     if removed_invitation.circle in face.library.collections.circle_names():
         return redirect_to("/circle/people?" + urlencode({"name": removed_invitation.circle}))
     return redirect_to({"device": "/devices", "circle": "/circles"}.get(removed_invitation.kind, "/people"))

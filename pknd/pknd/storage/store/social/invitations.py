@@ -7,9 +7,10 @@ from typing import Any
 
 from pkn_protocol.invitations.invitation import Invitation
 from pkn_protocol.invitations.text import read_invitation
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import schedule_erasure
+from pknd.storage.store.records.admission.removed_devices import removed_devices
 from pknd.storage.store.settings import ACCEPTED_OFFER, SENDS_QUERIES_TO_TEAM, TEAM_OF_TWO
 
 _MAX_LISTED_USED_INVITATIONS = 10
@@ -40,6 +41,10 @@ class SavedInvitation:
 
     A link that the user has made works only while this hash is unchanged.
     """
+    host: DeviceId | None = None
+    """The user's server that has made the invitation for this machine. Only that one admits a person."""
+    origin: DeviceId | None = None
+    """On that server, the machine that has asked for the invitation."""
 
     @property
     def content(self) -> Invitation:
@@ -47,13 +52,28 @@ class SavedInvitation:
         return read_invitation(self.text)
 
 
-_COLUMNS = "number, text, own, made, petname, person, name, joined, ended, proved, circle, basis"
+_COLUMNS = (
+    "number, text, own, made, petname, person, name, joined, ended, proved, circle, basis, host, origin"
+)
 
 
 def saved_invitations(db: sqlite3.Connection, *, own: bool) -> list[SavedInvitation]:
     """List the invitations made here or received, the oldest first."""
     query = f"SELECT {_COLUMNS} FROM invitation WHERE own = ? ORDER BY number"  # noqa: S608
     return [_invitation_from_row(row) for row in db.execute(query, (own,))]
+
+
+def admissible_invitations(db: sqlite3.Connection) -> list[SavedInvitation]:
+    """List the user's invitations whose guests this machine decides on."""
+    removed = {device for _, device in removed_devices(db)}
+    invitations = saved_invitations(db, own=True)
+    return [saved for saved in invitations if saved.host is None and saved.origin not in removed]
+
+
+def set_invitation_devices(
+    db: sqlite3.Connection, number: int, *, host: DeviceId | None, origin: DeviceId | None
+) -> None:
+    db.execute("UPDATE invitation SET host = ?, origin = ? WHERE number = ?", (host, origin, number))
 
 
 def find_invitation(db: sqlite3.Connection, number: int) -> SavedInvitation | None:
@@ -157,6 +177,8 @@ def _invitation_from_row(row: tuple[Any, ...]) -> SavedInvitation:
         is_secret_sent,
         circle,
         basis,
+        host,
+        origin,
     ) = row
     return SavedInvitation(
         number,
@@ -171,4 +193,6 @@ def _invitation_from_row(row: tuple[Any, ...]) -> SavedInvitation:
         bool(is_secret_sent),
         circle,
         basis,
+        host,
+        origin,
     )

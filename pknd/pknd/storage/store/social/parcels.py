@@ -10,7 +10,8 @@ from typing import NamedTuple
 from pkn_protocol.parcels.room import MAX_DEVICES, Usage
 from pkn_protocol.records.ids import AuthorId, DeviceId
 
-_SELECT = "SELECT sender, name, device, reader, size, expires FROM parcel"
+_IS_WHOLE = "(sender, name) NOT IN (SELECT sender, name FROM unfinished_parcel)"
+_SELECT = f"SELECT sender, name, device, reader, size, expires, {_IS_WHOLE} FROM parcel"  # noqa: S608
 
 
 class KeptParcel(NamedTuple):
@@ -21,10 +22,20 @@ class KeptParcel(NamedTuple):
     reader: AuthorId
     size: int
     expires: int
+    is_whole: bool
 
 
-def add_parcel(db: sqlite3.Connection, parcel: KeptParcel, label: bytes) -> None:
-    db.execute("INSERT INTO parcel VALUES (?, ?, ?, ?, ?, ?, ?)", (*parcel, label))
+def save_parcel(db: sqlite3.Connection, parcel: KeptParcel, label: bytes) -> None:
+    """Add a parcel, or note the progress of an unfinished one."""
+    key = (parcel.sender, parcel.name)
+    db.execute(
+        "INSERT INTO parcel VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET expires = ?6",
+        (*key, parcel.device, parcel.reader, parcel.size, parcel.expires, label),
+    )
+    if parcel.is_whole:
+        db.execute("DELETE FROM unfinished_parcel WHERE sender = ? AND name = ?", key)
+    else:
+        db.execute("INSERT OR IGNORE INTO unfinished_parcel VALUES (?, ?)", key)
 
 
 def remove_parcels(db: sqlite3.Connection, parcels: Iterable[KeptParcel]) -> None:
@@ -45,13 +56,16 @@ def parcels_from(db: sqlite3.Connection, sender: AuthorId) -> list[KeptParcel]:
     return list(map(KeptParcel._make, db.execute(f"{_SELECT} WHERE sender = ? ORDER BY rowid", (sender,))))
 
 
-def unconfirmed_parcels(db: sqlite3.Connection, reader: AuthorId, device: DeviceId) -> list[KeptParcel]:
-    """List a reader's parcels that one of her devices has not confirmed, the oldest first."""
+def unconfirmed_parcels(
+    db: sqlite3.Connection, readers: tuple[AuthorId, AuthorId], device: DeviceId
+) -> list[KeptParcel]:
+    """List the parcels for both addresses of a reader that one of her devices has not confirmed."""
     rows = db.execute(
-        f"{_SELECT} WHERE reader = ? AND NOT EXISTS (SELECT 1 FROM parcel_receipt AS receipt"  # noqa: S608
+        f"{_SELECT} WHERE reader IN (?, ?) AND {_IS_WHOLE}"  # noqa: S608
+        " AND NOT EXISTS (SELECT 1 FROM parcel_receipt AS receipt"
         " WHERE (receipt.sender, receipt.name, receipt.device) = (parcel.sender, parcel.name, ?))"
         " ORDER BY rowid",
-        (reader, device),
+        (*readers, device),
     )
     return list(map(KeptParcel._make, rows))
 

@@ -13,6 +13,7 @@ from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.deleting.removal import remove_records
 from pknd.storage.store.records.sync.marks import forget_marks
 from pknd.storage.store.records.visibility import in_circle_sql, joint_work_sql, no_hidden_lead_sql
+from pknd.storage.store.settings import LOST_BY_BLOCK
 
 TOMBSTONE_BYTES = 100
 """Size of a retraction's tombstone row."""
@@ -29,6 +30,8 @@ _SELECT_DEVICES = (
 
 def forget_blocked(db: sqlite3.Connection, author: AuthorId) -> int:
     """Delete a blocked person's records, except those that a team needs. Return their number."""
+    if db.execute("SELECT 1 FROM epoch WHERE author = ?", (author,)).fetchone():
+        LOST_BY_BLOCK.of(author).put(db, b"")
     team_rows = _rows_needed_by_teams(db, author)
     rows = db.execute("SELECT rowid FROM record WHERE author = ? AND wire AND period <> 0", (author,))
     removal = remove_records(db, [row for (row,) in rows.fetchall() if row not in team_rows])

@@ -28,7 +28,7 @@ A larger payload is stored separately, so the receipt for a pack does not cover 
 """
 PUBLIC_AUDIENCE = "public"
 DELETION_KINDS = ("retraction", "drop")
-"""The only public records that wait for a receipt."""
+"""The public records that wait for a receipt, beside the files of a user who has a helper."""
 _NON_VERSION_RECORD_KINDS = ("comment", *DELETION_KINDS, "departure")
 """The tracked kinds of records that are no versions of an item, and so are never marked as `head`."""
 _IS_CURRENT = f"(record.head OR record.kind IN {_NON_VERSION_RECORD_KINDS})"
@@ -202,7 +202,7 @@ def count_local_rows(db: sqlite3.Connection, rows: Iterable[int]) -> int:
     return sum(db.execute(query, (row, DeliveryStage.LOCAL)).fetchone() is not None for row in rows)
 
 
-def pending_public_deletions(db: sqlite3.Connection) -> list[PendingDelivery]:
+def pending_public_records(db: sqlite3.Connection) -> list[PendingDelivery]:
     rows = db.execute(f"SELECT id, record.rowid, stage, 0 FROM {_UNDELIVERED} WHERE wire")  # noqa: S608
     return [PendingDelivery(*row) for row in rows]
 
@@ -261,7 +261,10 @@ def pending_stage(db: sqlite3.Connection, audiences: Collection[str]) -> Deliver
 
 def delivery_stages(db: sqlite3.Connection, ids: Iterable[Cid]) -> list[tuple[Cid, str, str, int]]:
     """List (id, kind, audience, stage) for those of the versions and comments that wait for a receipt."""
-    query = "SELECT id, kind, audience, stage FROM record JOIN undelivered ON record = record.rowid"
+    query = (
+        f"SELECT id, kind, ifnull(audience, '{PUBLIC_AUDIENCE}'), stage"  # noqa: S608
+        " FROM record JOIN undelivered ON record = record.rowid"
+    )
     return [row for cid in ids for row in db.execute(f"{query} WHERE id = ? AND stage", (cid,))]
 
 

@@ -12,12 +12,22 @@ from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pknd.storage.store.records.sync.deliveries import DeliveryStage, record_receipts
-from pknd.storage.store.records.sync.marks import met_devices
+from pkn_protocol.sync.marks import OwnRecord
+from pknd.storage.store.records.lookup import decode_stored
+from pknd.storage.store.records.sync.deliveries import DeliveryStage, record_receipts, track_new_records
+from pknd.storage.store.records.sync.marks import last_serial, met_devices
+from pknd.storage.store.settings import HEARD_RESET, PUBLIC_FILES_TRACKED
 from pknd.storage.store.social.people import devices_of
 
 _LEFT_WITH_SEALED = "left_record CROSS JOIN record AS sealed ON sealed.rowid = left_record.record"
-_IS_LEFT = f"record IN (SELECT sealed.inner FROM {_LEFT_WITH_SEALED})"  # noqa: S608
+_JOIN_LEFT = (
+    "CROSS JOIN record AS sealed ON sealed.inner = record.rowid"
+    " CROSS JOIN left_record ON left_record.record = sealed.rowid"
+)
+_IS_LEFT = (
+    "EXISTS (SELECT 1 FROM record AS sealed CROSS JOIN left_record ON left_record.record = sealed.rowid"
+    " WHERE sealed.inner = undelivered.record)"
+)
 
 
 class LeftRecord(NamedTuple):
@@ -28,15 +38,28 @@ class LeftRecord(NamedTuple):
     expires: int
 
 
-def replace_left_records(
-    db: sqlite3.Connection, helper: AuthorId, device: DeviceId, records: Collection[LeftRecord]
+def change_left_records(
+    db: sqlite3.Connection,
+    helper: AuthorId,
+    device: DeviceId,
+    *,
+    added: Iterable[LeftRecord],
+    removed: Iterable[LeftRecord] | None,
 ) -> None:
-    """Note what the parcels at one of a helper's devices have now."""
-    db.execute("DELETE FROM left_record WHERE device = ? AND reader NOT NULL", (device,))
+    """Note a change of the parcels at a helper's device. If `removed` is None, all earlier ones go."""
+    if removed is None:
+        db.execute("DELETE FROM left_record WHERE device = ? AND reader NOT NULL", (device,))
+    # A record that lies in two parcels has two rows.
+    db.executemany(
+        "DELETE FROM left_record WHERE rowid = (SELECT rowid FROM left_record"
+        " WHERE record IS (SELECT rowid FROM record WHERE id = ?3) AND (record IS NULL) = (?3 IS NULL)"
+        " AND device = ?1 AND reader = ?2 AND expires = ?4)",
+        [(device, *record) for record in removed or ()],
+    )
     db.executemany(
         "INSERT INTO left_record SELECT ?1, ?2, ?3, (SELECT rowid FROM record WHERE id = ?4), ?5"
         " WHERE ?4 IS NULL OR EXISTS (SELECT 1 FROM record WHERE id = ?4)",
-        [(helper, device, *record) for record in records],
+        [(helper, device, *record) for record in added],
     )
     update_stages(db)
 
@@ -54,9 +77,13 @@ def has_left_records(db: sqlite3.Connection) -> bool:
 def forget_left_records(db: sqlite3.Connection, *, helpers: Collection[AuthorId], now: int) -> None:
     """Forget what has expired, and what lies with anybody but `helpers`."""
     db.execute("DELETE FROM left_record WHERE expires <= ?", (now,))
-    for (helper,) in db.execute("SELECT DISTINCT helper FROM left_record").fetchall():
-        if helper not in helpers:
-            db.execute("DELETE FROM left_record WHERE helper = ?", (helper,))
+    db.execute(f"DELETE FROM left_record WHERE helper NOT IN ({','.join('?' * len(helpers))})", (*helpers,))  # noqa: S608
+    update_stages(db)
+
+
+def forget_left_with(db: sqlite3.Connection, devices: Iterable[DeviceId]) -> None:
+    """Forget what lay with some devices of a helper, which may have lost it."""
+    db.executemany("DELETE FROM left_record WHERE device = ?", [(device,) for device in devices])
     update_stages(db)
 
 
@@ -72,30 +99,44 @@ def update_stages(db: sqlite3.Connection) -> None:
     )
 
 
-def helpers_by_audience(db: sqlite3.Connection) -> dict[str, set[AuthorId]]:
-    """Map each audience to the helpers who have some of its undelivered records."""
-    rows = db.execute(
-        f"SELECT DISTINCT audience, helper FROM (SELECT helper, sealed.inner AS row FROM {_LEFT_WITH_SEALED})"  # noqa: S608
-        " CROSS JOIN undelivered ON undelivered.record = row"
-        " CROSS JOIN (SELECT rowid AS row, audience FROM record) USING (row)"
+def _select_undelivered(db: sqlite3.Connection, query: str, only: Collection[Cid] | None) -> sqlite3.Cursor:
+    """Run a query whose `{}` joins `undelivered` and `record`, for all records or `only` for some."""
+    if only is None:
+        return db.execute(query.format("undelivered CROSS JOIN record ON record.rowid = undelivered.record"))
+    source = "record CROSS JOIN undelivered ON record.rowid = undelivered.record"
+    source += f" AND record.id IN ({','.join('?' * len(only))})"
+    return db.execute(query.format(source), (*only,))
+
+
+def largest_unleft(db: sqlite3.Connection, only: Collection[Cid] | None = None) -> dict[str, int]:
+    """Map each audience to the size of its largest content that is on the user's computers only."""
+    query = (
+        "SELECT audience, max(size) FROM {} CROSS JOIN payload ON payload.record = record.rowid"  # noqa: S608
+        f" WHERE head AND stage IN ({DeliveryStage.LOCAL:d}, {DeliveryStage.OWN_DEVICES:d}) GROUP BY 1"
     )
+    return dict(_select_undelivered(db, query, only))
+
+
+def helpers_by_audience(
+    db: sqlite3.Connection, only: Collection[Cid] | None = None
+) -> dict[str, set[AuthorId]]:
+    """Map each audience to the helpers who have some of its undelivered records."""
+    rows = _select_undelivered(db, f"SELECT DISTINCT record.audience, helper FROM {{}} {_JOIN_LEFT}", only)  # noqa: S608
     helpers = defaultdict(set)
     for audience, helper in rows:
         helpers[audience].add(helper)
     return helpers
 
 
-def readers_with_parcels(db: sqlite3.Connection) -> dict[str, set[AuthorId]]:
+def readers_with_parcels(
+    db: sqlite3.Connection, only: Collection[Cid] | None = None
+) -> dict[str, set[AuthorId]]:
     """Map each audience to the readers for whom helpers have all its records at the stage `HELPER`.
 
     Records that a helper has read are left out, since it passes these on to everybody.
     """
-    rows = db.execute(
-        f"SELECT record.audience, record.rowid, reader FROM {_LEFT_WITH_SEALED}"  # noqa: S608
-        " CROSS JOIN undelivered ON undelivered.record = sealed.inner"
-        " CROSS JOIN record ON record.rowid = sealed.inner WHERE stage = ?",
-        (DeliveryStage.HELPER,),
-    )
+    query = f"SELECT record.audience, record.rowid, reader FROM {{}} {_JOIN_LEFT}"  # noqa: S608
+    rows = _select_undelivered(db, f"{query} WHERE stage = {DeliveryStage.HELPER:d}", only)
     readers_by_record = defaultdict(set)
     for audience, record, reader in rows:
         readers_by_record[audience, record].add(reader)
@@ -121,6 +162,60 @@ def add_record_receipts(db: sqlite3.Connection, device: DeviceId, sealed_ids: It
 
 def add_key_receipts(db: sqlite3.Connection, device: DeviceId, tags: Iterable[bytes]) -> None:
     db.executemany("INSERT OR IGNORE INTO key_receipt VALUES (?, ?)", [(device, tag) for tag in tags])
+
+
+def forget_receipts(
+    db: sqlite3.Connection, devices: Collection[DeviceId], *, keep_marks: Collection[DeviceId]
+) -> None:
+    """Forget what a person's devices have confirmed."""
+    for device in devices:
+        db.execute("DELETE FROM record_receipt WHERE device = ?", (device,))
+        db.execute("DELETE FROM key_receipt WHERE device = ?", (device,))
+        if device not in keep_marks:
+            db.execute("DELETE FROM sync_mark WHERE device = ?", (device,))
+
+
+def reopen_deliveries(db: sqlite3.Connection, me: AuthorId, circle: str, readers: Iterable[AuthorId]) -> None:
+    """Count as undelivered again the user's records for a circle that no reader is known to have."""
+    devices = {device for reader in readers for device in devices_of(db, reader)}
+    marks = [met.mark for met in met_devices(db) if met.mark and met.device in devices]
+    rows = db.execute(
+        "SELECT record.rowid, record.block, sealed.rowid, sealed.id, tag, sealed.time, sealed.expires"
+        " FROM epoch CROSS JOIN record AS sealed ON sealed.wire AND sealed.scope = tag AND sealed.author = ?1"
+        " CROSS JOIN record ON record.rowid = sealed.inner WHERE epoch.author = ?1 AND circle = ?2"
+        " AND record.audience = ?2 AND (record.head OR record.kind = 'comment')",
+        (me, circle),
+    ).fetchall()
+    for row, block, serial, cid, tag, time, expires in rows:
+        sealed = OwnRecord(serial, cid, tag, time, expires, is_standing=False)
+        is_compared = any(mark.covers(sealed) for mark in marks)
+        if not is_compared and devices.isdisjoint(confirming_devices(db, serial)):
+            track_new_records(db, [(row, decode_stored(block))])
+    update_stages(db)
+
+
+def list_untracked_public_files(db: sqlite3.Connection, me: AuthorId, *, since: int) -> list[int]:
+    """List the rows of the user's public files from a time on, which have never had a delivery mark."""
+    rows = db.execute(
+        "SELECT rowid FROM record INDEXED BY record_kind WHERE kind = 'file' AND author = ? AND time > ?"
+        " AND head AND shown AND rowid > ? AND audience IS NULL",
+        (me, since, PUBLIC_FILES_TRACKED.get(db) or 0),
+    )
+    return [row for (row,) in rows]
+
+
+def track_public_files(db: sqlite3.Connection, me: AuthorId, *, since: int) -> None:
+    """Mark these files until a friend or colleague has them, since no parcel carries them."""
+    rows = list_untracked_public_files(db, me, since=since)
+    db.executemany(
+        "INSERT OR IGNORE INTO undelivered VALUES (?, ?)", [(row, DeliveryStage.LOCAL) for row in rows]
+    )
+    PUBLIC_FILES_TRACKED.put(db, last_serial(db))
+
+
+def heard_resets(db: sqlite3.Connection) -> dict[AuthorId, int]:
+    """Map each person who has announced a loss to the `reset` of her profile."""
+    return {AuthorId(bytes.fromhex(person)): reset for person, reset in HEARD_RESET.members(db).items()}
 
 
 def confirming_devices(db: sqlite3.Connection, serial: int) -> set[DeviceId]:

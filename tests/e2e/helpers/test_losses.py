@@ -1,0 +1,133 @@
+"""A reader who has lost what she confirmed gets it again, and a recovered helper is met again."""
+
+from __future__ import annotations
+
+import os
+import shutil
+
+import pytest
+
+from pknd.storage.home import Home, open_home
+from pknd.storage.keys.secrets import read_author_seed, recover_keys
+from pknd.storage.repair import repair
+from tests.support.helpers import awake, id_of, marks, parcels_at
+from tests.support.homes import back_up, damage, go_back
+from tests.support.inside_node import Background, settle
+from tests.support.named_readers import reads
+
+pytestmark = pytest.mark.slow
+
+
+def shown(person, item):
+    return " ".join(person.run("show", item).stdout.split())
+
+
+def replace_disk(node, *, recover=True):
+    seed = read_author_seed(Home(node.home).keys)
+    shutil.rmtree(node.home)
+    keys = open_home(node.home).keys
+    if recover:
+        assert seed
+        recover_keys(keys, seed, random_bytes=os.urandom)
+
+
+@pytest.mark.parametrize("loss", ["restore", "repair", "recovery", "block"])
+def test_a_reader_gets_again_what_she_has_lost(friends, loss):
+    server, anna, ben = friends
+    Background.current().run(back_up(ben.inside))
+    with awake(anna):
+        letter = anna.publish("# Key\n\nUnder the sorrel pot.", "--to", "Ben")
+        retracted = anna.publish("# Tea\n\nBring lovage.", "--to", "Ben")
+    with awake(ben):
+        assert reads(ben, "sorrel") and reads(ben, "lovage")
+        ben.pkn("comment", letter, "Found it.")
+    with awake(anna):
+        assert "Ben has it" in shown(anna, letter) and marks(anna) == []
+    if loss == "restore":
+        go_back(ben.inside)
+    elif loss == "repair":
+        damage(ben, "record")
+        repair(ben.home, now=ben.inside.now())
+    elif loss == "recovery":
+        replace_disk(ben)
+    with awake(ben):
+        ben.connect(server)
+        settle(10)
+        if loss == "block":
+            ben.pkn("block", "Anna", "--yes")
+            ben.pkn("unblock", "Anna")
+            ben.pkn("trust", id_of(anna), "Anna", "--yes")
+        else:
+            ben.pkn("status", "--review", "--yes")
+        assert ben.pkn("identity")["name"] == "Ben"
+    with awake(anna):
+        assert "Ben has" not in shown(anna, letter) and "Left with Server for Ben" in shown(anna, letter)
+        assert any(mark.startswith("2 pages") and "left with Server" in mark for mark in marks(anna))
+        anna.pkn("retract", retracted, "--yes")
+        anna.publish("# Medlar\n\nAfter the frost.")
+    with awake(ben):
+        assert reads(ben, "sorrel") and reads(ben, "medlar") and not reads(ben, "lovage")
+    with awake(anna):
+        assert "Ben has it" in shown(anna, letter) and marks(anna) == []
+
+
+def test_a_receipt_from_before_a_loss_does_not_count(friends):
+    _, anna, ben = friends
+    Background.current().run(back_up(ben.inside))
+    with awake(anna):
+        anna.publish("# Key\n\nUnder the sorrel pot.", "--to", "Ben")
+    with awake(ben):
+        assert reads(ben, "sorrel")
+    go_back(ben.inside)
+    with awake(ben):
+        ben.pkn("status", "--review", "--yes")
+        ben.pkn("config", "set", "name", "Benjamin")
+    with awake(anna):
+        assert marks(anna) == ["1 page for Ben: left with Server"]
+    with awake(ben):
+        assert reads(ben, "sorrel")
+
+
+def test_a_comment_shows_that_its_writer_has_that_version(friends):
+    _, anna, ben = friends
+    with awake(anna):
+        note = anna.publish("# Medlar\n\nAfter the frost.")
+    with awake(ben):
+        ben.pkn("comment", note, "Lovely.")
+    with awake(anna):
+        assert "Ben and Server have it" in shown(anna, note)
+        anna.pkn("edit", note, "--append", "Or later.")
+        settle()
+        assert "Not confirmed for Ben" in shown(anna, note)
+
+
+def test_a_recovered_helper_is_met_again_and_gets_the_lost_parcels(friends):
+    server, anna, ben = friends
+    with awake(anna):
+        anna.publish("# Key\n\nUnder the sorrel pot.", "--to", "Ben")
+    server.stop()
+    replace_disk(server)
+    server.inside.settings["helper"] = "true"
+    server.start()
+    with awake(anna):
+        settle(10)
+        assert anna.online() == 1 and marks(anna) == ["1 page for Ben: left with Server"]
+        assert parcels_at(server, ben) == 1
+    with awake(ben):
+        settle(10)
+        assert reads(ben, "sorrel")
+
+
+def test_a_stranger_at_the_helpers_address_is_named_and_gets_nothing(friends):
+    server, anna, _ = friends
+    server.stop()
+    replace_disk(server, recover=False)
+    server.inside.settings["helper"] = "true"
+    server.start()
+    with awake(anna):
+        anna.publish("# Key\n\nUnder the sorrel pot.", "--to", "Ben")
+        settle(10)
+        status = anna.run("status")
+        assert "a stranger answers at" in " ".join((status.stdout + status.stderr).split())
+        assert anna.online() == 0 and marks(anna) == ["1 page for Ben: on this computer only"]
+        assert parcels_at(server) == 0 and not server.asked_of_disk("SELECT 1 FROM peer")
