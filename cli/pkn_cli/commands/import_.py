@@ -262,9 +262,11 @@ def ask_questions(
     return request, reply
 
 
-def _warn_of_no_readers(app: App, summary: ImportSummary) -> None:
+def _warn_of_readers(app: App, summary: ImportSummary) -> None:
     if "trusted" in summary.by_audience:
         warn_of_no_readers(app, summary.offered_teams)
+    for clause in summary.blocked_readers:
+        app.warn(clause)
 
 
 def _plan_import(app: App, request: ImportRequest) -> dict[str, object]:
@@ -276,7 +278,7 @@ def confirm_plan(app: App, plan: ImportSummary, request: ImportRequest, question
     show_plan(app, plan, request.paths, pages=request.pages, is_unshown_named=True)
     _print_notes(app, _with_dead_links_counted(plan))
     _print_import_report(app, plan, pages=request.pages)
-    _warn_of_no_readers(app, plan)
+    _warn_of_readers(app, plan)
     confirm_import(plan, question)
 
 
@@ -512,7 +514,7 @@ def report_import(
         note_undelivered(app, [group for group in summary.undelivered if not group.online])
         if should_ask:
             _offer_retraction(app, summary.left)
-    _warn_of_no_readers(app, summary)
+    _warn_of_readers(app, summary)
     if damaged_bundles := [bundle for bundle in summary.bundles if bundle.damage is not None]:
         raise ReportedFailure(
             f"{short_path(damaged_bundles[0].path)} is damaged", "get the file again, and import it again"

@@ -67,6 +67,8 @@ def _self_given_name(person: Person) -> str:
 def trust_line(person: Person) -> str:
     """Describe in one line how the user trusts a person, how distant they are, and who vouches for them."""
     parts = [relationship_label(person)]
+    if person.untrusted:
+        parts.append("not trusted by you")
     if person.doubted:
         parts.append("summaries found false")
     if person.vouched:

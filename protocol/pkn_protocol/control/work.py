@@ -366,6 +366,8 @@ class ImportSummary:
     """In a dry run, whether the request names only new files, for which nothing says who may read them."""
     editing_audiences: tuple[str, ...] = ()
     """The audiences in `by_audience` whose readers can edit pages. Named readers cannot."""
+    blocked_readers: tuple[str, ...] = ()
+    """A clause for each audience in `by_audience` that a blocked person reads."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -55,7 +55,8 @@ FORM_EXCEPTIONS = {
         /backup/copied /backup/later /backup/words""",
     "it changes a list, a mark or a draft that no other person sees": """
         /circles/searches /drafts/discard /drafts/save /entries /items/{item}/favourite /items/{item}/unsent
-        /looking /looking/{number}/remove /news/seen /searches /searches/{name}/remove /watched""",
+        /looking /looking/{number}/remove /news/seen /searches /searches/{name}/remove /watched
+        /search/scope /search/wider""",
     "it stops something that this computer began earlier": """
         /invitations/{number}/remove /joins/{number}/give-up""",
     "the recovery words sign it, not this computer": "/devices/{device}/remove",

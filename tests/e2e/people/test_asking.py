@@ -110,14 +110,14 @@ def test_a_note_is_chosen_by_some_of_its_words(three, chromium: Browser) -> None
     question = anna.pkn("ask", "Why does my kettle trip the fuse?")["id"]
     settle()
     page = (visit := Visit(chromium, carla)).page
-    readers = page.get_by_text("Anna and Chris can see your words")
+    readers = page.get_by_text("Anna and Chris can see your words. Their")
     page.goto(urljoin(page.url, "/"))
     field = page.locator("#ask [name=q]")
     expect(readers).to_be_hidden()
     field.fill("insulation")
     expect(page.locator(".live")).to_contain_text("Insulation tests")
     expect(readers).to_be_in_viewport()
-    page.get_by_label("Search only this computer").check()
+    page.get_by_label("Where to search").select_option(label="Only this computer")
     expect(readers).to_be_hidden()
     expect(page.locator(".live")).to_contain_text("Enter asks no other computer.")
     field.press("Enter")

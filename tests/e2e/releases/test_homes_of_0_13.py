@@ -43,3 +43,12 @@ def test_a_waiting_parcel_arrives(people: list[InsideNode]) -> None:
             assert marks(anna) == []
             assert anna.pkn("verify")["bad"] == []
         assert parcels_at(server, ben) == 0
+
+
+def test_an_earlier_untrust_outweighs_a_vouch(people: list[InsideNode]) -> None:
+    anna, _, sam, _ = people
+    with awake(anna, sam):
+        sam.connect(anna)
+        settle()
+        assert anna.pkn("people", "Sam")["distance"] == 2
+        assert anna.pkn("query", "lawyer", "--everyone")["asked"] == []

@@ -73,6 +73,9 @@ async def test_rosters_of_a_machine_that_missed_the_second_admin_count(tmp_path:
         await settle()
         assert "Without her" in readable(bruno)
         assert office.members(bruno) == {anna, bruno, dario}
+        # Nobody calls a former colleague, so she hears of it when she calls.
+        await meet(chiara, bruno)
+        await settle()
         assert office.members(chiara) == set()
         assert not can_open(chiara, laptop)
 

@@ -150,6 +150,7 @@ async def test_a_removed_member_lures_nobody_out_of_a_sound_circle(team: Team) -
     assert size(bruno) == 0
     assert size(chiara) == 2
     await bruno.daemon.social.circles.continue_circle("aero", YES)
+    await meet(bruno, chiara)
     await settle()
     assert is_offered(chiara)
     with pytest.raises(DomainError, match=r"added: Bruno; dropped: Anna"):

@@ -267,7 +267,7 @@ def test_the_screen_folds_all_but_the_scope_the_filters_in_use_and_help_with_poo
     sidebar_place = page.get_by_role("link", name="Recently viewed").bounding_box()
     page.goto(urljoin(page.url, "/search?q=resin+mould+3+hours&all=1"))
     expect(page.locator("#peers")).to_have_text("The search went to Ben.")
-    expect(controls).to_have_text(["Other computers tooOnly this computer", "Filters and more"])
+    expect(controls).to_have_text(["Other computers tooMy teamsOnly this computer", "Filters and more"])
     assert page.get_by_role("link", name="Recently viewed").bounding_box() == sidebar_place
     page.get_by_text("Filters and more").click()
     expect(page.get_by_role("button", name="Keep looking")).to_be_visible()
@@ -293,7 +293,7 @@ def test_the_sidebars_field_obeys_the_scope(friends, chromium, has_scripts):
     if has_scripts:
         # The arrow keys choose without sending the form.
         page.goto(urljoin(page.url, "/search?q=resin"))
-        page.get_by_label("Where to search").press("ArrowDown")
+        page.get_by_label("Where to search").press("End")
         page.locator("#q").fill("hours")
         expect(page.get_by_text("Enter asks no other computer.").first).to_be_visible()
         page.locator("#q").press("Enter")
@@ -302,7 +302,7 @@ def test_the_sidebars_field_obeys_the_scope(friends, chromium, has_scripts):
 
 
 @pytest.mark.slow
-def test_a_tab_keeps_its_searches_on_this_computer_until_the_user_chooses_otherwise(friends, chromium):
+def test_searches_stay_on_this_computer_until_the_user_chooses_otherwise(friends, chromium):
     anna, ben = friends
     anna.publish("# Lawyer\n\nCall her on Monday.", "--to", "private", "--tag", "divorce")
     page = (visit := Visit(chromium, anna)).page
@@ -317,9 +317,18 @@ def test_a_tab_keeps_its_searches_on_this_computer_until_the_user_chooses_otherw
         expect(page.locator("#peers")).to_have_text(status)
 
     stayed_here = "No other computer got the search."
-    page.goto(urljoin(page.url, "/search"))
+    page.goto(urljoin(page.url, "/search?q=mould"))
+    expect(page.locator("#peers")).to_have_text("The search went to Ben.")
     scope.select_option(label="Only this computer")
     page.wait_for_url("**only=here*")
+    page.go_back()
+    page.reload()
+    expect(page.locator("#peers")).to_have_text(stayed_here)
+    new_tab = visit.context.new_page()
+    new_tab.goto(urljoin(page.url, "/search?q=hours"))
+    expect(new_tab.locator("#peers")).to_have_text(stayed_here)
+    expect(new_tab.locator("#sidebar-search")).to_contain_text("Only this computer")
+    new_tab.close()
     search("#query [name=q]", "lawyer", stayed_here)
     result.click()
     page.go_back()
@@ -343,7 +352,7 @@ def test_a_tab_keeps_its_searches_on_this_computer_until_the_user_chooses_otherw
     expect(page.locator("#peers")).to_have_text(stayed_here)
     assert "404" in visit.complaints.pop()
     page.goto(urljoin(page.url, "/"))
-    expect(page.get_by_label("Search only this computer")).to_be_checked()
+    expect(scope).to_have_value("here")
     search("#ask [name=q]", "lawyer", stayed_here)
 
     scope.select_option(label="Other computers too")

@@ -143,8 +143,8 @@ class Connection:
         self.ended: ConnectionEnd | None = None
         self.active_uploads = 0
         self.blocks_refused = 0
-        self.is_helper: bool | None = None
-        """Whether the peer calls itself a helper, or None until it has said so or not."""
+        self.is_helper = False
+        """Whether the peer has called itself a helper, as those of earlier releases do too."""
         self.is_proxied = False
         """Whether `address` has proved to be that of a proxy in front of this daemon, and not the peer's."""
 

@@ -177,7 +177,6 @@ class Reach:
         if isinstance(message, m.Seek):
             self.introducer.on_seek(connection, message)
         else:
-            connection.is_helper = message.helper
             self.friends.on_report(connection, message)
             self._onions.on_report(connection, message)
             self.public_addresses.pending_reports[connection] = message

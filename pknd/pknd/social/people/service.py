@@ -103,7 +103,7 @@ class People:
         """Listeners for changes of trust, names or circles. A command returns only after they have run."""
         self._removal_learnt = asyncio.Event()
         self._judged_blocks: frozenset[AuthorId] | None = None
-        """The blocked people by whom passed-on words were last judged, or None before the first time."""
+        """The blocked people by whom passed-on words are known to be judged, if any."""
         self.view = PeopleView(env.keys.author, {}, {}, {env.keys.author: 0}, {}, {}, {})
 
     def set_dependencies(self, publisher: RecordWriter, *, online: Callable[[], frozenset[AuthorId]]) -> None:
@@ -216,10 +216,11 @@ class People:
         blocked = self.view.blocked
         if blocked == self._judged_blocks:
             return
-        if await self._env.store.read(has_misjudged_words):
+        has_work = await self._env.store.read(has_misjudged_words)
+        # The next refresh checks the result, since a full disk puts the write off.
+        self._judged_blocks = None if has_work else blocked
+        if has_work:
             await self._write_or_wait_for_room(judge_passed_on_words)
-        else:
-            self._judged_blocks = blocked
 
     async def _write_or_wait_for_room(self, work: Callable[[sqlite3.Connection], object]) -> None:
         """Do a write of a refresh. On a full disk, the refresh goes on and is repeated when there is room."""

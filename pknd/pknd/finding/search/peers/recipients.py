@@ -40,9 +40,9 @@ class Recipients:
         """The readers of the audience that is searched, or None if the search is not limited to one."""
         if self._audience != PUBLIC:
             self._readers = view.readers(self._audience) | {view.me}
-        self._may_forward = self._audience == PUBLIC and scope is not Scope.TEAMS
+        may_forward = self._audience == PUBLIC and scope is not Scope.TEAMS
         # One hop reaches the peers that are asked, and lets none of them forward.
-        self.budget = Budget() if self._may_forward else Budget(hops=1)
+        self.budget = Budget() if may_forward else Budget(hops=1)
         self.peers = {
             connection.peer.device: connection
             for connection in connections
@@ -200,7 +200,7 @@ class Recipients:
     def _knows_others(self, connection: Connection) -> bool:
         """Tell whether a peer can answer with items by authors whom the user does not know."""
         is_known = connection.peer.author in self._view.neighbours
-        return self._may_forward and is_known and self._sync.knows_other_authors(connection)
+        return self._readers is None and is_known and self._sync.knows_other_authors(connection)
 
     def _may_have_new_items(self, connection: Connection) -> bool:
         """Tell whether a peer may have items whose summaries are not stored locally."""

@@ -134,12 +134,12 @@ def record_disconnection(
     rtt_ms: float | None,
     bytes_in: int,
     bytes_out: int,
-    is_helper: bool | None = None,
+    is_helper: bool = False,
 ) -> None:
-    """Record a closed connection, and add its bytes to the totals. None leaves a value as it was."""
+    """Record a closed connection, and add its bytes to the totals."""
     db.execute(
         "UPDATE peer SET last_seen = ?, rtt_ms = coalesce(?, rtt_ms), bytes_in = bytes_in + ?,"
-        " bytes_out = bytes_out + ?, is_helper = coalesce(?, is_helper) WHERE device = ?",
+        " bytes_out = bytes_out + ?, is_helper = ? WHERE device = ?",
         (now, rtt_ms, bytes_in, bytes_out, is_helper, device),
     )
 

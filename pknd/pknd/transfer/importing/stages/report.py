@@ -26,6 +26,7 @@ from pknd.library.versions.editors import lets_readers_edit
 from pknd.social.circles.members.offered_teams import list_offered_teams
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.ties import describe_blocked_readers
 from pknd.social.trust.view import PeopleView
 from pknd.transfer.importing.file_selection import ignored_files, waiting_folders
 from pknd.transfer.importing.job import ImportJob
@@ -140,6 +141,11 @@ def report(
         unchosen=_find_unchosen_folders(job, scan, plan) if job.request.dry_run else (),
         has_unchosen_files=job.request.dry_run and _are_all_files_unchosen(job, scan, plan),
         offered_teams=list_offered_teams(people),
+        blocked_readers=tuple(
+            clause
+            for name in sorted(audiences)
+            for clause in describe_blocked_readers(people, name, people.me)
+        ),
     )
 
 
