@@ -43,10 +43,10 @@ def fingerprint(text: str) -> bytes:
 
 
 def _phrase_hashes(text: str) -> list[int]:
-    return [
-        zlib.crc32(phrase.encode()) & _HASH_MASK
-        for phrase in phrases(text[:_MAX_HASHED_CHARS], _WORDS_PER_HASHED_PHRASE)
-    ]
+    # Each saved text passes here, so the phrases are joined without a loop in Python.
+    words = " ".join(_WORD.findall(text[:_MAX_HASHED_CHARS].casefold())).encode().split(b" ")
+    runs = zip(*(words[start:] for start in range(_WORDS_PER_HASHED_PHRASE)), strict=False)
+    return [checksum & _HASH_MASK for checksum in map(zlib.crc32, map(b" ".join, runs))]
 
 
 class FingerprintIndex(Generic[_T]):
@@ -68,7 +68,9 @@ class FingerprintIndex(Generic[_T]):
         hashes = set(_phrase_hashes(text))
         matches = []
         for number, hits in Counter(
-            text_number for phrase_hash in hashes for text_number in self._texts_by_hash.get(phrase_hash, ())
+            text_number
+            for shared in self._texts_by_hash.keys() & hashes
+            for text_number in self._texts_by_hash[shared]
         ).items():
             size, samples, value = self._texts[number]
             if hits >= _MIN_MATCH_RATIO * samples and len(hashes) <= 2 * size + _LENGTH_MARGIN_PHRASES:

@@ -145,5 +145,21 @@ class SavedFiles:
         return first_bytes, origins or self._fingerprints.find_matches(parsed.text)
 
 
+class SavedFilesCache:
+    """The index of saved files. Entries are only ever added, so their number tells whether it is current."""
+
+    def __init__(self) -> None:
+        self._latest: tuple[int, SavedFiles] | None = None
+
+    def get(self, db: sqlite3.Connection) -> SavedFiles:
+        query = "SELECT count(*) FROM setting WHERE key >= ?1 AND key < ?1 || char(0x10ffff)"
+        (count,) = db.execute(query, (SAVED_CONTENT.key,)).fetchone()
+        latest = self._latest
+        if latest is None or latest[0] != count:
+            latest = (count, SavedFiles(db))
+            self._latest = latest
+        return latest[1]
+
+
 def _digest(first_bytes: bytes, size: int) -> str:
     return blake2b(b"%d " % size + first_bytes[:_DIGESTED_PREFIX_BYTES], digest_size=16).hexdigest()

@@ -29,6 +29,7 @@ from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.capture.syntax.org import ORG, text_syntax
 from pknd.library.contents.hidden_comments import restore_own_comments
 from pknd.library.contents.saved_files import versions_since_saved
+from pknd.library.publishing.consent import remember_input
 from pknd.library.publishing.guessed_lines import read_as_prose
 from pknd.library.publishing.stated_circles import with_stated_audience
 from pknd.library.sources.publish import parse_language
@@ -90,11 +91,12 @@ def apply_edit(
     """
     has_new_content = request.path is not None or request.text is not None
     audience = version.record.audience or PUBLIC
-    parsed = (
-        with_stated_audience(_parse_new_content(item, request), view, audience)
-        if has_new_content
-        else _load_unchanged_content(store, version, item, view.me)
-    )
+    if has_new_content:
+        parsed = _parse_new_content(item, request)
+        remember_input(parsed, text=request.text, path=request.path)
+        parsed = with_stated_audience(parsed, view, audience)
+    else:
+        parsed = _load_unchanged_content(store, version, item, view.me)
     # Outside circles a new title may be a suggestion, whose heading would conflict with the author's.
     is_team_page = version.record.kind == ItemKind.PAGE and name_in(audience) is not None
     if request.title and is_team_page and parsed.media_type == "text/markdown":

@@ -10,11 +10,13 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import field, replace
+from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.publishing.inputs import Input
 
 
@@ -53,6 +55,13 @@ _CONSENT = ContextVar[Consent]("CONSENT")
 
 def current_consent() -> Consent:
     return _CONSENT.get(None) or Consent()
+
+
+def remember_input(content: ParsedContent, *, text: str | None = None, path: str | None = None) -> None:
+    """Spare the rules a second reading of the request's text or file, which an entrance has just parsed."""
+    for given in current_consent().inputs:
+        if (given.text, given.path) == (text, path and Path(path)):
+            given.content = content
 
 
 @contextmanager

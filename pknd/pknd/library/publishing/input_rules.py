@@ -24,7 +24,7 @@ from pknd.formats.capture.syntax.comments import comments_in, without_comments
 from pknd.formats.capture.syntax.org import ORG
 from pknd.formats.media.pages.mails import is_mail_file
 from pknd.library.contents.inline_photos import has_inline_location
-from pknd.library.contents.saved_files import SavedFiles
+from pknd.library.contents.saved_files import SavedFilesCache
 from pknd.library.publishing.consent import current_consent
 from pknd.library.publishing.inputs import WHOLE_TEXT_FIELD, Input
 from pknd.library.publishing.mails import WHOLE_MAIL_ADVICE, holds_mail_source
@@ -49,6 +49,7 @@ class Outgoing:
     """A record that is about to be written."""
 
     store: Store
+    saved_files: SavedFilesCache
     people: PeopleView
     audience: str
     words: str
@@ -124,9 +125,9 @@ def check_mark(given: Input, outgoing: Outgoing) -> Objection | None:
     if given.is_mail or not outgoing.is_made_of(given):
         return None
     marked = with_stated_audience(overrule_guess(given.parse()), outgoing.people, audience)
-    if choose_audience(audience, marked.audience, audience) == audience:
+    if marked.audience is None or choose_audience(audience, marked.audience, audience) == audience:
         return None
-    readers = describe_audience(outgoing.people, marked.audience or PRIVATE)
+    readers = describe_audience(outgoing.people, marked.audience)
     return Objection(f"{given.name} is for {readers}, because {marked.audience_reason}", "take the mark out")
 
 
@@ -157,7 +158,7 @@ def check_saved_file(given: Input, outgoing: Outgoing) -> Objection | None:
 def _find_saved_limit(db: sqlite3.Connection, content: ParsedContent, outgoing: Outgoing) -> str | None:
     """Find the audience of the item that a content was saved from, if the record would add readers to it."""
     draft = outgoing.version
-    saved_files = SavedFiles(db)
+    saved_files = outgoing.saved_files.get(db)
     source = source_at(db, draft.source.path) if draft and draft.source and not draft.item else None
     limit = saved_files.audience_limit(db, content, source)
     if limit is None or not widens_audience(limit, outgoing.audience, outgoing.people):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import NoReturn
 
@@ -30,6 +31,7 @@ from pknd.library.contents.findings import (
     findings_of_lines,
     findings_of_text,
 )
+from pknd.library.contents.saved_files import SavedFilesCache
 from pknd.library.contents.stored_findings import (
     agreed_keys,
     agreed_lines,
@@ -70,12 +72,12 @@ class SharingCheck:
     def __init__(self, env: Environment, reader: MediaReader, people: Callable[[], PeopleView]) -> None:
         self._env = env
         self._people = people
+        self._make_outgoing = partial(Outgoing, env.store, SavedFilesCache())
         self._reader = reader
 
     def check_version(self, draft: UnsignedVersion, content: ParsedContent) -> None:
         """Check a new item or version. `content` is what its readers get, with a document's text."""
-        outgoing = Outgoing(
-            self._env.store,
+        outgoing = self._make_outgoing(
             self._people(),
             draft.audience,
             content.text or "",
@@ -148,9 +150,7 @@ class SharingCheck:
         added_lines = [line[1:] for line in patch.diff.split("\n") if line.startswith("+")] if patch else []
         all_words = "\n".join([words, *added_lines])
         self._apply_rules(
-            Outgoing(
-                self._env.store, self._people(), audience, all_words, item, keeps_metadata=keeps_metadata
-            )
+            self._make_outgoing(self._people(), audience, all_words, item, keeps_metadata=keeps_metadata)
         )
         if audience != PRIVATE and not current_consent().covers_all:
             findings = self.select_new(findings_of_text(words), item, draft.replaces)
@@ -158,7 +158,7 @@ class SharingCheck:
 
     def check_text(self, text: str, audience: str) -> None:
         """Check the user's own part of a write that is otherwise exempt."""
-        self._apply_rules(Outgoing(self._env.store, self._people(), audience, text))
+        self._apply_rules(self._make_outgoing(self._people(), audience, text))
         self.require_consent(_TEXT, findings_of_text(text), audience)
 
     def find_in_version(self, version: StoredRecord) -> list[Finding]:

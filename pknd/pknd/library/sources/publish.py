@@ -40,7 +40,7 @@ from pknd.library.publishing.bookmarks import (
     read_bookmark_note,
     title_from_url,
 )
-from pknd.library.publishing.consent import current_consent
+from pknd.library.publishing.consent import current_consent, remember_input
 from pknd.library.publishing.guessed_lines import read_as_prose, settle_guess, warn_of_narrowing
 from pknd.library.publishing.inputs import is_mail
 from pknd.library.publishing.mails import check_may_stay_whole, is_stored_mail, with_mail_files
@@ -125,6 +125,7 @@ def capture_input(request: PublishRequest) -> PublishInput:
     if request.path is not None and len(parts) == 1:
         path = canonical_path(Path(request.path))
         parsed = capture_file(path)
+        remember_input(parsed, path=request.path)
         if request.copy:
             return PublishInput(apply_request_fields(_load_into_memory(parsed), request))
         return PublishInput(
@@ -139,6 +140,7 @@ def capture_input(request: PublishRequest) -> PublishInput:
         return PublishInput(apply_request_fields(mail, request))
     if request.text is not None and len(parts) == 1:
         parsed = capture_markdown(request.text, fallback_title="")
+        remember_input(parsed, text=request.text)
         # Take the title from the text only after the front matter has been split off.
         title = parsed.title or derive_title(parsed.excerpt or parsed.text or "")
         parsed_with_title = replace(parsed, title=title, is_title_given=bool(parsed.stated_title))

@@ -16,6 +16,7 @@ from pknd.social.trust.member_names import contains_key
 from pknd.social.trust.namesakes import name_skeleton
 from pknd.social.trust.references import is_known_key_prefix, looks_like_a_key
 from pknd.social.trust.view import PeopleView
+from pknd.storage.config.settings import is_printable_name
 from pknd.storage.store.social.peers import last_heard_times
 from pknd.storage.store.social.people import holder_of_petname, opinions, set_opinion
 
@@ -34,7 +35,7 @@ def validate_petname(petname: str | None) -> str | None:
     if petname is None:
         return None
     name = " ".join(petname.split())
-    if not name or not name.isprintable() or len(name.encode()) > NAME_BYTES:
+    if not name or not is_printable_name(name) or len(name.encode()) > NAME_BYTES:
         raise DomainError(ErrorCode.BAD_REQUEST, "a petname is one line of text", "choose a short name")
     if name.lower() in _RESERVED_NAMES:
         raise DomainError(ErrorCode.BAD_REQUEST, f"{name!r} means yourself", "choose another petname")

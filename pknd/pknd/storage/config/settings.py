@@ -174,9 +174,14 @@ class Config:
         )
 
 
+def is_printable_name(name: str) -> bool:
+    """Tell whether a name has no control characters. Persian and Indian names may have joiners."""
+    return re.sub(r"(?<=[^\0-\x7f])[\u200c\u200d]", "", name).isprintable()
+
+
 def _parse_name(text: str) -> str:
     name = " ".join(text.split())
-    if not name or not name.isprintable() or len(name.encode("utf-8", "surrogatepass")) > NAME_BYTES:
+    if not name or not is_printable_name(name) or len(name.encode("utf-8", "surrogatepass")) > NAME_BYTES:
         raise ValueError
     return name
 
