@@ -80,6 +80,7 @@ class ReplyBuilder:
             "by_meaning": hit.by_meaning,
             "weak": hit.weak,
             "mail_from": hit.mail_from,
+            "mail_address": hit.mail_address,
         }
         return self.summary(hit) | present_fields(details)
 

@@ -142,7 +142,8 @@ def _passage_rows(found: Hit | FurtherPassage | FoundComment, prefix: str, max_r
 def _list_hit_details(hit: Hit) -> list[str]:
     parts = [writers_of(hit), *relationship_labels(hit)]
     if hit.mail_from:
-        parts.append(f'mail from "{sanitized(hit.mail_from)}"')
+        address = f" <{hit.mail_address}>" if hit.mail_address not in (None, hit.mail_from) else ""
+        parts.append(sanitized(f'mail from "{hit.mail_from}"{address}'))
     if hit.changed_original:
         parts.append(f"a copy; its original {item_ref(hit.changed_original)} has changed")
     if hit.sent:

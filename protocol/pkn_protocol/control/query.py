@@ -216,6 +216,8 @@ class Hit(ItemSummary):
     """Up to two more passages, if the hit is among the first three and nearly as good as the best."""
     mail_from: str | None = None
     """For a mail or its page, the sender whom its text names. Unlike `author`, that person signed nothing."""
+    mail_address: str | None = None
+    """That sender's address, if the mail gives one. Nothing vouches for it either."""
     only_links: bool = False
     """Whether the matching lines only link to other hits, as those of a table of contents do."""
     quotes_on: bool = False

@@ -234,7 +234,7 @@ def test_a_result_names_the_sender_and_keeps_a_correction(anna, bea) -> None:
     settle()
     result = bea.run("query", "button").stdout
     assert 'Anna · distance 1 · mail from "Dora Kim"' in result and "~~green~~ red" in result
-    assert "mail from “Dora Kim”" in read_view(bea, "/search?q=button").text_content()
+    assert "mail from “Dora Kim” <dora@example.org>" in read_view(bea, "/search?q=button").text_content()
     assert "~~green~~ red" in bea.pkn("query", '"green red"')["hits"][0]["passage"]
     news = bea.run("news").stdout
     assert "Kiln" in news and "a.html" not in news
@@ -404,10 +404,11 @@ def test_a_mail_from_a_backup_stays_inert_and_its_sender_s(anna, tmp_path) -> No
 
 
 def test_only_a_mail_s_page_is_shown_as_a_mail_also_after_an_edit(anna, bea) -> None:
-    anna.publish("Mail from Ben (ben@example.org) To Anna Date 3 March goes into the tray.")
+    anna.publish("# Postroom\n\nMail from Ben (ben@example.org) To Anna Date 3 March goes into the tray.")
     page = anna.publish(str(mail("Kiln", "Close the valve.")))
     anna.pkn("edit", page, "--append", "I did.")
     settle()
     assert [hit["mail_from"] for hit in bea.pkn("query", "tray")["hits"]] == [None]
     [hit] = bea.pkn("query", "valve")["hits"]
-    assert hit["mail_from"] == "Dora Kim"
+    assert (hit["mail_from"], hit["mail_address"]) == ("Dora Kim", "dora@example.org")
+    assert '"Dora Kim" <dora@example.org>' in " ".join(bea.run("query", "valve").stdout.split())

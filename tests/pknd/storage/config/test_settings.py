@@ -135,7 +135,11 @@ def test_addresses_that_are_none(text: str) -> None:
     assert caught.value.code == "bad-value"
 
 
-@pytest.mark.parametrize("name", ["", "  ", "a\x1b[31m", "a\u202eb", "x" * 513])
+def test_a_persian_name_keeps_its_non_joiner() -> None:
+    assert build_config({"name": "علی\u200cرضا"}).name == "علی\u200cرضا"
+
+
+@pytest.mark.parametrize("name", ["", "  ", "A\u200cda", "a\x1b[31m", "a\u202eb", "x" * 513])
 def test_names_that_could_deceive_are_refused(name: str) -> None:
     with pytest.raises(DomainError):
         build_config({"name": name})
