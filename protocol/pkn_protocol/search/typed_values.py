@@ -21,6 +21,7 @@ _MIN_TELEPHONE_DIGITS, _MAX_TELEPHONE_DIGITS = 9, 17
 _PADDED_WIDTHS = range(4, 13)
 """The lengths to which lists fill their numbers with noughts. A shorter group may be part of any number."""
 _DIGIT = lazy_pattern("[0-9]")
+_BORDER = lazy_pattern(r"[.,]?(?:[\s;()\"€$£]++|$)")
 _THOUSANDS = lazy_pattern(r"\d{1,3}( \d{3})+")
 _LONG_NUMBER = lazy_pattern(rf"(?:[a-z]{{2}}\d\d[a-z]{{4}}|[a-z]{{0,4}})\d{{{MIN_LONG_NUMBER_DIGITS},30}}")
 _AMOUNT = lazy_pattern(
@@ -65,13 +66,12 @@ class TypedValue:
 
     def closeness(self, text: str, *, is_month_first: bool) -> Closeness:
         """Judge a short text. `is_month_first` tells how its writer means 3/4/2026."""
-        if self.dates:
-            closeness = self._judge_dates(text, is_month_first=is_month_first)
-        else:
-            closeness = Closeness.SAME if re.search(self.pattern, text, re.IGNORECASE) else Closeness.ABSENT
-        if closeness and re.search(rf"(?i)(?<![0-9]){re.escape(self.typed)}(?![0-9])", text):
+        # Most matches are of this kind, and need no pattern of their own.
+        if f" {self.typed.casefold()} " in f" {' '.join(_BORDER.split(text.casefold()))} ":
             return Closeness.AS_TYPED
-        return closeness
+        if self.dates:
+            return self._judge_dates(text, is_month_first=is_month_first)
+        return Closeness.SAME if re.search(self.pattern, text, re.IGNORECASE) else Closeness.ABSENT
 
     def _judge_dates(self, text: str, *, is_month_first: bool) -> Closeness:
         likely = -1 if is_month_first else 0

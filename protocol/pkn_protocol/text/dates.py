@@ -73,7 +73,9 @@ def read_dates(text: str) -> Iterator[list[tuple[int, int, int]]]:
     for match in _DATE_IN_DIGITS.finditer(text):
         if readings := list(dates_in_digits(match[0])):
             yield readings
-    yield from ([date] for _, date in _find_spelt_dates(_WORD.findall(text.lower())))
+    words = _WORD.findall(text.lower())
+    if not (all(map(str.isascii, words)) and _month_numbers().keys().isdisjoint(words)):
+        yield from ([date] for _, date in _find_spelt_dates(words))
 
 
 def is_month_first(text: str) -> bool:

@@ -167,7 +167,7 @@ def test_dates_and_numbers_are_found_as_people_type_them(anna, tmp_path, name):
         **dict.fromkeys(("15 June 2028", "15/06/2028"), "KX902"),
         "2028-06-16": "KX903",
         **dict.fromkeys(("12345.6", "12.345,60"), "KX2000"),
-        **dict.fromkeys(("704", "0704"), "KX41"),
+        **dict.fromkeys(("697", "0697"), "KX40"),
     }
     assert {
         words: passage(anna, words).partition("Until ")[2].split()[0] for words in rows_by_words

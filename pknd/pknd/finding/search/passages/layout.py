@@ -142,11 +142,12 @@ class Layouter:
         rows = [self._pieces[first]]
         for number in takewhile(self._continues_listing, range(first + 1, len(self._pieces))):
             row = self._pieces[number]
-            row_terms = self._terms_in(self._text_of(number))
             row_lead = self._source.listings.lead_of_line(row)
             is_below_label = row_lead[-1:] == rows[:1]
-            matches_too = row_lead == lead and row_terms and not row_terms < terms
-            if (is_below_label or matches_too) and len(rows) < MAX_LISTED_LINES:
+            if len(rows) == MAX_LISTED_LINES or not (is_below_label or row_lead == lead):
+                break
+            row_terms = self._terms_in(self._text_of(number))
+            if is_below_label or (row_terms and not row_terms < terms):
                 rows.append(row)
         pieces = [piece for piece in (*heads, *rows) if self._source[piece]]
         texts = self._fit_columns([self._source[piece] for piece in pieces])

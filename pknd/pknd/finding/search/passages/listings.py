@@ -198,8 +198,12 @@ class Listings:
         """Tell whether a table's introduction may name only its first section, which ends above the row."""
         if self._syntax in (Syntax.HTML, Syntax.SAVED_PAGE):
             return False
-        is_sentence = self._text.endswith((".", ":", "!", "?"), 0, introduction.end)
-        return not is_sentence and bool(self._lone_row.search(self._text, introduction.end + 2, row.start))
+        if self._text.endswith((".", ":", "!", "?"), 0, introduction.end):
+            return False
+        if self._syntax is Syntax.OFFICE:
+            # Only a lone cell ends in a bar, and this is quicker in a long list.
+            return self._text.find("|\n", introduction.end, row.start) >= 0
+        return self._lone_row.search(self._text, introduction.end + 2, row.start) is not None
 
     def _sentence_before(self, position: int) -> list[Piece]:
         earliest = max(0, position - _MAX_INTRODUCTION_CHARS)

@@ -63,11 +63,6 @@ class TextPart(NamedTuple):
             max_chars - PASSAGE_CHARS,
         )
 
-    def visible_text(self) -> str:
-        """Return the pieces that the range touches, without markup, each on a line."""
-        touched = (piece for piece in self.pieces() if self.begin < piece.end and piece.start < self.end)
-        return "\n".join(map(self.source.__getitem__, touched))
-
 
 def plain_passage(
     part: TextPart, finder: WordFinder, weights: Sequence[float], shown_text: str = ""

@@ -65,11 +65,6 @@ class Source(dict[Piece, str]):
         has_links = "]" in source and self.syntax in (Syntax.MARKDOWN, Syntax.OFFICE)
         return _ADDRESS.sub(" ", source) if has_links else source
 
-    def addresses_in(self, start: int, end: int) -> str:
-        """Return what `hide_addresses` would blank in a range, in lower case."""
-        has_links = self.syntax in (Syntax.MARKDOWN, Syntax.OFFICE)
-        return " ".join(_ADDRESS.findall(self.text, start, end)).lower() if has_links else ""
-
     def _read(self, piece: Piece) -> str:
         source = self.text[piece.start : piece.end]
         if piece.kind is Kind.BREAK:

@@ -52,16 +52,23 @@ class ValueFinder:
         return sorted((place for place in judged if judged[place] >= least), key=lambda place: -judged[place])
 
     def likely_positions(self, found: Occurrences, count: int) -> list[int]:
-        """Return the positions at which the rarest runs of the value's stems begin."""
-        own_stems = [stem for term in self.terms for stem in self._query.terms[term].stems]
-        is_own = np.isin(found.stems, own_stems)
+        """Return the positions of the runs of stems that have all the value's figures, the rarest first."""
+        figures = [word for word in dict.fromkeys(self._value.words) if word[0].isdecimal()]
+        # One stem may stand for several figures, as a date's key does. Each figure is a bit.
+        masks = dict.fromkeys((stem for term in self.terms for stem in self._query.terms[term].stems), 0)
+        for term in (term for term in self._query.terms if term.word in figures):
+            for stem in term.stems:
+                masks[stem] |= 1 << figures.index(term.word)
+        is_own = np.isin(found.stems, [*masks])
         positions = found.positions[is_own]
         if not len(positions):
             return []
-        _, kinds, counts = np.unique(found.stems[is_own], return_inverse=True, return_counts=True)
+        stems, kinds, counts = np.unique(found.stems[is_own], return_inverse=True, return_counts=True)
         [starts] = (np.diff(positions, prepend=-2) > 1).nonzero()
-        rarities = np.add.reduceat(np.log(1 + found.length / counts)[kinds], starts)
-        likely: list[int] = positions[starts[(-rarities).argsort(kind="stable")[:count]]].tolist()
+        run_masks = np.bitwise_or.reduceat(np.array([masks[stem] for stem in stems.tolist()])[kinds], starts)
+        is_whole = run_masks == (1 << len(figures)) - 1
+        rarities = np.add.reduceat(np.log(1 + found.length / counts)[kinds], starts)[is_whole]
+        likely: list[int] = positions[starts[is_whole][(-rarities).argsort(kind="stable")[:count]]].tolist()
         return likely
 
     @cached_property

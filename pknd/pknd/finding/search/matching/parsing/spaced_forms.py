@@ -115,22 +115,32 @@ def _groupings(db: sqlite3.Connection, index: IndexReader, number: str) -> Itera
     ]
     indexed_stems = index.indexed_stems(stem for groups in stems_by_start for _, stem in groups)
     docs_by_stem = {stem: index.documents_with_any([stem]) for stem in indexed_stems}
-    pending: list[tuple[int, tuple[int, ...], Uint32Array | None]] = [(0, (), None)]
+    # For each position, the groups that begin there, each with the texts that also have groups for the rest.
+    steps: dict[int, list[tuple[int, int, Uint32Array]]] = {}
+    docs_with_rest: dict[int, Uint32Array] = {}
+    for start, groups in reversed([*enumerate(stems_by_start)]):
+        steps[start] = []
+        for end, stem in groups:
+            if stem in docs_by_stem and (end == len(number) or end in docs_with_rest):
+                docs = docs_by_stem[stem]
+                steps[start].append((end, stem, _intersect(docs, docs_with_rest.get(end, docs))))
+        if steps[start]:
+            docs_with_rest[start] = np.unique(np.concatenate([docs for *_, docs in steps[start]]))
+    pending: list[tuple[int, tuple[int, ...], Uint32Array]]
+    pending = [(end, (stem,), docs) for end, stem, docs in steps[0] if len(docs)]
     for _ in range(_MAX_GROUPING_STEPS):
         if not pending:
             return
         start, stems, docs = pending.pop()
         if start == len(number):
             yield stems
-            continue
-        for end, stem in stems_by_start[start]:
-            if (remaining := docs_by_stem.get(stem)) is None:
-                continue
-            if docs is not None:
-                remaining = np.intersect1d(docs, remaining, assume_unique=True)
-            if stems and len(remaining):
-                newest = remaining[-_MAX_GROUPED_TEXTS:].tolist()
-                in_row = documents_with_stem_sequence(db, newest, (*stems, stem), limit=len(newest))
-                remaining = np.array(in_row, np.uint32)
-            if len(remaining):
-                pending.append((end, (*stems, stem), remaining))
+        for end, stem, next_docs in steps.get(start, ()):
+            newest = _intersect(docs, next_docs)[-_MAX_GROUPED_TEXTS:].tolist()
+            if newest and (
+                in_row := documents_with_stem_sequence(db, newest, (*stems, stem), limit=len(newest))
+            ):
+                pending.append((end, (*stems, stem), np.array(in_row[::-1], np.uint32)))
+
+
+def _intersect(docs: Uint32Array, other_docs: Uint32Array) -> Uint32Array:
+    return np.intersect1d(docs, other_docs, assume_unique=True)
