@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 
 from pkn_system import system
 
 _DEBOUNCE_MS = 400
 """Changes within this time are reported together."""
+_MAX_CHANGED_PATHS = 200
 _POLL_INTERVAL_MS = 200
 """Interval at which the watcher's thread polls for new events."""
 _ROOT_CHECK_INTERVAL_MS = 2000
@@ -35,8 +36,7 @@ def is_utf8_path(path: str) -> bool:
 class FolderWatcher:
     """Watcher that calls `on_change` when something in a set of folders changes.
 
-    The call may come from any thread. The call does not say which file has changed, since a file whose name
-    is not UTF-8 gets no event of its own.
+    The call may come from any thread, and `take_changed_paths` then says what has changed.
     """
 
     def __init__(self, folders: Iterable[str], root: str, on_change: Callable[[], None]) -> None:
@@ -57,6 +57,8 @@ class FolderWatcher:
         self._on_change = on_change
         self._paths = frozenset(paths)
         self._stop = threading.Event()
+        self._lock = threading.Lock()
+        self._changed_paths: set[str] | None = None
         self.is_broken = False
         """True if the watcher may miss changes from now on, and so must be replaced."""
         threading.Thread(target=self._watch, name="folder events", daemon=True).start()
@@ -64,6 +66,26 @@ class FolderWatcher:
     def close(self) -> None:
         """End the watch; the thread ends soon after."""
         self._stop.set()
+
+    def take_changed_paths(self) -> set[str] | None:
+        """Return the paths with events since the last call, or None if anything may have changed.
+
+        That is so at the first call, after very many events, and after one for a name that is not UTF-8.
+        """
+        with self._lock:
+            paths = self._changed_paths
+            self._changed_paths = set()
+        return None if self.is_broken else paths
+
+    def _remember(self, paths: Collection[str]) -> None:
+        with self._lock:
+            if (
+                self._changed_paths is not None
+                and len(self._changed_paths) + len(paths) <= _MAX_CHANGED_PATHS
+            ):
+                self._changed_paths.update(paths)
+            else:
+                self._changed_paths = None
 
     def _watch(self) -> None:
         from watchfiles import Change
@@ -93,4 +115,5 @@ class FolderWatcher:
                     self.is_broken |= any(
                         kind == Change.deleted and path in self._paths for kind, path in changes
                     )
+                    self._remember([path for _, path in changes])
                     self._on_change()

@@ -7,6 +7,7 @@ import os
 import sqlite3
 from collections.abc import AsyncGenerator, Callable, Collection, Container, Mapping, Sequence
 from contextlib import aclosing
+from dataclasses import replace
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -61,6 +62,7 @@ from pknd.transfer.folders.scan import (
     has_same_stamp,
     read_file_states,
     scan_folder,
+    scan_notes,
 )
 from pknd.transfer.folders.unseen_warnings import UnseenWarnings
 from pknd.transfer.importing.file_selection import SelectedFiles, waiting_folders
@@ -87,6 +89,8 @@ IDLE_SCAN_TIME_FRACTION, BUSY_SCAN_TIME_FRACTION = 1 / 200, 1 / 50
 
 The first applies while nothing changes, and the second while files change constantly.
 """
+_MIN_FILES_FOR_PARTIAL_SCANS = 500
+"""Size of a folder from which a changed note is looked at alone. A smaller one is scanned in milliseconds."""
 _MAX_FILE_NOTES = 200
 _ERASED_WORDS_NOTICE = Notice(
     f"its change was not published: {ERASED_NOTICE}; {CHECK_FILE_HINT}", code=ERASED_NOTICE.code
@@ -171,6 +175,8 @@ class FolderFollower:
         self._notify_change: Callable[[], None] = self._wakeup.set
         self._last_scan = FolderScan()
         self._scanned_at = 0.0
+        self._whole_scan_due_at = -inf
+        """Until then, a change of notes alone needs no scan of the other files."""
         self._first_event_at: float | None = None
         """Time of the first event since the last scan."""
         self._needs_rescan = True
@@ -199,7 +205,7 @@ class FolderFollower:
         # A command that names the file changes nothing in the folder.
         for path in await self._env.store.read(find_republished) if kept_back else ():
             self._kept_back_files.pop(path, None)
-            self._wakeup.set()
+            self._request_whole_scan()
         files = [
             FileNote(format_path(Path(path)), file.reason)
             for path, file in sorted(self._kept_back_files.items())
@@ -270,7 +276,7 @@ class FolderFollower:
                     for path in approved_paths:
                         self._failed.pop(str(path), None)
                     self._relink_notes()
-                    self._wakeup.set()
+                    self._request_whole_scan()
                 yield step
 
     def _select_prose(self, approved_paths: Sequence[Path], consent: Consent) -> Container[Path]:
@@ -345,7 +351,7 @@ class FolderFollower:
         """Retry the failed imports now, without waiting for their retry delay."""
         if self._failed:
             self._failed = {path: (stamp, -inf, error) for path, (stamp, _, error) in self._failed.items()}
-            self._wakeup.set()
+            self._request_whole_scan()
 
     async def plan_import(self) -> tuple[PlannedFile, ...] | None:
         """List the files that would be published now, with their audiences.
@@ -424,7 +430,11 @@ class FolderFollower:
             self._known_stamps -= self._stamps_of_notes_to_relink
             self._stamps_of_notes_to_relink = set()
             # Without this, the next scan would wait fifty times as long as the last one took.
-            self._wakeup.set()
+            self._request_whole_scan()
+
+    def _request_whole_scan(self) -> None:
+        self._whole_scan_due_at = -inf
+        self._wakeup.set()
 
     def _retry_delay(self, tried_at: float) -> float:
         """Return the seconds to wait before a retry.
@@ -458,6 +468,10 @@ class FolderFollower:
         self._needs_rescan = False
         first_event_at = self._first_event_at if self.state == WATCHED else None
         self._first_event_at = None
+        if partial_scan := await self._scan_touched_notes(now):
+            self._scanned_at = self._env.monotonic()
+            await self._take_changes(partial_scan, now, first_event_at)
+            return
         is_denied = await run_in_own_thread(partial(_is_folder_access_denied, self.folder.path))
         run_scan = partial(
             scan_folder,
@@ -479,6 +493,35 @@ class FolderFollower:
         await self._left_out_recorder.record_skipped(
             scan_result.skipped_files, has_events=self.state != SCANNED
         )
+        is_large = len(scan_result.stamps) >= _MIN_FILES_FOR_PARTIAL_SCANS
+        self._whole_scan_due_at = self._scanned_at + WATCHED_SCAN_INTERVAL_S if is_large else -inf
+        await self._take_changes(scan_result, now, first_event_at)
+        for path in self.file_notes.keys() - scan_result.stamps.keys():
+            del self.file_notes[path]
+        for path in self.picture_warnings.keys() - scan_result.stamps.keys():
+            del self.picture_warnings[path]
+        await self._forget_stale_stamps(scan_result)
+        # The other stamps would only take memory until the next scan.
+        scan_result.stamps = {path: scan_result.stamps[path] for path in scan_result.changed}
+        if (
+            frozenset(scan_result.folders) != self._watched_folders
+            or self._watcher is None
+            or self._watcher.is_broken
+        ):
+            await run_in_own_thread(partial(self._watch, frozenset(scan_result.folders)))
+
+    async def _scan_touched_notes(self, now: float) -> FolderScan | None:
+        """Look at the notes that events have named, unless the whole folder needs a scan."""
+        paths = self._watcher.take_changed_paths() if self._watcher else None
+        # A new note may be the renamed copy of a missing one.
+        has_open_matters = self.missing.paths or self._problem_paths or self._disappearances.due_time
+        if paths is None or has_open_matters or self.state != WATCHED or now >= self._whole_scan_due_at:
+            return None
+        earlier = replace(self._last_scan, known_stamps=self._known_stamps)
+        return await run_in_own_thread(partial(scan_notes, self._env.store, self.folder, earlier, paths))
+
+    async def _take_changes(self, scan_result: FolderScan, now: float, first_event_at: float | None) -> None:
+        """Let a scan's changed files begin or continue their rest, and find out where they came from."""
         self._last_scan = scan_result
         self.skipped_files = scan_result.skipped_files
         self._kept_back_files = {
@@ -490,17 +533,11 @@ class FolderFollower:
         has_new_files = any(path not in self._debouncer for path in changed)
         states = await run_in_own_thread(partial(read_file_states, changed))
         self._debouncer.update(states, self._env.monotonic(), first_event_at)
-        self.missing = await run_in_own_thread(
-            partial(
-                check_missing_files,
-                self._env,
-                self.folder,
-                scan_result,
-                list(changed),
-                self.missing,
-                has_new_files=has_new_files,
+        if scan_result.focus is None:
+            check = partial(
+                check_missing_files, self._env, self.folder, scan_result, list(changed), self.missing
             )
-        )
+            self.missing = await run_in_own_thread(partial(check, has_new_files=has_new_files))
         for file, cause in self.missing.unreadable.items():
             self._debouncer.discard(str(file))
             self.skipped_files.append(unreadable_file(file, scan_result.changed.pop(str(file)).root, cause))
@@ -512,21 +549,8 @@ class FolderFollower:
         if self.missing.gone_files != self._recorded_gone_files:
             await record_deleted_files(self._env, self.folder.path, self.missing.gone_files)
             self._recorded_gone_files = self.missing.gone_files
-        for path in self.file_notes.keys() - scan_result.stamps.keys():
-            del self.file_notes[path]
-        for path in self.picture_warnings.keys() - scan_result.stamps.keys():
-            del self.picture_warnings[path]
         for path in self._failed.keys() - scan_result.changed.keys():
             del self._failed[path]
-        await self._forget_stale_stamps(scan_result)
-        # The other stamps would only take memory until the next scan.
-        scan_result.stamps = stamps
-        if (
-            frozenset(scan_result.folders) != self._watched_folders
-            or self._watcher is None
-            or self._watcher.is_broken
-        ):
-            await run_in_own_thread(partial(self._watch, frozenset(scan_result.folders)))
 
     def _should_import(self, path: str, now: float) -> bool:
         """Tell whether to import a changed file now.

@@ -7,7 +7,7 @@ import stat
 import time
 from collections.abc import Callable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from hashlib import blake2b
 from pathlib import Path
@@ -19,6 +19,7 @@ from pknd.storage.store.sources.folders import FollowedFolder
 from pknd.storage.store.sources.kept_back import kept_back_trees
 from pknd.storage.store.sources.source_files import source_paths_below
 from pknd.storage.store.store import Store
+from pknd.transfer.folders.attachments import is_note
 from pknd.transfer.folders.debouncing import FileState
 from pknd.transfer.importing.file_hashes import hash_file
 
@@ -44,6 +45,8 @@ class FolderScan:
     """Hashes of the paths and inodes of the folders that are kept back: not shared without approval."""
     may_enter: Callable[[Path], bool] = field(default=lambda _: False)
     """Function that tells whether to enter a kept-back folder all the same."""
+    focus: AbstractSet[str] | None = None
+    """The only files to look at, with the folders above them. None means all."""
     stamps: dict[str, bytes] = field(default_factory=dict)
     """The stamp of each file, by path."""
     folders: set[str] = field(default_factory=set)
@@ -56,6 +59,9 @@ class FolderScan:
 
     def record_folder(self, folder: str) -> None:
         self.folders.add(folder)
+
+    def covers(self, path: str) -> bool:
+        return self.focus is None or path in self.focus
 
     def kept_back_reason(self, folder: str) -> str | None:
         if not self.kept_back_marks or (hashes := hash_file(folder)) is None:
@@ -88,6 +94,7 @@ def scan_folder(
     *,
     rechecks_ignore_rules: bool = False,
     allowed: Sequence[Path] = (),
+    focus: AbstractSet[str] | None = None,
 ) -> FolderScan | None:
     """Scan a followed folder. Return None if the folder is unavailable.
 
@@ -112,17 +119,37 @@ def scan_folder(
             store.read_blocking(partial(source_paths_below, folder=tree))
         )
 
-    result = FolderScan(known_stamps, rechecks_ignore_rules, kept_back_marks, may_enter)
+    result = FolderScan(known_stamps, rechecks_ignore_rules, kept_back_marks, may_enter, focus)
     for file in walk([folder.path], known_files=result):
         if file.problem is None and file.skip_reason is None:
             result.changed[str(file.path)] = file
         else:
             result.skipped_files.append(file)
-    if str(folder.path) not in result.folders or (known_stamps and not result.stamps):
+    if str(folder.path) not in result.folders or (known_stamps and not result.stamps and focus is None):
         # It cannot be read, or is the empty mount point of a drive.
         return None
     result.duration_s = time.perf_counter() - began_at
     return result
+
+
+def scan_notes(
+    store: Store, folder: FollowedFolder, earlier: FolderScan, touched_paths: AbstractSet[str]
+) -> FolderScan | None:
+    """Look only at the touched notes, and at those that still wait. Blocking.
+
+    Return None unless they are all ordinary notes in known folders. Any other change, such as a deletion or a
+    new rule, may concern further files, and needs a whole scan.
+    """
+    paths = touched_paths | earlier.changed.keys()
+    if not all(is_note(path) and str(Path(path).parent) in earlier.folders for path in paths):
+        return None
+    focus = {*paths, *(str(parent) for path in paths for parent in Path(path).parents)}
+    result = scan_folder(store, folder, earlier.known_stamps, focus=focus)
+    if result is None or result.skipped_files or result.stamps.keys() != paths:
+        return None
+    if any(str(file.path) in paths for file in earlier.skipped_files):
+        return None
+    return replace(result, folders=earlier.folders, skipped_files=earlier.skipped_files)
 
 
 def read_file_states(previous_states: Mapping[str, FileState | None]) -> dict[str, FileState]:

@@ -15,7 +15,9 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest, ImportSummary
 from pknd.base.advice import with_advice
 from pknd.base.errors import DomainError
+from pknd.transfer.folders import follower
 from pknd.transfer.folders.attachments import find_waiting_attachments
+from pknd.transfer.folders.scan import FolderScan
 from pknd.transfer.importing.file_scanner import FileScanner
 from tests.support.folders import KALE, write
 from tests.support.following import REST, Garden, following
@@ -260,3 +262,31 @@ async def test_a_finished_draft_gets_the_step_that_takes_its_picture_along(tmp_p
         assert not (await garden.state()).notes
         *_, site = [step async for step in transfer.exports.export_site(SiteRequest(str(tmp_path / "site")))]
         assert "beans.png" in str(site) and "its file is gone" in str(site)
+
+
+async def test_a_large_folder_is_not_scanned_for_a_new_note(tmp_path, monkeypatch):
+    monkeypatch.setattr(follower, "_MIN_FILES_FOR_PARTIAL_SCANS", 2)
+    async with following(tmp_path, {"beds/leek.md": LEEK, "kale.md": KALE}) as garden:
+        write(garden.folder, {"beds/bean.md": "# Bean\n"})
+        await garden.becomes("Bean", "Kale", "Leek")
+        looked_at = set[str]()
+        is_known = FolderScan.is_known
+
+        def watched_is_known(scan, entry, rules):
+            looked_at.add(entry.name)
+            return is_known(scan, entry, rules)
+
+        monkeypatch.setattr(FolderScan, "is_known", watched_is_known)
+        write(garden.folder, {"beds/pea.md": "# Pea\n"})
+        await garden.becomes("Bean", "Kale", "Leek", "Pea")
+        assert "pea.md" in looked_at and looked_at.isdisjoint({"kale.md", "leek.md"})
+        # A new rule and a renaming still count.
+        write(garden.folder, {".pknignore": "diary.md\n", "diary.md": "# Diary\n"})
+        (garden.folder / "kale.md").rename(garden.folder / "beds" / "winter.md")
+        await garden.rests()
+        assert {title for title in await garden.titles() if "Last" not in title} == {
+            "Bean",
+            "Kale",
+            "Leek",
+            "Pea",
+        }

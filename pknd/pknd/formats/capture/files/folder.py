@@ -87,6 +87,9 @@ class KnownFiles(Protocol):
     def kept_back_reason(self, folder: str) -> str | None:
         """Return why a whole folder must wait for the user's approval, or None if it need not."""
 
+    def covers(self, path: str) -> bool:
+        """Tell whether the current scan is to look at a file or folder at all."""
+
     def is_known(self, entry: os.DirEntry[str], rules: IgnoreRules) -> bool:
         """Tell whether a regular file is unchanged since the earlier scan. May raise OSError."""
 
@@ -249,6 +252,7 @@ class _FolderWalker:
         rules = rules.for_subfolder(folder, names)
         if self.known_files is not None:
             self.known_files.record_folder(folder)
+            entries = [entry for entry in entries if self.known_files.covers(entry.path)]
         for entry in entries:
             if entry.name in NEVER_IMPORTED_NAMES:
                 continue
