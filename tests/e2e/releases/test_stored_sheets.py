@@ -1,0 +1,31 @@
+"""The workbooks that 0.13.0 stored are read again after the upgrade."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.support.documents import workbook, xls
+from tests.support.folders import write
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.released import ReleasedNode
+
+
+@pytest.mark.slow
+def test_stored_workbooks_are_read_again_and_get_no_new_version(tmp_path):
+    rows = [["Updated", "03/11/2026"], [], ["Name", "Desk", "Fax"], ["Wren", 41, 73], ["Ada", 42, 74]]
+    files = {
+        "a.xls": xls({"Staff": [["Kestrel"]]}),
+        "b.xlsm": workbook([["Osprey"]]),
+        "c.xlsx": workbook(rows, hidden=[4]),
+    }
+    command = ("import", str(write(tmp_path / "sheets", files)), "--to", "private", "--yes")
+    with running(old := ReleasedNode("Anna", tmp_path, "0.13.0")):
+        assert old.pkn(*command)["imported"] == 3
+    with running(anna := InsideNode("Anna", tmp_path)):
+        settle()
+        assert anna.query("kestrel") and anna.query("osprey")
+        [hit] = anna.query("wren")
+        assert hit["passage"] == "Name · Desk · Fax Wren · 41 · 73"
+        assert anna.pkn("show", hit["item"])["rows_left_out"]
+        assert anna.pkn(*command)["unchanged"] == 3
