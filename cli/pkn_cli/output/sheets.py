@@ -17,7 +17,6 @@ from pkn_protocol.text.document_links import LINK, without_addresses
 from pkn_protocol.text.tables import Row, csv_rows, find_tables, is_lone
 
 _CELL_BORDER = re.compile(r"(?<!\\)\|")
-_ROW = re.compile(r"(?:[^\n]* )?\|(?: [^\n]*)?")
 _GAP = "   "
 _MIN_CELL_WIDTH = 9
 
@@ -37,7 +36,7 @@ def office_lines(text: str, width: int) -> Iterable[str]:
     """Lay out an extracted text. A row is a paragraph with bars, and a further blank line ends a table."""
     blocks = []
     for part in text.split("\n\n\n"):
-        for is_table, group in groupby(part.split("\n\n"), key=lambda line: bool(_ROW.fullmatch(line))):
+        for is_table, group in groupby(part.split("\n\n"), key=_is_row):
             paragraphs = list(group)
             if is_table and len(paragraphs) > 1:
                 rows = [_split_cells(without_addresses(paragraph)) for paragraph in paragraphs]
@@ -49,6 +48,10 @@ def office_lines(text: str, width: int) -> Iterable[str]:
             else:
                 blocks.append(text_lines(LINK.sub(r"\1 (\2)", "\n\n".join(paragraphs)), markdown=False))
     return _with_gaps(blocks)
+
+
+def _is_row(paragraph: str) -> bool:
+    return "\n" not in paragraph and " | " in f" {paragraph} "
 
 
 def _split_cells(line: str) -> list[str]:

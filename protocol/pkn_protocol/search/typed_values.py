@@ -18,6 +18,8 @@ MIN_LONG_NUMBER_DIGITS = 7
 """From this length on, people group a number's digits as they like."""
 _MAX_VALUES = 3
 _MIN_TELEPHONE_DIGITS, _MAX_TELEPHONE_DIGITS = 9, 17
+_MIN_PRICE_DIGITS = 3
+"""A smaller number with decimals may be a version, and 3.10 is not 3.1."""
 _PADDED_WIDTHS = range(4, 13)
 """The lengths to which lists fill their numbers with noughts. A shorter group may be part of any number."""
 _DIGIT = lazy_pattern("[0-9]")
@@ -25,7 +27,7 @@ _BORDER = lazy_pattern(r"[.,]?(?:[\s;()\"€$£]++|$)")
 _THOUSANDS = lazy_pattern(r"\d{1,3}( \d{3})+")
 _LONG_NUMBER = lazy_pattern(rf"(?:[a-z]{{2}}\d\d[a-z]{{4}}|[a-z]{{0,4}})\d{{{MIN_LONG_NUMBER_DIGITS},30}}")
 _AMOUNT = lazy_pattern(
-    r"(?:[^\W\d_]+-|[#€$£])?(?P<number>(?P<whole>[0-9]{1,3}(?:[,.'’][0-9]{3})+|[0-9]{1,12})"
+    r"(?:[^\W\d_]+-|[#€$£])?(?P<number>(?P<whole>[0-9]{1,3}(?:[,.'’][0-9]{3}){1,5}|[0-9]{1,12})"
     r"(?:[.,](?P<cents>[0-9]{1,2}))?)[€$£?,.]?"
 )
 _COUNTRY_CODE = lazy_pattern(
@@ -137,10 +139,15 @@ def _find_values(text: str) -> Iterator[TypedValue]:
 def _read_amount(amount: re.Match[str]) -> TypedValue:
     whole = str(int("".join(filter(str.isdecimal, amount["whole"]))))
     groups = f"{int(whole):,}".split(",")
-    cents = (amount["cents"] or "").rstrip("0")
-    fractions = [f" {cents}", f" {cents:0<2}"] if cents else [""]
+    cents = amount["cents"] or ""
+    if len(whole) >= _MIN_PRICE_DIGITS:
+        cents = cents.rstrip("0")
+        fractions = [f" {cents}", f" {cents:0<2}"] if cents else [""]
+        fraction_pattern = f"[.,]{cents}0*" if cents else "(?:[.,]00?)?"
+    else:
+        fractions = [f" {cents}".rstrip()]
+        fraction_pattern = f"[.,]{cents}" if cents else "(?:[.,]00)?"
     wordings = (start + fraction for start in (whole, " ".join(groups)) for fraction in fractions)
-    fraction_pattern = f"[.,]{cents}0*" if cents else "(?:[.,]00?)?"
     whole_pattern = r"[\s,.'’]?".join(groups)
     return TypedValue(
         tuple(plain_words(amount["number"])),
