@@ -64,7 +64,7 @@ SAMPLES = {
     ".odp": (
         open_document(
             "presentation",
-            f"<page>{frame('Year', '1cm')}{frame('Cuts', '-9cm')}<notes>{frame('Go', '40cm')}</notes></page>",
+            f"<page>{frame('Year', '1cm')}{frame('Cuts', '30cm')}<notes>{frame('Go', '40cm')}</notes></page>",
         ),
         "Year\n\nBeside the slide: Cuts\n\nSpeaker's notes: Go",
         {Aside.BESIDE_SLIDES, Aside.SPEAKER_NOTES},

@@ -22,11 +22,14 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.suggestions import patch_of
 from pknd.faces import web
 from pknd.faces.web.server import all_routes as web_routes
+from pknd.formats.capture.files.reading import capture_stored
+from pknd.library.contents.inline_photos import without_inline_metadata
 from pknd.library.publishing import input_rules
 from pknd.library.publishing.inputs import FILE_FIELD, TEXT_FIELDS
 from pknd.storage.store.contents.reading import read_payload
 from pknd.storage.store.records.lookup import get_by_rowid
 from tests.support import machines
+from tests.support.documents import cell, notebook
 from tests.support.folders import write
 from tests.support.inside import Inside
 from tests.support.mails import UNSEEN, mail
@@ -350,3 +353,10 @@ async def test_a_photo_within_a_note_is_cleaned_however_the_note_gets_readers(tm
             picture = base64.b64decode(encoded)
             assert MAKER.encode() not in picture and Image.open(BytesIO(picture)).size == (8, 8)
             assert rest.startswith('">\n\nHot %%or not%% today.')
+
+
+def test_a_notebook_s_photo_is_cleaned_too() -> None:
+    source = notebook(cell("markdown", f"![](data:image/jpeg;base64,{PHOTO})")).encode()
+    cleaned = without_inline_metadata(capture_stored("kiln.ipynb", "", source)).data or b""
+    [encoded] = re.findall(rb"base64,([^)]+)", cleaned)
+    assert len(cleaned) == len(source) and MAKER.encode() not in base64.b64decode(encoded)

@@ -123,9 +123,9 @@ def test_a_note_for_an_earlier_group_is_a_leak(tmp_path: Path, monkeypatch: pyte
 def test_a_request_that_outweighs_the_team_in_a_text_is_a_leak(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for module in ("publish", "planning"):
+    for module in ("sources.publish", "sources.planning", "publishing.input_rules"):
         monkeypatch.setattr(
-            f"pknd.library.sources.{module}.choose_audience",
+            f"pknd.library.{module}.choose_audience",
             lambda requested, in_text, default: requested or in_text or default,
         )
     with living(tmp_path, seed=1) as life:

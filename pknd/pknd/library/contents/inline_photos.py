@@ -6,6 +6,7 @@ import binascii
 import re
 from dataclasses import replace
 
+from pkn_protocol.file_formats import NOTEBOOK
 from pkn_protocol.patterns import lazy_pattern
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.files.unreadable import unreadable_error
@@ -19,8 +20,11 @@ _ENCODED_FILE = lazy_pattern(rf"""(?<={_MARK})(?:[\w+/\s]++=*+(?=["')])|[\w+/]++
 _DIGIT_RUN = lazy_pattern(r"[^\s=]+")
 
 
-def has_inline_files(text: str) -> bool:
-    return _MARK in text
+def may_have_inline_files(parsed: ParsedContent) -> bool:
+    if parsed.media_type == NOTEBOOK:
+        # Its searched text lacks the addresses.
+        return parsed.path is not None or _MARK.encode() in (parsed.data or b"")
+    return _MARK in (parsed.text or "")
 
 
 def strip_inline_metadata(text: str) -> str:
@@ -38,7 +42,7 @@ def has_inline_location(text: str) -> bool:
 
 def without_inline_metadata(parsed: ParsedContent) -> ParsedContent:
     """Clean the photos in a note or another text file. Blocking. Raises CaptureError."""
-    if _MARK not in (parsed.text or "") or parsed.size > MAX_NOTE_BYTES:
+    if not may_have_inline_files(parsed) or parsed.size > MAX_NOTE_BYTES:
         return parsed
     data = parsed.data or b""
     if parsed.path is not None:
@@ -52,7 +56,7 @@ def without_inline_metadata(parsed: ParsedContent) -> ParsedContent:
         return parsed
     return replace(
         parsed,
-        text=strip_inline_metadata(parsed.text or ""),
+        text=parsed.text and strip_inline_metadata(parsed.text),
         excerpt=parsed.excerpt and strip_inline_metadata(parsed.excerpt),
         data=cleaned_data,
         path=None,

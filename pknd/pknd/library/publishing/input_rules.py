@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable
+from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.mails import mail_type
@@ -60,16 +61,12 @@ class Outgoing:
     """None for a remark."""
     keeps_metadata: bool = False
 
-    def read_earlier_text(self) -> str:
+    def read_earlier_text(self, db: sqlite3.Connection) -> str:
         """Read the text that the item's readers have already."""
-
-        def read(db: sqlite3.Connection) -> str | None:
-            version = current_version(db, self.item) if self.item else None
-            if version is None:
-                return None
-            return read_text(db, self.store.files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
-
-        return self.store.read_blocking(read) or ""
+        version = current_version(db, self.item) if self.item else None
+        if version is None:
+            return ""
+        return read_text(db, self.store.files, version, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
 
     def is_made_of(self, given: Input) -> bool:
         """Tell whether it has an input's content. An attachment has only that of its own file."""
@@ -136,7 +133,7 @@ def check_saved_file(given: Input, outgoing: Outgoing) -> Objection | None:
     draft = outgoing.version
     if not outgoing.is_made_of(given):
         return None
-    limit = outgoing.store.read_blocking(lambda db: _find_saved_limit(db, given.parse(), outgoing))
+    limit = outgoing.store.read_blocking(partial(_find_saved_limit, content=given.parse(), outgoing=outgoing))
     if limit is None:
         return None
     if draft is not None and draft.may_widen is not None:
@@ -168,7 +165,7 @@ def _find_saved_limit(db: sqlite3.Connection, content: ParsedContent, outgoing: 
     copied = (get_record(db, cid) for cid in (draft.copied_from if draft else ()))
     if outgoing.item in origins or any(stored and stored.record.item_id in origins for stored in copied):
         return None
-    earlier_text = outgoing.read_earlier_text()
+    earlier_text = outgoing.read_earlier_text(db)
     is_agreed = not saved_files.find_items(content).isdisjoint(saved_files.find_items_like(earlier_text))
     return None if is_agreed else limit
 
@@ -193,7 +190,8 @@ def check_withheld_parts(given: Input, outgoing: Outgoing) -> Objection | None:
         return None
     lines = {line.strip() for part in parts for line in part.splitlines() if any(map(str.isalnum, line))}
     shared_lines = [line for line in lines if line in outgoing.words and line not in known_text]
-    if not shared_lines or all(map(outgoing.read_earlier_text().__contains__, shared_lines)):
+    earlier_text = outgoing.store.read_blocking(outgoing.read_earlier_text) if shared_lines else ""
+    if all(line in earlier_text for line in shared_lines):
         return None
     return Objection(f"{given.name} has a part that is meant to be withheld", "take that part out")
 
@@ -217,7 +215,9 @@ def check_photo_location(_: Input, outgoing: Outgoing) -> Objection | None:
     """Object to a photo within a text that may say where it was taken, where pkn has not cleaned it."""
     if outgoing.keeps_metadata or not has_inline_location(outgoing.words):
         return None
-    if outgoing.version is not None and has_inline_location(outgoing.read_earlier_text()):
+    if outgoing.version is not None and has_inline_location(
+        outgoing.store.read_blocking(outgoing.read_earlier_text)
+    ):
         return None
     return Objection("the text holds a photo that may say where it was taken", "attach the photo as a file")
 

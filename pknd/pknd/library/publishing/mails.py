@@ -18,6 +18,7 @@ from pkn_protocol.search.believed import document_of
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.media_types import HEAD_BYTES
 from pknd.formats.capture.files.reading import capture_stored
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.media.pages.mails import (
     MailPage,
     UnreadableMail,
@@ -55,9 +56,9 @@ async def quote_mails(media: MediaReader, request: _Request) -> _Request:
         mail = capture_stored("", "", text.encode(errors="replace"))
         try:
             section = await asyncio.to_thread(mail_as_section, media, mail, level=2)
-        except UnreadableMail:
+        except CaptureError:
             if name == "append":
-                raise
+                raise  # Released scripts know this code.
             continue
         request = replace(request, **{name: section.text})
         consent.warnings |= {warning: warning for warning in section.warnings}

@@ -34,7 +34,7 @@ from pknd.formats.capture.syntax.html_documents import escape_inert_text
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.media.reader import MediaReader
 from pknd.library.contents.hidden_comments import find_legacy_comments, was_hidden_by_user
-from pknd.library.contents.inline_photos import has_inline_files
+from pknd.library.contents.inline_photos import may_have_inline_files
 from pknd.library.contents.media_texts import add_media_metadata
 from pknd.library.contents.payloads import PlannedPayload, plan_payload, reuse_payload
 from pknd.library.contents.stored_findings import words_of_remark
@@ -218,7 +218,7 @@ class Publisher:
         is_own_text = draft.is_typed or draft.origin is ContentOrigin.PLANNED
         if draft.cleans_photos or not is_own_text or self._keeps_metadata(draft):
             return draft
-        return replace(draft, cleans_photos=True) if has_inline_files(draft.parsed.text or "") else draft
+        return replace(draft, cleans_photos=True) if may_have_inline_files(draft.parsed) else draft
 
     def _keeps_metadata(self, draft: UnsignedVersion) -> bool:
         return draft.keep_metadata or draft.audience == PRIVATE or self.keep_metadata
