@@ -163,6 +163,7 @@ class CourierAccess(Protocol):
     """The part of the service for parcels at helpers that delivery reports need."""
 
     async def flush(self, *, with_large: bool) -> None: ...
+    def has_helpers(self) -> bool: ...
     def explain_obstacle(self, audience: str, unleft: Unleft) -> str | None: ...
     def find_doubtful_readers(self, helpers: Collection[AuthorId], audience: str) -> frozenset[AuthorId]: ...
 
@@ -190,7 +191,7 @@ class Deliveries:
         """Count the undelivered records by audience and stage."""
         counts = [] if self._store.is_damaged else await self._store.read(count_undelivered)
         tallies = [row for row in counts if self._has_readers(row.audience)]
-        obstacles = await self._read_obstacles() if tallies else _Obstacles()
+        obstacles = await self._read_obstacles(tallies) if tallies else _Obstacles()
         groups = (self._describe_tally(tally, obstacles) for tally in tallies)
         return tuple(group for group in groups if _count_records(group))
 
@@ -296,7 +297,7 @@ class Deliveries:
             return await self._status_of_private(record)
         cid, kind, audience, stage = min(rows, key=lambda row: (row[3], row[2] not in offline_audiences))
         tally = _tally_of_record(kind if cid == version else "comment", audience, stage)
-        group = self._describe_tally(tally, await self._read_obstacles([row[0] for row in rows]))
+        group = self._describe_tally(tally, await self._read_obstacles([tally], [row[0] for row in rows]))
         return replace(group, online=group.online and not offline_audiences)
 
     async def stages_of_page(self, item: ItemDetail) -> PageStages:
@@ -441,15 +442,20 @@ class Deliveries:
         """Tell whether an audience has readers. A team of one counts, since its invitations may be open."""
         return audience in self._people.view.circles or bool(recipients(self._people.view, audience))
 
-    async def _read_obstacles(self, only: Collection[Cid] | None = None) -> _Obstacles:
+    async def _read_obstacles(
+        self, tallies: Collection[UndeliveredCounts], only: Collection[Cid] | None = None
+    ) -> _Obstacles:
         view = self._people.view
+        # The facts on parcels take a pass through all waiting records, which may be a whole archive.
+        is_any_left = any(tally.stage == DeliveryStage.HELPER for tally in tallies)
+        needs_parcels = is_any_left or self._courier.has_helpers()
 
         def read(db: sqlite3.Connection) -> _Obstacles:
             has_trusted = trust_shown(db, view.me)
             untrusting = frozenset(person for person, has_done_so in has_trusted.items() if not has_done_so)
             return _Obstacles(
                 untrusting.difference(*view.colleagues.values()),
-                _Parcels.read(db, view, only),
+                _Parcels.read(db, view, only) if needs_parcels else _Parcels(),
             )
 
         return _Obstacles() if self._store.is_damaged else await self._store.read(read)

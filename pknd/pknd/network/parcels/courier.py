@@ -67,6 +67,10 @@ class Courier:
         absent = {row.author for row in await self._store.read(peers) if row.is_helper} - connected
         return [*sorted(self._helpers()), *sorted(chosen_helpers(self._deps.people.view) & absent)]
 
+    def has_helpers(self) -> bool:
+        """Tell whether a helper with whom parcels could be left is connected."""
+        return bool(self._helpers())
+
     def explain_obstacle(self, audience: str, unleft: Unleft) -> str | None:
         """Say why a connected helper does not have the user's records for an audience, if that is known."""
         view = self._deps.people.view
