@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.life.common import long_seeds
+from tests.life.whole.apart import ApartWorld, live_apart
 from tests.life.whole.crossings import comment, cross, draft, edit, erase, move, removal, retract, suggestion
 from tests.life.whole.living import living, tour, wander
 from tests.life.whole.routes import EXEMPT, routes_of, writing_routes
@@ -42,4 +43,19 @@ def test_unfinished_work_outlasts_each_ending(tmp_path: Path) -> None:
 def test_a_long_life(tmp_path: Path, seed: int) -> None:
     with living(tmp_path, seed) as life:
         wander(life, LONG_STEPS)
+    assert list(life.story.findings) == []
+
+
+def test_a_life_of_people_who_are_never_online_together(tmp_path: Path) -> None:
+    with living(tmp_path, 1, ApartWorld) as life:
+        taken = live_apart(life, sittings=30)
+    assert list(life.story.findings) == []
+    assert {"restore", "recover", "block_and_trust_again"} <= taken.keys()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", long_seeds("2 3 4 5"))
+def test_a_long_life_apart(tmp_path: Path, seed: int) -> None:
+    with living(tmp_path, seed, ApartWorld) as life:
+        live_apart(life, sittings=40)
     assert list(life.story.findings) == []

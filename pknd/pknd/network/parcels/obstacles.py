@@ -17,7 +17,7 @@ def explain_uncarried_audience(view: PeopleView, helpers: Collection[AuthorId], 
     names = view.join_names(helpers)
     if audience == PUBLIC_AUDIENCE:
         if view.trusted.isdisjoint(helpers):
-            return f"{names} fetches no public files, so they wait until a friend is online with you"
+            return f"{names} carries only the summary, so the rest waits until a friend is online with you"
         return None
     team = view.teams.get(audience)
     has_mailbox = team is not None and bool(team.mailbox_hint)

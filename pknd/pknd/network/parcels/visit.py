@@ -19,7 +19,7 @@ from pknd.network.parcels.link import HelperLink
 from pknd.network.parcels.outbox import DECISION_TOPICS, Outbox
 from pknd.network.parcels.unpacking import take_parcel
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.sync.left_records import list_untracked_public_files, track_public_files
+from pknd.storage.store.records.sync.left_records import list_untracked_public, track_public
 
 _RELIST_SECONDS = 3600.0
 """Interval at which lost parcels are noticed, and refused or unconfirmed ones are tried again."""
@@ -145,7 +145,7 @@ class Visit:
             await self._knocks.run_round(self._waiting)
             if self._knocks.are_expected != were_knocks_expected:
                 self._wake_fetches()
-            await self._track_public_files()
+            await self._track_public()
             judged_count = await self.outbox.leave_due(self._is_another_round_due, with_large=with_large)
             if self.outbox.is_interrupted:
                 self._is_finished.clear()
@@ -162,11 +162,11 @@ class Visit:
         self._knocks.offer(parcel, file)
         self._round_due.set()
 
-    async def _track_public_files(self) -> None:
+    async def _track_public(self) -> None:
         me = self._deps.env.keys.author
         since = self._deps.env.now() - LIFETIME_MS
-        if await self._store.read(lambda db: list_untracked_public_files(db, me, since=since)):
-            await self._store.write(lambda db: track_public_files(db, me, since=since))
+        if await self._store.read(lambda db: list_untracked_public(db, me, since=since)):
+            await self._store.write(lambda db: track_public(db, me, since=since))
 
     def _is_another_round_due(self) -> bool:
         return self._round_count > 1 or self._round_due.is_set()

@@ -122,7 +122,7 @@ OPENED_WITHOUT_ROOM = Setting("opened-without-room:", DIGITS)  # by author: the 
 LOST_BY_BLOCK = Setting("lost-by-block:", BYTES)  # by author, empty: a block has deleted their keys
 ANNOUNCED_ROLLBACK = Setting("announced-rollback", DIGITS)  # the time of the last one that led to a reset
 HEARD_RESET = Setting("reset:", DIGITS)  # by author: the `reset` for which their receipts were forgotten
-PUBLIC_FILES_TRACKED = Setting("public-files-tracked", DIGITS)  # up to this serial they got a delivery mark
+PUBLIC_TRACKED = Setting("public-tracked", DIGITS)  # up to this serial, public contents got a delivery mark
 LEADS_BY_DEFAULT = Setting("leads-by-default", BYTES)  # empty: the identity began when pkn had leads
 PARCELS_BY_DEFAULT = Setting("parcels-by-default", BYTES)  # empty: it began when helpers kept parcels
 

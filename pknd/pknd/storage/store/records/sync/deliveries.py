@@ -28,7 +28,7 @@ A larger payload is stored separately, so the receipt for a pack does not cover 
 """
 PUBLIC_AUDIENCE = "public"
 DELETION_KINDS = ("retraction", "drop")
-"""The public records that wait for a receipt, beside the files of a user who has a helper."""
+"""The public records that wait for a receipt, beside the contents of a user who has a helper."""
 _NON_VERSION_RECORD_KINDS = ("comment", *DELETION_KINDS, "departure")
 """The tracked kinds of records that are no versions of an item, and so are never marked as `head`."""
 _IS_CURRENT = f"(record.head OR record.kind IN {_NON_VERSION_RECORD_KINDS})"

@@ -16,7 +16,7 @@ from pkn_protocol.sync.marks import OwnRecord
 from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.records.sync.deliveries import DeliveryStage, record_receipts, track_new_records
 from pknd.storage.store.records.sync.marks import last_serial, met_devices
-from pknd.storage.store.settings import HEARD_RESET, PUBLIC_FILES_TRACKED
+from pknd.storage.store.settings import HEARD_RESET, PUBLIC_TRACKED
 from pknd.storage.store.social.people import devices_of
 
 _LEFT_WITH_SEALED = "left_record CROSS JOIN record AS sealed ON sealed.rowid = left_record.record"
@@ -194,23 +194,24 @@ def reopen_deliveries(db: sqlite3.Connection, me: AuthorId, circle: str, readers
     update_stages(db)
 
 
-def list_untracked_public_files(db: sqlite3.Connection, me: AuthorId, *, since: int) -> list[int]:
-    """List the rows of the user's public files from a time on, which have never had a delivery mark."""
+def list_untracked_public(db: sqlite3.Connection, me: AuthorId, *, since: int) -> list[int]:
+    """List the rows of the user's public contents from a time on, which have never had a delivery mark."""
     rows = db.execute(
-        "SELECT rowid FROM record INDEXED BY record_kind WHERE kind = 'file' AND author = ? AND time > ?"
-        " AND head AND shown AND rowid > ? AND audience IS NULL",
-        (me, since, PUBLIC_FILES_TRACKED.get(db) or 0),
+        "SELECT record.rowid FROM record INDEXED BY record_audience JOIN payload ON record = record.rowid"
+        " WHERE ifnull(audience, 'public') = 'public' AND author = ? AND time > ?"
+        " AND head AND shown AND record.rowid > ? AND complete",
+        (me, since, PUBLIC_TRACKED.get(db) or 0),
     )
     return [row for (row,) in rows]
 
 
-def track_public_files(db: sqlite3.Connection, me: AuthorId, *, since: int) -> None:
-    """Mark these files until a friend or colleague has them, since no parcel carries them."""
-    rows = list_untracked_public_files(db, me, since=since)
+def track_public(db: sqlite3.Connection, me: AuthorId, *, since: int) -> None:
+    """Mark these contents until a friend or colleague has them, since no parcel carries them."""
+    rows = list_untracked_public(db, me, since=since)
     db.executemany(
         "INSERT OR IGNORE INTO undelivered VALUES (?, ?)", [(row, DeliveryStage.LOCAL) for row in rows]
     )
-    PUBLIC_FILES_TRACKED.put(db, last_serial(db))
+    PUBLIC_TRACKED.put(db, last_serial(db))
 
 
 def heard_resets(db: sqlite3.Connection) -> dict[AuthorId, int]:
