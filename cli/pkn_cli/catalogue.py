@@ -34,7 +34,7 @@ COMMANDS: dict[str, CommandEntry] = {
         ("status", "Show the state of your daemon and what it stores."),
         ("id", "Show your name, id and fingerprint."),
         ("web", "Open pkn in the browser."),
-        ("peers", "List the other computers that yours knows."),
+        ("peers", "List who is there, and say why somebody is not."),
         ("connect", "Connect to a computer by its address."),
         ("log", "Show the latest events of your daemon."),
     ),

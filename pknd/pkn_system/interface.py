@@ -362,11 +362,15 @@ class Network(ABC):
         return asyncio.SelectorEventLoop()
 
     def address_events(self) -> socket | None:
-        """Open a socket that receives a message whenever one of this machine's IP addresses changes.
+        """Open a socket that receives a message whenever one of this machine's addresses or links changes.
 
         Return None if the system has no such socket. The caller must then poll for changes.
         """
         return None
+
+    def has_carrier(self, adapter: str) -> bool:
+        """Tell whether a network adapter has its link. On most systems, one without has no address."""
+        return True
 
     def allow_rebinding(self, listener: socket) -> None:
         """Let a listening socket bind to a port whose previous connections are still closing.

@@ -30,11 +30,14 @@ The event loop can then handle new records sooner while a background thread read
 """
 _M_ARENA_MAX = -8
 """`M_ARENA_MAX` of glibc's malloc.h."""
-_NETLINK_ADDRESS_GROUPS = 0x110
-"""Netlink groups that report address changes: `RTMGRP_IPV4_IFADDR` and `RTMGRP_IPV6_IFADDR`.
+_NETLINK_ADDRESS_GROUPS = 0x111
+"""Netlink groups for links and addresses: `RTMGRP_LINK`, `RTMGRP_IPV4_IFADDR` and `RTMGRP_IPV6_IFADDR`.
 
 See rtnetlink(7).
 """
+_SIOCGIFFLAGS = 0x8913
+_IFF_RUNNING = 0x40
+"""The request for an adapter's flags, and the flag of a working link. See netdevice(7)."""
 _REMOTE_FILESYSTEM_PREFIXES = (
     "nfs",
     "cifs",
@@ -260,6 +263,18 @@ class Linux(Posix):
             netlink_socket.bind((0, _NETLINK_ADDRESS_GROUPS))
             return netlink_socket.dup()
         return None
+
+    def has_carrier(self, adapter: str) -> bool:
+        import fcntl
+        import struct
+        from socket import SOCK_DGRAM, socket
+
+        # An adapter that has just gone has lost its addresses too.
+        with suppress(OSError), socket(type=SOCK_DGRAM) as probe:
+            reply = fcntl.ioctl(probe, _SIOCGIFFLAGS, struct.pack("16s24x", os.fsencode(adapter)))
+            [flags] = struct.unpack_from("16xH", reply)
+            return bool(flags & _IFF_RUNNING)
+        return True
 
     def has_desktop_proxy(self) -> bool:
         from pkn_system.gateways import command_output

@@ -14,7 +14,9 @@ from pkn_protocol.control.reach import TOR_ADVICE
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 
-_FIREWALL_ADVICE = "let pkn through the firewall of either computer, or leave a guest Wi-Fi"
+_FIREWALL_ADVICE = (
+    "ask its user to connect to you; if that fails too, a firewall or guest Wi-Fi is between you"
+)
 _RAISE_MAX_DISK = NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"})
 
 
@@ -328,6 +330,24 @@ class AlertKind(Enum):
         "The system denies pkn the local network.",
         "allow it in the system's settings or firewall",
     )
+    OWN_FIREWALL = (
+        "own-firewall",
+        Urgency.FAULT,
+        "pkn does not hear its own announcement, so this computer's firewall probably keeps others out.",
+        "let pkn through this computer's firewall",
+    )
+    MDNS_FAILED = (
+        "mdns-failed",
+        Urgency.FAULT,
+        "pkn cannot look for computers nearby, as when another program has the port of mDNS for itself.",
+        "close that program; pkn then goes on by itself",
+    )
+    STALLED_LINK = (
+        "stalled-link",
+        Urgency.FAULT,
+        "The connection to a friend or colleague breaks again and again, before anything is in step.",
+        "try another network; a VPN or router that loses large packets needs a lower MTU",
+    )
     LISTEN_ABSENT = (
         "listen-absent",
         Urgency.FAULT,
@@ -564,6 +584,30 @@ class AlertKind(Enum):
         Urgency.INFORMATION,
         "This computer is in no network.",
         "connect it to meet others",
+    )
+    VPN = (
+        "vpn",
+        Urgency.INFORMATION,
+        "pkn may send on some of this computer's networks but not on others, as with a strict VPN.",
+        "allow the local network in the VPN's settings, or disconnect it",
+    )
+    FRIEND_ELSEWHERE = (
+        "friend-elsewhere",
+        Urgency.INFORMATION,
+        "A friend is in another network, and neither computer is known to be reachable. Only a diagnosis.",
+        "make this computer reachable, or use a helper",
+    )
+    FRIEND_ABSENT = (
+        "friend-absent",
+        Urgency.INFORMATION,
+        "A friend or colleague is not connected, and no fault was found. Only a diagnosis.",
+        Notice("if they are on, ask for their address", NextStep(Step.CONNECT, {"port": "PORT"})),
+    )
+    NOBODY_FOUND = (
+        "nobody-found",
+        Urgency.INFORMATION,
+        "No other computer is connected, and no friend or colleague is known. Only a diagnosis.",
+        "invite somebody, or connect by an address",
     )
     UNREACHED_NEIGHBOUR = (
         "unreached-neighbour",

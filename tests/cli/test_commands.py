@@ -762,7 +762,7 @@ def test_peers_are_a_table(run: Run, ask: Ask, daemon: FakeDaemon) -> None:
     [
         (Announcement.OFF, "pkn config set mdns true"),
         (Announcement.SEEN, "does not show"),
-        (Announcement.NOT_SEEN, "may block multicast"),
+        (Announcement.NOT_SEEN, "does not hear it"),
         (Announcement.WAITING, "no result yet"),
     ],
 )

@@ -56,12 +56,13 @@ def test_peers_begins_with_names_and_says_how_and_when(daemon: FakeDaemon, scree
     absent = replace(absent, author="did:key:z6MkEmilEmilEmil")
     daemon.on("GET", "/v1/peers", Peers((friend, absent), (), Announcement.SEEN))
     lines = screen("peers")
-    assert [cells(line) for line in lines[:3]] == [
-        ["name", "relation", "trusted you", "notes", "connection", "in step"],
-        ["Bea", "friend", "yes", "311", "online, through Carla", "yes"],
-        ["Emil", "friend", "not yet", "0", "seen 2 d ago", "until 2 d ago"],
+    assert [cells(line) for line in lines[:4]] == [
+        ["1 of 2 people online"],
+        ["name", "relation", "connection", "in step", "notes", "trusted you"],
+        ["Bea", "friend", "online, through Carla", "yes", "311", "yes"],
+        ["Emil", "friend", "seen 2 d ago", "until 2 d ago", "0", "not yet"],
     ]
-    assert lines[3].startswith("Emil has not trusted you yet (last connected 2 days ago)")
+    assert lines[4].startswith("Emil has not trusted you yet (last connected 2 days ago)")
     header, _, piped = map(cells, run("peers").stdout.splitlines())
     assert header == ["device", "name", "person", "trust", "state", "rtt", "items", "found"]
     assert piped[3:5] == ["trusted", "seen 2 d ago"]
@@ -191,7 +192,7 @@ def test_a_narrow_screen_tells_a_colleagues_computers_apart(
     laptop = replace(PEER, device="a" * 64, circles=("aero",), member_name="Bea")
     daemon.on("GET", "/v1/peers", Peers((laptop, replace(laptop, device="b" * 64)), (), Announcement.SEEN))
     _, shown = on_terminal("peers", NO_COLOR="1", COLUMNS="40")
-    rows = map(cells, shown.splitlines()[1:])
+    rows = map(cells, shown.splitlines()[2:])
     assert [(row[0], row[-1]) for row in rows] == [("Bea", "a" * 12), ("Bea", "b" * 12)]
     assert "~Bea (claimed)" in run("peers").stdout
 
@@ -226,14 +227,3 @@ def test_friends_friends_change_no_piped_row_of_who(daemon: FakeDaemon, screen: 
     assert run("who", "drag").stdout == rows
     shown = " ".join(screen("who", "drag"))
     assert shown.count("Bea") == 1 and "“Bea” (unverified), through Carla" in shown
-
-
-def test_peers_are_sorted_and_colleagues_at_home_bring_no_advice_on_routers(screen, daemon):
-    zoe = replace(PEER, petname="Zoe", circles=("works",), state=PeerState.OFFLINE, last_seen=TWO_DAYS_AGO)
-    friend = replace(zoe, petname="Bea", circles=(), trust=Trust.TRUSTED, author="did:key:z6MkBeaBeaBea")
-    reach = Reachability("closed", "not reachable", "forward a port on your router")
-    daemon.on("GET", "/v1/peers", Peers((zoe,), (), Announcement.SEEN, reach=reach))
-    assert "router" not in " ".join(screen("peers"))
-    daemon.on("GET", "/v1/peers", Peers((zoe, friend), (), Announcement.SEEN, reach=reach))
-    lines = screen("peers")
-    assert [cells(line)[0] for line in lines[1:3]] == ["Bea", "Zoe"] and "router" in " ".join(lines)

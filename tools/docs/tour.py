@@ -141,7 +141,7 @@ class Tour:
             raise TourFailed(f"{command}: status {done.returncode}: {lines} {done.stderr}")
         if command == "pkn peers":
             # mDNS also finds the other daemons of this computer.
-            lines[1:] = [line for line in lines if self._reference("anna") in line]
+            lines = [lines[1], *(line for line in lines if self._reference("anna") in line)]
         return "\n".join(lines)
 
     def _read_screen(self) -> str:

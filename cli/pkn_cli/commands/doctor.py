@@ -67,7 +67,8 @@ def _run_checks(app: App) -> Iterator[Finding]:
         status = app.client.call(STATUS)
         yield Finding("daemon", f"runs as process {status.pid}")
         yield from daemon.check_state(status)
-        for alert in without_problems(_fetch_alerts(app)):
+        alerts = without_problems(_fetch_alerts(app))
+        for alert in alerts:
             yield Finding(
                 alert.code, alert.text, alert.next, alert.hint, alert.since, urgency_of(alert).is_danger
             )
@@ -77,6 +78,8 @@ def _run_checks(app: App) -> Iterator[Finding]:
             yield daemon.explain_removal(status)
         else:
             yield from daemon.check_network(_fetch_peers(app))
+            if (diagnosis := status.diagnosis) and all(alert.code != diagnosis.code for alert in alerts):
+                yield Finding(diagnosis.code, diagnosis.text, diagnosis.next, diagnosis.hint)
             yield from _check_invitations(app)
     except NotRunning as failure:
         yield machine.explain_not_running(app.home, failure)

@@ -10,11 +10,12 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.amounts import ago, format_fetch_progress, format_time, size
+from pkn_cli.output.amounts import ago, count, format_fetch_progress, format_time, size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.people import advice_on_strangers, known_name, relationship_label
 from pkn_cli.output.piped import wording
 from pkn_cli.output.reach import describe_connection, describe_reach, reach_fields
+from pkn_cli.output.readership import describe_last_note
 from pkn_cli.output.references import device_ref, key_ref
 from pkn_cli.output.relationships import (
     advice_on_missing_trust,
@@ -27,6 +28,7 @@ from pkn_cli.output.relationships import (
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.output.terminal import is_piped
+from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import (
     PEER,
@@ -44,8 +46,9 @@ _TEXT_BY_ANNOUNCEMENT_STATE = {
     Announcement.OFF: "off ({command} turns it on)",
     Announcement.WAITING: "sent; no result yet",
     Announcement.SEEN: "sent; this does not show that the network passes it on",
-    Announcement.NOT_SEEN: "sent but not received: this network or a firewall may block multicast",
+    Announcement.NOT_SEEN: "sent, but this computer does not hear it",
 }
+_MAX_UNREACHED = 3
 _TEXT_BY_DISCOVERY = {
     Found.INBOUND: "it connected to this computer",
     Found.MDNS: "on the local network",
@@ -56,29 +59,28 @@ _TEXT_BY_DISCOVERY = {
 
 @command(
     "peers",
-    prints="a table: name, relation to you, whether they have trusted you, how many of their notes are here, "
-    "connection, whether you are in step, and the person's id (the computer's, if they have several). "
-    "A pipe gets device, name, person, trust, state, round-trip time, number of items, and how your "
-    "daemon found them. With PERSON or DEVICE, all details of those computers.",
-    examples=["pkn peers", "pkn peers Carla"],
+    prints="how many people are online, and a table with those first: name, relation to you, connection, "
+    "whether you are in step, how many of their notes are here, their largest subjects, whether they have "
+    "trusted you, and their id. Then who has your last note, and the likeliest reason why somebody is not "
+    "connected. A pipe gets every computer: device, name, person, trust, state, round-trip time, number of "
+    "items, and how your daemon found them. With PERSON or DEVICE, all details of those computers.",
+    examples=["pkn peers", "pkn peers --all", "pkn peers Carla"],
 )
 @click.argument("device", required=False, metavar="[PERSON|DEVICE]")
-def peers(app: App, device: str | None) -> None:
-    """List the other computers that yours knows.
+@click.option("--all", "shows_all", is_flag=True, help="List every computer that yours remembers.")
+def peers(app: App, device: str | None, *, shows_all: bool) -> None:
+    """List who is there, and say why somebody is not.
+
+    Every friend and colleague has a row. A stranger has one while he is near, has items here or has trusted
+    you.
 
     Two computers are in step when they have the same records of all that they share. "Trusted you" says that
-    a person once did: nobody is told when trust ends.
-
-    The table says whether a connection is direct, or through which friend it goes. Computers that were seen
-    on this network but not reached follow. The details list each address with its last outcome.
-
-    If there are none, the command shows where your daemon listens, whether announcements work on this
-    network, and what to try.
+    a person once did: nobody is told when trust ends. The details list each address with its last outcome.
     """
     if device is None:
         listing = app.call_for_result(PEERS)
-        _print_peers(app, listing)
-        _print_connection_problems(app, listing)
+        _print_peers(app, listing, shows_all=shows_all or is_piped())
+        _print_notices(app, listing)
         return
     try:
         print_peer(app.call_for_result(PEER.of(device)))
@@ -90,72 +92,63 @@ def peers(app: App, device: str | None) -> None:
             app.say("")
 
 
-def _print_peers(app: App, listing: Peers) -> None:
-    if not listing.peers:
-        announcement_text = (
-            "off, by the setting hidden"
-            if listing.hidden
-            else _TEXT_BY_ANNOUNCEMENT_STATE[listing.announcement]
-        )
-        app.say(wording("No other computer is known yet."))
-        hint = listing.hint or f"{typed('connect HOST[:PORT]')} with the address of another person's computer"
-        # An alert has the cause, and other advice would mislead.
-        print_fields(
-            [
-                ("listens on", sanitized(", ".join(listing.listen)) or "no address"),
-                (
-                    "announcement",
-                    "" if listing.alerts else announcement_text.format(command=typed("config set mdns true")),
-                ),
-                *reach_fields(None if listing.alerts or listing.unreached else listing.reach),
-                ("try", "" if listing.alerts or listing.unreached else sanitized(hint)),
-            ]
-        )
-        return
-    if is_piped():
-        _print_piped_table(listing.peers)
+def _print_peers(app: App, listing: Peers, *, shows_all: bool) -> None:
+    shown = [peer for peer in listing.peers if peer.listed or shows_all]
+    if not shown:
+        _print_solitude(app, listing)
+    elif is_piped():
+        _print_piped_table(shown)
+        if listing.reach and not (listing.alerts or listing.unreached):
+            summary, advice = describe_reach(listing.reach)
+            app.say_wrapped(f"From the internet: {summary}" + (f"; {advice}" if advice else ""))
     else:
-        _print_terminal_tables(listing.peers)
-    reach = listing.reach
-    if reach is None or listing.alerts or listing.unreached:
+        if presence := listing.describe_presence():
+            app.say(presence)
+        _print_terminal_table(shown)
+    if is_piped():
         return
-    if is_piped() or (reach.advice and any(map(_may_be_cut_off, listing.peers))):
-        summary, advice = describe_reach(reach)
-        app.say_wrapped(f"From the internet: {summary}" + (f"; {advice}" if advice else ""))
+    if not shows_all and (unlisted_count := listing.count_unlisted()):
+        app.say_wrapped(
+            f"{count(unlisted_count, 'more person', 'more people')} met earlier: {typed('peers --all')}"
+        )
+    if listing.last_note:
+        app.say()
+        app.say_wrapped(describe_last_note(listing.last_note))
 
 
-def _may_be_cut_off(peer: Peer) -> bool:
-    """Tell whether the router may explain a peer's absence. A colleague who was here has only gone home."""
-    has_gone_home = bool(peer.circles) and peer.last_seen is not None
-    return peer.state is not PeerState.ONLINE and not has_gone_home
+def _print_solitude(app: App, listing: Peers) -> None:
+    announcement_text = (
+        "off, by the setting hidden" if listing.hidden else _TEXT_BY_ANNOUNCEMENT_STATE[listing.announcement]
+    )
+    app.say("Nobody is here now." if listing.peers else wording("No other computer is known yet."))
+    hint = listing.hint or f"{typed('connect HOST[:PORT]')} with the address of another person's computer"
+    # Beside a known cause, other advice would mislead.
+    has_cause = bool(listing.alerts or listing.unreached)
+    print_fields(
+        [
+            ("listens on", sanitized(", ".join(listing.listen)) or "no address"),
+            (
+                "announcement",
+                "" if listing.alerts else announcement_text.format(command=typed("config set mdns true")),
+            ),
+            *reach_fields(None if has_cause else listing.reach),
+            ("try", "" if has_cause else sanitized(hint)),
+        ]
+    )
 
 
-def _print_terminal_tables(peers: Sequence[Peer]) -> None:
-    """Print the user's own people first. The others get a table of their own, where the id matters most."""
-    peers = sorted(peers, key=lambda peer: (not known_name(peer), known_name(peer).lstrip('“"').casefold()))
-    near = [peer for peer in peers if peer.trust in (Trust.SELF, Trust.TRUSTED) or peer.circles]
-    others = [peer for peer in peers if peer not in near]
-    if near:
-        needs_ids = len({peer.author for peer in near}) < len(near)
-        droppable = ("relation", "connection", "notes") if needs_ids else ("id", "relation", "connection")
-        _print_terminal_table(near, shows_step=True, droppable=droppable)
-    if near and others:
-        click.echo()
-    if others:
-        _print_terminal_table(others, shows_step=False, droppable=("notes", "relation", "connection"))
-
-
-def _print_terminal_table(peers: Sequence[Peer], *, shows_step: bool, droppable: Sequence[str]) -> None:
+def _print_terminal_table(peers: Sequence[Peer]) -> None:
     # A computer's id tells a person's computers apart, and `pkn trust` takes it too.
     computers = Counter(peer.author for peer in peers)
     rows = [
         {
             "name": known_name(peer) or "no name",
-            "relation": relationship_label(peer),
-            "trusted you": describe_their_trust(peer),
+            "relation": relationship_label(peer) + (", helper" if peer.helper else ""),
+            "connection": _describe_presence(peer),
+            "in step": describe_step(peer) if _is_close(peer) else "",
             "notes": f"{peer.items:,}",
-            "connection": _describe_state(peer),
-            "in step": describe_step(peer) if shows_step else "",
+            "knows about": ", ".join(subject.name for subject in peer.subjects),
+            "trusted you": describe_their_trust(peer),
             "id": key_ref(peer.author)
             if peer.author and computers[peer.author] == 1
             else device_ref(peer.device),
@@ -163,13 +156,23 @@ def _print_terminal_table(peers: Sequence[Peer], *, shows_step: bool, droppable:
         for peer in peers
     ]
     headers = [header for header in rows[0] if any(row[header] for row in rows)]
+    # Only its id names a stranger, or one of a person's computers, in a command.
+    needs_ids = len(computers) < len(peers) or not all(map(_is_close, peers))
+    droppable: tuple[str, ...] = ("trusted you", "in step", "notes", "relation")
+    if not needs_ids:
+        droppable = ("id", *droppable)
+    shrinkable = ("relation", "name") if "knows about" in headers else ("relation",)
     print_table(
         headers,
         [[row[header] for header in headers] for row in rows],
-        flexible=0,
-        shrinkable=(1,),
-        droppable=[headers.index(header) for header in droppable],
+        flexible=headers.index("knows about") if "knows about" in headers else 0,
+        shrinkable=[headers.index(header) for header in shrinkable],
+        droppable=[headers.index(header) for header in droppable if header in headers],
     )
+
+
+def _is_close(peer: Peer) -> bool:
+    return peer.trust in (Trust.SELF, Trust.TRUSTED) or bool(peer.circles)
 
 
 def _print_piped_table(peers: Sequence[Peer]) -> None:
@@ -192,7 +195,7 @@ def _print_piped_table(peers: Sequence[Peer]) -> None:
     )
 
 
-def _print_connection_problems(app: App, listing: Peers) -> None:
+def _print_notices(app: App, listing: Peers) -> None:
     """Print connection problems and advice to standard error, so that scripts get only the table."""
     for advice in (
         advice_on_missing_trust(listing.peers),
@@ -201,14 +204,20 @@ def _print_connection_problems(app: App, listing: Peers) -> None:
     ):
         if advice:
             app.note(advice)
-    for peer in listing.unreached:
+    if listing.more_nearby:
+        crowd = count(listing.more_nearby, "more computer is", "more computers are")
+        app.note(f"{crowd} in this network, but not connected; to meet one: {typed('invite')}")
+    for peer in listing.unreached[:_MAX_UNREACHED]:
         name = peer.name or "A computer"
         app.note(f"{name} was seen on this network {ago(peer.seen)}, but not reached")
         app.note(f"  {_describe_address(peer.address_book[0])}")
-    for alert in listing.alerts:
-        app.note(f"{alert.text}; {alert.next or alert.hint}")
-    if listing.peers and listing.hint:
-        app.note(f"this network: {listing.hint}")
+    # An older daemon has only alerts.
+    for alert in (listing.diagnosis,) if listing.diagnosis else listing.alerts:
+        is_among_fields = alert.code == AlertKind.NOBODY_FOUND.code and not any(
+            peer.listed for peer in listing.peers
+        )
+        if not is_among_fields:
+            app.note(f"{alert.text}; {alert.next or alert.hint}")
 
 
 def _describe_address(peer_address: PeerAddress) -> str:
@@ -231,13 +240,19 @@ def print_peer(peer: Peer) -> None:
             (wording("relation"), relationship_label(peer)),
             ("trusted you", describe_their_trust(peer)),
             (wording("connection"), _describe_state(peer)),
+            ("heard through", sanitized(peer.heard_through or "")),
             ("in step", describe_step(peer)),
             ("last seen", "" if peer.last_seen is None else format_time(peer.last_seen)),
             ("round trip", _format_rtt(peer)),
             ("addresses", "" if peer.address_book else sanitized(", ".join(peer.addresses))),
             *(("address", _describe_address(peer_address)) for peer_address in peer.address_book),
             ("found", wording(_TEXT_BY_DISCOVERY[peer.found])),
-            ("version", sanitized(peer.version or "")),
+            (
+                "version",
+                sanitized(peer.version or "")
+                + (", older than yours" if peer.older and not is_piped() else ""),
+            ),
+            ("helper", "yes" if peer.helper else ""),
             ("items here", str(peer.items)),
             ("fetching", format_fetch_progress(peer.fetching)),
             ("received", size(peer.bytes_in)),
@@ -251,7 +266,20 @@ def print_peer(peer: Peer) -> None:
 def _describe_state(peer: Peer) -> str:
     if peer.state is PeerState.ONLINE:
         return f"online, {describe_connection(peer)}" if peer.way else "online"
-    return "not connected" if peer.last_seen is None else f"seen {short_ago(peer.last_seen)}"
+    if peer.last_seen is None:
+        return "not connected"
+    return f"seen {short_ago(peer.last_seen)}"
+
+
+def _describe_presence(peer: Peer) -> str:
+    """Say in one cell the most useful thing about a connection."""
+    if peer.state is PeerState.ONLINE and not peer.through:
+        return "online, syncing" if peer.in_step is False and _is_close(peer) else "online"
+    if peer.nearby:
+        return "near, not reached"
+    if peer.heard_through and peer.last_seen is not None:
+        return f"through {peer.heard_through}, {short_ago(peer.last_seen)}"
+    return _describe_state(peer)
 
 
 def _format_rtt(peer: Peer) -> str:

@@ -88,6 +88,8 @@ def status(app: App, review: bool, yes: bool) -> None:
             show_leads_notice(app, state, may_ask=not yes)
         ask_to_leave_parcels(app, state.parcels, may_ask=not yes)
     _print_alerts(app, [alert for alert in alerts if alert not in dangers])
+    if (diagnosis := state.diagnosis) and all(alert.code != diagnosis.code for alert in alerts):
+        app.note(f"{diagnosis.text}; {diagnosis.next or diagnosis.hint}")
     if (
         state.author_secret_on_disk
         and state.recovered is None

@@ -72,7 +72,10 @@ def check_network(listing: Peers, *, root: Path = Path("/")) -> Iterator[Finding
         yield Finding("network", f"{', '.join(listing.listen)}; {online_peers_text} online")
     if listing.hidden:
         yield Finding("mDNS", "by the setting hidden, your daemon does not announce itself")
+    elif listing.announcement is Announcement.NOT_SEEN and listing.diagnosis:
+        yield Finding("mDNS", "your daemon does not hear its own announcement")
     elif listing.announcement is Announcement.NOT_SEEN and reachable_hosts:
+        # An older daemon names no cause.
         yield Finding(
             "mDNS",
             "your daemon does not hear its own announcement, so peers nearby may not find it",
@@ -88,7 +91,9 @@ def check_network(listing: Peers, *, root: Path = Path("/")) -> Iterator[Finding
             f"your daemon announces itself on this {'network' if reachable_hosts else 'computer only'}",
         )
     # An inbound connection shows that the firewall lets peers in.
-    has_inbound_peer = any(peer.found is Found.INBOUND for peer in listing.peers)
+    has_inbound_peer = listing.dialled_in
+    if has_inbound_peer is None:  # an older daemon
+        has_inbound_peer = any(peer.found is Found.INBOUND for peer in listing.peers)
     port = int(listing.listen[0].rpartition(":")[2]) if listing.listen else 0
     firewalls = list(system.firewalls(root))
     if firewalls and reachable_hosts and not has_inbound_peer:

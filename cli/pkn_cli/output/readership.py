@@ -10,7 +10,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.references import worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.deliveries import STAGE_WORDS, stage_mark
-from pkn_protocol.control.readership import Holders
+from pkn_protocol.control.readership import Holders, LastNote
 from pkn_protocol.readership_words import MAX_NAMED_READERS, ReaderWords, has_counted_group
 
 if TYPE_CHECKING:
@@ -30,6 +30,11 @@ def describe_readership(item: ItemDetail, *, show_all: bool) -> str:
         stage = stage_mark(item.file_stage, sorted(map(sanitized, helpers)))
         text += f" {'The file itself' if item.kind == 'file' else 'A file in it'} is {stage}."
     return f"{text} (--all names them)" if has_counted_group(item.readership) and not show_all else text
+
+
+def describe_last_note(note: LastNote) -> str:
+    readers = _WORDS.describe(note.readership, is_edited=note.is_edited)
+    return f"Your last note, “{sanitized(note.title) or 'Untitled'}”: {readers}"
 
 
 def note_holders(app: App, holders: Holders | None) -> None:

@@ -18,7 +18,7 @@ from pknd.faces.alerts import AlertList
 from pknd.faces.review import stale_readers_warning
 from pknd.finding.wiring import FindingWing
 from pknd.library.wiring import LibraryWing
-from pknd.network.peers.service import fetching_status
+from pknd.network.peers.listing import fetching_status
 from pknd.network.wiring import NetworkWing
 from pknd.social.circles.teams.disputes import dispute_alerts
 from pknd.social.trust.leads import gives_leads
@@ -152,6 +152,7 @@ class StatusReport(AlertList):
         read_requests = (
             () if self._env.store.is_damaged else (await self._library.sign_offs.inbox_requests()).requests
         )
+        network_status = await self._network.peer_list.network_status()
         return Status(
             id=did_key(me),
             name=self._people.view.names.get(me, ""),
@@ -178,7 +179,8 @@ class StatusReport(AlertList):
             damaged=self._env.store.needs_repair,
             recovered=await self._social.recovery.recent_recovery(),
             backup=await self._storage.backups.state(),
-            reach=self._network.directory.reachability(),
+            reach=network_status.reach,
+            diagnosis=network_status.diagnosis,
             removed=self._people.is_this_device_removed,
             alerts=alerts,
             defaults=await self.exposing_defaults(),

@@ -121,7 +121,7 @@ class FacesWing:
         report.add_check(network.mirror.alerts)
         report.add_check(network.mailboxes.alerts)
         report.add_check(network.redating.alerts)
-        report.add_check(network.directory.alerts)
+        report.add_check(network.observer.alerts)
         report.add_check(transfer.folders.list_alerts)
         report.add_check(lambda: deleted_file_alerts(env))
         report.add_check(network.port_mapper.alerts)

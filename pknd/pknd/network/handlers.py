@@ -98,7 +98,12 @@ class PeerHandlers:
             self.wing.courier.serving(connection),
         ):
             tasks.create_task(self._remember(connection))
-            await self.wing.sync.serve(connection)
+            sync_peer = self.wing.sync.peer_of(connection)
+            try:
+                await self.wing.sync.serve(connection)
+            finally:
+                if sync_peer.last_match is not None:
+                    self.wing.observer.note_match(connection)
 
     async def _remember(self, connection: Connection) -> None:
         await self.wing.directory.remember_connection(connection)
@@ -185,6 +190,7 @@ class PeerHandlers:
         crowded = connection.ended is not None and connection.ended.code is CloseCode.TOO_MANY
         self.wing.dialer.on_disconnected(connection.peer.device, refused=refused, crowded=crowded)
         self.wing.reach.on_disconnected(connection)
+        self.wing.observer.on_disconnected(connection)
         self.live.on_disconnected(connection)
         self.wing.count_discarded_object()
         self.wing.clocks.forget_device(connection.peer.device)

@@ -23,6 +23,8 @@ from pknd.base import log
 from pknd.base.tasks import Loop, Tasks
 from pknd.base.threads import release_free_memory
 from pknd.base.version import PEER_AGENT
+from pknd.base.wakeup import Wakeup
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import HIDDEN_REASON, Network
 from pknd.network.channel.ports import AddressUnavailable
 from pknd.network.contents.block_provider import BlockProvider
@@ -58,10 +60,12 @@ from pknd.network.peers.clocks import ClockMonitor
 from pknd.network.peers.dial_plan import Key
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.discovery_timer import DiscoveryTimer
-from pknd.network.peers.interfaces import discovery_addresses
+from pknd.network.peers.interfaces import describe_links
 from pknd.network.peers.known_devices import NeighbourCandidates
+from pknd.network.peers.listing import PeerList
 from pknd.network.peers.mdns import LocalDiscovery
 from pknd.network.peers.network_watch import POLL_SECONDS, REASON_SLEPT, NetworkWatch
+from pknd.network.peers.observer import NetworkObserver
 from pknd.network.peers.redating import DateRepairer
 from pknd.network.peers.service import PeerDirectory
 from pknd.network.peers.successors import Successors
@@ -88,6 +92,7 @@ from pknd.storage.store.social.people import device_record_id
 from pknd.storage.wiring import StorageWing
 
 MAINTENANCE_SECONDS = 300.0
+_MDNS_RETRY_SECONDS = 10.0
 _DISCARDS_PER_MEMORY_RELEASE = 16
 """Number of ended connections and mDNS engines after which free memory is released.
 
@@ -117,6 +122,7 @@ class NetworkWing:
         self.channel = channel
         self._discarded_object_count = 0
         self._discovery_lock = asyncio.Lock()
+        self._mdns_port_taken = Wakeup()
         self.background_writes = Tasks(_log_write_failure)
         """Short writes that nobody waits for. The store finishes them before it closes."""
         self._create_record_exchange(storage)
@@ -135,7 +141,6 @@ class NetworkWing:
             self._env.store, self._people, channel, self.receipts, self.mailboxes, self.courier
         )
         self.refusals = RefusalDelivery(self._env, self._people, channel)
-        self.readership = ReadershipReports(self._env, self._people, channel)
         self._add_listeners(storage)
         self.loops = self._background_loops()
 
@@ -166,7 +171,7 @@ class NetworkWing:
         self._network_watch = NetworkWatch(
             wall_clock=lambda: env.now() / 1000,
             monotonic_clock=env.monotonic,
-            list_addresses=discovery_addresses,
+            list_addresses=describe_links,
             on_change=self._on_network_changed,
             open_event_socket=system.address_events,
         )
@@ -199,18 +204,32 @@ class NetworkWing:
         channel.is_lan_denied = self.discovery.probe_denial
         self._discovery_timer = DiscoveryTimer(env.monotonic)
         self.reach = Reach(env, config, people, channel, self.dialer, self.candidates, self.port_mapper)
-        reachability = ReachReporter(config, people, channel, self.reach, self.port_mapper, self.discovery)
         self.directory: PeerDirectory = PeerDirectory(
+            env, config, people, channel, self.dialer, self.candidates
+        )
+        self.observer = NetworkObserver(
             env,
             config,
             people,
-            self.sync,
             channel,
+            self.sync,
+            self.directory,
             self.dialer,
             self.discovery,
-            self.candidates,
             self._discovery_timer,
-            reachability=reachability,
+        )
+        self.readership = ReadershipReports(env, people, channel)
+        self.peer_list = PeerList(
+            env,
+            people,
+            channel,
+            self.sync,
+            self.directory,
+            self.dialer,
+            self.observer,
+            self._discovery_timer,
+            self.readership,
+            reachability=ReachReporter(config, people, channel, self.reach, self.port_mapper),
             meeting_problem=self.reach.last_problem,
         )
         self.successors: Successors = Successors(env, people, channel, self.dialer, self.directory)
@@ -412,7 +431,7 @@ class NetworkWing:
             "listen": self._listen_when_possible,
             "watch": self._network_watch.run,
             "maintain": self._run_maintenance,
-            "mdns": self._restart_discovery,
+            "mdns": self._run_discovery,
         }
 
     async def disconnect(self) -> None:
@@ -533,6 +552,16 @@ class NetworkWing:
         self.reach.onion_dialer.retry_all()
         self.joining.retry_all()
 
+    async def _run_discovery(self) -> None:
+        """Start mDNS, and try again for as long as another program has its port."""
+        await self._restart_discovery()
+        while True:
+            if not self.discovery.is_port_taken:
+                await self._mdns_port_taken.wait()
+            await asyncio.sleep(_MDNS_RETRY_SECONDS)
+            async with self._discovery_lock:
+                await self.discovery.retry_taken_port()
+
     async def _restart_discovery(self) -> None:
         """Start or restart the search for peers by mDNS. Without mDNS, only read the network interfaces."""
         if self.channel.pending_address:
@@ -543,6 +572,8 @@ class NetworkWing:
                 await self.discovery.restart(
                     config.listen.host, self.channel.port, announces=not config.hidden
                 )
+                if self.discovery.is_port_taken:
+                    self._mdns_port_taken.set()
             else:
                 await self.discovery.read_interfaces(config.listen.host)
 
@@ -559,7 +590,11 @@ class NetworkWing:
             if may_close and self._hiding.is_shut_out(connection.peer.author):
                 await connection.close(CloseCode.BLOCKED, HIDDEN_REASON)
 
-    async def _on_records_received(self, result: IngestResult, _: object) -> None:
+    async def _on_records_received(self, result: IngestResult, connection: Connection | None) -> None:
+        if connection is not None and result.added:
+            self.background_writes.begin(
+                self.directory.note_signs_of_life(result.added, connection.peer.author)
+            )
         self.fetcher.on_records_received(result.added)
         self.lead_texts.on_records_received(result.added)
         has_recovered = await self._social.recovery.on_records_received(result.added)

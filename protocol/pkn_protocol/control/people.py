@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from enum import StrEnum
 
+from pkn_protocol.amounts import count
 from pkn_protocol.control.kinds import Trust as Trust
 from pkn_protocol.control.reach import Reachability
+from pkn_protocol.control.readership import LastNote
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.control.status import Alert, Fetching
 from pkn_protocol.values import dataclass
@@ -73,8 +75,19 @@ class UnreachedPeer:
 
 
 @dataclass(frozen=True, slots=True)
+class Subject:
+    """A subject that `items` of a person's items are about. It is a tag, unless `folder` has its path."""
+
+    name: str
+    items: int
+    folder: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class Peer:
     """A known device. `device` is 64 hexadecimal digits and `author` a did:key. Both ids are proven.
+
+    A friend or colleague of whom no device is known has one entry, with an empty `device`.
 
     `name` is the name that the peer claims. `petname` is the user's name for the device's owner. `last_seen`
     is in ms since the epoch. `items` counts the owner's items on this computer.
@@ -119,13 +132,24 @@ class Peer:
     last_in_step: int | None = None
     """The time of the last comparison that found no difference, in ms since the epoch."""
     untrusted: bool = False
+    listed: bool = True
+    """Whether a screen gives the device a row. Of another person's devices, at most the first has one."""
+    nearby: bool = False
+    """Whether the device is among the `unreached` ones of this network."""
+    heard_through: str | None = None
+    """The name of the helper or friend who brought the last sign of life, if that was no connection."""
+    helper: bool = False
+    older: bool = False
+    """Whether the device last ran an older release than this computer."""
+    subjects: tuple[Subject, ...] = ()
+    """The owner's largest subjects. Only the listed devices of `/v1/peers` have them."""
 
 
 @dataclass(frozen=True, slots=True)
 class Peers:
     """The known devices, and this computer's own state on the network.
 
-    `hint` says what to try if there are no peers.
+    `peers` are in the order of the screens. `hint` says what to try if there are no peers.
     """
 
     peers: tuple[Peer, ...]
@@ -138,6 +162,26 @@ class Peers:
     unreached: tuple[UnreachedPeer, ...] = ()
     alerts: tuple[Alert, ...] = ()
     """This computer's own network problems."""
+    diagnosis: Alert | None = None
+    """The likeliest reason why somebody is not connected, with one next step."""
+    more_nearby: int = 0
+    """The computers in this network that are not connected, because there are enough connections."""
+    dialled_in: bool | None = None
+    """Whether another computer has ever got through to this one's port. An older daemon does not say."""
+    last_note: LastNote | None = None
+    """The user's last shared text, and who has it. Only `/v1/peers` has it."""
+
+    def count_unlisted(self) -> int:
+        """Count the people who are known, but have no row."""
+        listed = {peer.author for peer in self.peers if peer.listed}
+        return len({peer.author for peer in self.peers if peer.trust is not Trust.SELF} - listed)
+
+    def describe_presence(self) -> str:
+        """Say how many of the listed people are online, apart from the user."""
+        others = [peer for peer in self.peers if peer.listed and peer.trust is not Trust.SELF]
+        people = {peer.author or peer.device for peer in others}
+        online = {peer.author or peer.device for peer in others if peer.state is PeerState.ONLINE}
+        return f"{len(online):,} of {count(len(people), 'person', 'people')} online" if people else ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -37,6 +37,16 @@ class Readership:
 
 
 @dataclass(frozen=True, slots=True)
+class LastNote:
+    """The text that the user has shared or edited last, with the readers of that version."""
+
+    item: str
+    title: str
+    readership: Readership
+    is_edited: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Holder:
     """A reader with a computer that has not confirmed the deletion of `items` items."""
 

@@ -269,6 +269,8 @@ class Status:
     home_parts: HomeParts | None = None
     safety: Safety | None = None
     """Whether the user could come back after a loss. None while the database is damaged."""
+    diagnosis: Alert | None = None
+    """As in `Peers`. If it needs the user's attention, it is among the `alerts` too."""
 
 
 @dataclass(frozen=True, slots=True)

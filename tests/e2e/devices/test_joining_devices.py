@@ -87,7 +87,7 @@ async def test_bad_invitations_say_why_and_change_nothing(tmp_path: Path) -> Non
             await a.network.device_invitations.invite_device(InviteDeviceRequest(minutes=100_000))
         assert (
             len((await a.network.devices.devices()).devices) == 1
-            and not (await a.network.directory.list_peers()).peers
+            and not (await a.network.peer_list.list_peers()).peers
         )
     await refused(good.invitation, "was not reached")
 

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
-from tests.support.harness import running, wait_for
+from tests.support.harness import running, trust_each_other, wait_for
 from tests.support.internet import Machine, internet
 from tests.support.laptop_day import NO_CALLERS, LaptopDay, set_firewall
 from tests.support.sizes import promised
@@ -100,3 +103,71 @@ def test_a_denied_local_network_is_told_without_mdns_once_a_dial_has_failed(tmp_
         assert faults(anna) == {"local-network"}
         set_firewall(anna, "")
         assert not faults(anna)
+
+
+def diagnosis(machine: Machine) -> str | None:
+    return (machine.get("peers")["diagnosis"] or {}).get("code")
+
+
+def test_a_taken_mdns_port_is_named_and_used_once_it_is_free(tmp_path: Path) -> None:
+    holder = (
+        "import socket; port = socket.socket(type=socket.SOCK_DGRAM); port.bind(('', 5353));"
+        " print(flush=True); input()"
+    )
+    with internet(tmp_path) as net:
+        home = net.home()
+        anna, bruno = net.laptop("Anna", home), net.laptop("Bruno", home)
+        anna.mdns = bruno.mdns = True
+        command = [*anna.namespace.prefix, sys.executable, "-c", holder]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other_program:
+            assert other_program.stdout and other_program.stdout.readline()
+            with running(anna, bruno):
+                wait_for("the cause", lambda: diagnosis(anna) == "mdns-failed")
+                assert "5353" in anna.run("doctor").stdout
+                other_program.communicate(b"\n")
+                wait_for("the meeting", lambda: anna.online() == 1, seconds=30)
+                wait_for("the end of the alert", lambda: not faults(anna))
+
+
+def test_the_own_firewall_is_named_by_each_command(tmp_path: Path) -> None:
+    with internet(tmp_path) as net:
+        anna = net.laptop("Anna", net.home())
+        anna.mdns = True
+        set_firewall(anna, "chain i { type filter hook input priority 0; udp dport 5353 drop; }")
+        with running(anna):
+            wait_for("the cause", lambda: diagnosis(anna) == "own-firewall")
+            for command in ("peers", "status", "doctor"):
+                done = anna.run(command)
+                told = " ".join((done.stdout + done.stderr).split())
+                assert "this computer's firewall" in told and "your router" not in told, command
+
+
+def test_a_returning_cable_is_noticed_although_the_address_stayed(tmp_path: Path) -> None:
+    with internet(tmp_path) as net:
+        home = net.home()
+        anna = net.laptop("Anna", home)
+        port = f"port{anna.host.rpartition('.')[2]}"
+        bruno = net.laptop("Bruno", home)
+        anna.mdns = bruno.mdns = True
+        home.namespace.ip(f"link set {port} down")
+        with running(anna, bruno):
+            wait_for("the lost link", lambda: diagnosis(anna) == "no-network")
+            home.namespace.ip(f"link set {port} up")
+            wait_for("the meeting", lambda: anna.online() == 1, seconds=30)
+
+
+@pytest.mark.long
+def test_a_link_that_loses_large_packets_is_named(tmp_path: Path) -> None:
+    with internet(tmp_path) as net:
+        home = net.home()
+        anna, bruno = net.laptop("Anna", home), net.laptop("Bruno", home)
+        with running(anna, bruno):
+            anna.dial(bruno)
+            trust_each_other(anna, bruno)
+            wait_for("the first match", lambda: anna.peer(bruno)["in_step"])
+            anna.namespace.ip("link set eth gso_max_segs 1")
+            set_firewall(bruno, "chain i { type filter hook input priority 0; meta length > 1400 drop; }")
+            anna.publish(os.urandom(12_000).hex(" ", 4), "--to", "trusted")
+            wait_for("the cause", lambda: diagnosis(anna) == "stalled-link", seconds=120)
+            set_firewall(bruno, "")
+            wait_for("its end", lambda: not faults(anna), seconds=120)

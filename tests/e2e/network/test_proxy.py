@@ -97,14 +97,14 @@ async def test_a_failure_names_the_proxy_and_a_direct_way_still_works(anna, prox
             await bruno.config.set("proxy", f"socks4://ada:hunter2@{proxy.address}")
         await bruno.config.set("proxy", f"http://ada:hunter2@{proxy.address}")
         with pytest.raises(DomainError, match=f"the proxy {proxy.address} refuses the user name"):
-            await daemon.network.directory.connect(request)
+            await daemon.network.peer_list.connect(request)
         joining = await daemon.network.joins.join(await link(anna))
         assert f"the proxy {proxy.address}" in str(joining) and "hunter2" not in str(joining)
         await daemon.network.joins.give_up(joining.number)
         with socket.create_server(("127.0.0.1", 0)) as silent:
             await bruno.config.set("proxy", f"127.0.0.1:{silent.getsockname()[1]}")
             dns += [None, "127.0.0.1"]
-            assert (await daemon.network.directory.connect(request)).state == "online"
+            assert (await daemon.network.peer_list.connect(request)).state == "online"
 
 
 @pytest.mark.slow
@@ -115,7 +115,7 @@ async def test_a_bypass_is_told_and_can_be_forbidden(anna, proxy, dns, tmp_path,
         await bruno.config.set("proxy", proxy.url(scheme))
         proxy.is_down = True
         dns += [None, "127.0.0.1"]
-        assert (await daemon.network.directory.connect(request)).state == "online"
+        assert (await daemon.network.peer_list.connect(request)).state == "online"
         reason = f"the proxy {proxy.address} refuses the user name and password"
         assert await bypasses(daemon) == [f"pkn went around the proxy to reach {NAME}, because {reason}"]
 
@@ -133,10 +133,10 @@ async def test_proxy_only_dials_nobody_directly(anna, proxy, dns, tmp_path):
         proxy.is_down = True
         dns += [None, "127.0.0.1"]
         with pytest.raises(DomainError, match="refuses the user name and password"):
-            await daemon.network.directory.connect(request)
+            await daemon.network.peer_list.connect(request)
         dns.clear()
         proxy.is_down = False
-        assert (await daemon.network.directory.connect(request)).state == "online"
+        assert (await daemon.network.peer_list.connect(request)).state == "online"
 
 
 @pytest.mark.slow

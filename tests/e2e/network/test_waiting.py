@@ -75,7 +75,7 @@ async def test_the_browser_lists_addresses_and_a_friend_is_a_fault_only_if_she_i
     network, bruno = anna.daemon.network, Inside("Bruno", tmp_path)
     async with bruno.running():
         port = bruno.daemon.network.channel.port
-        peer = await network.directory.connect(ConnectRequest(f"127.0.0.1:{port}"))
+        peer = await network.peer_list.connect(ConnectRequest(f"127.0.0.1:{port}"))
         await anna.daemon.social.people.trust(peer.author, petname="Bruno")
     await settle()
     device = DeviceId(bytes.fromhex(peer.device))
@@ -89,6 +89,6 @@ async def test_the_browser_lists_addresses_and_a_friend_is_a_fault_only_if_she_i
         f"127.0.0.1:{port}, typed in. Connected" in text and f"127.0.0.2:{port}, found nearby. Failed" in text
     )
     assert "connection refused. Start pkn there" in text
-    assert not any(alert.next for alert in await network.directory.alerts())
+    assert not any(alert.next for alert in await network.observer.alerts())
     network.dialer.on_announcement(friend)
-    assert [alert.code for alert in await network.directory.alerts() if alert.next] == ["blocked-neighbour"]
+    assert [alert.code for alert in await network.observer.alerts() if alert.next] == ["blocked-neighbour"]

@@ -48,5 +48,5 @@ async def test_a_stop_keeps_when_a_connected_peer_was_last_seen(tmp_path):
         anna.daemon.network.channel.check_connections()
         await settle(0)
     async with anna.running() as daemon:
-        [peer] = (await daemon.network.directory.list_peers()).peers
+        [peer] = (await daemon.network.peer_list.list_peers()).peers
         assert (peer.last_seen or 0) >= stopped

@@ -490,11 +490,11 @@ def _bind_people_routes(router: Router, services: Services) -> None:
 
 def _bind_network_routes(router: Router, services: Services) -> None:
     bind = router.bind
-    bind(people.PEERS, services.network.directory.list_peers)
-    bind(people.NETWORK, services.network.directory.network_status)
-    bind(people.PEER, services.network.directory.find_peer)
+    bind(people.PEERS, services.network.peer_list.list_peers)
+    bind(people.NETWORK, services.network.peer_list.network_status)
+    bind(people.PEER, services.network.peer_list.find_peer)
     # A user who interrupts `pkn connect` wants the dialling to end.
-    router.bind_untyped(people.CONNECT, services.network.directory.connect, shielded=False)
+    router.bind_untyped(people.CONNECT, services.network.peer_list.connect, shielded=False)
     bind(devices.DEVICES, services.network.devices.devices)
     bind(devices.INVITE_DEVICE, services.network.device_invitations.invite_device)
     bind(devices.DUPLICATES, services.library.duplicates.find_duplicates)

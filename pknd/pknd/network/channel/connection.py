@@ -96,7 +96,7 @@ class _EndSignal(Exception):
         self.end = end
 
 
-_CONNECTION_LOST = ConnectionEnd(CloseCode.GOING_AWAY, "the connection was lost", by_peer=True)
+CONNECTION_LOST = ConnectionEnd(CloseCode.GOING_AWAY, "the connection was lost", by_peer=True)
 _INTERNAL_ERROR = ConnectionEnd(CloseCode.INTERNAL, "an error on this side")
 
 
@@ -254,7 +254,7 @@ class Connection:
             frame = await self._socket.receive()
             message = decode_message(frame, Stage.OPEN).message
         except SocketEnded:
-            return _CONNECTION_LOST
+            return CONNECTION_LOST
         except ChannelError as error:
             return ConnectionEnd(error.code, error.reason)
         if isinstance(message, m.Close):
@@ -343,7 +343,7 @@ class Connection:
                 if isinstance(cause, ChannelError):
                     ends.append(ConnectionEnd(cause.code, cause.reason))
         except* (ConnectionClosed, SocketEnded):
-            ends.append(_CONNECTION_LOST)
+            ends.append(CONNECTION_LOST)
         except* Exception as group:
             for error in _flatten_errors(group):
                 log.failure("channel.fault", error, device=self.peer.device.hex()[:16])
@@ -509,9 +509,9 @@ def _choose_end(ends: list[ConnectionEnd]) -> ConnectionEnd:
         return _INTERNAL_ERROR
     for end in ends:
         # The peer's fault is a more useful reason than the broken connection that followed.
-        if end is not _CONNECTION_LOST:
+        if end is not CONNECTION_LOST:
             return end
-    return _CONNECTION_LOST
+    return CONNECTION_LOST
 
 
 def _flatten_errors(group: BaseExceptionGroup[BaseException]) -> list[BaseException]:

@@ -11,15 +11,17 @@ from typing import TypeVar
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.items import ItemDetail, Retracted
 from pkn_protocol.control.people import Trust
-from pkn_protocol.control.readership import Holder, Holders, Reader, Readership
+from pkn_protocol.control.readership import Holder, Holders, LastNote, Reader, Readership
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.work import RetractSummary
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.readership_words import not_trusted_yet
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, cid_text, did_key, parse_cid
 from pkn_protocol.sync.marks import Mark, OwnRecord
 from pknd.network.channel.network import Network
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import decode_stored
 from pknd.storage.store.records.sync.left_records import confirming_devices, heard_resets, helpers_with
 from pknd.storage.store.records.sync.marks import (
     MetDevice,
@@ -35,6 +37,13 @@ from pknd.storage.store.social.people import author_of, devices_of
 _DELETION_MEMORY_MS = 30 * 24 * 3_600_000
 """Time for which the status names a deletion. A lost computer would otherwise keep it there for ever."""
 _Deleted = TypeVar("_Deleted", Retracted, RetractSummary)
+_SELECT_LAST_NOTE = (
+    # The limit spares a home of private notes the search through all of them.
+    "SELECT block FROM record"
+    " WHERE rowid IN (SELECT rowid FROM record WHERE author = ? ORDER BY time DESC LIMIT 200)"
+    " AND +head AND +shown AND +kind IN ('note', 'page', 'question', 'bookmark')"
+    " AND audience IS NOT 'private' AND NOT is_notice ORDER BY time DESC LIMIT 1"
+)
 
 
 class ReadershipReports:
@@ -53,6 +62,24 @@ class ReadershipReports:
         view = self._people.view
         online = self._network.connected_authors()
         return await self._store.read(lambda db: _read_readership(db, view, online, parse_cid(item.id)))
+
+    async def of_last_note(self) -> LastNote | None:
+        """Describe the text that the user has shared last, if it is among her newest records."""
+        view = self._people.view
+        online = self._network.connected_authors()
+
+        def read_last_note(db: sqlite3.Connection) -> LastNote | None:
+            row = db.execute(_SELECT_LAST_NOTE, (view.me,)).fetchone()
+            if row is None:
+                return None
+            version = decode_stored(row[0])
+            readership = _read_readership(db, view, online, version.id)
+            if readership is None:
+                return None
+            title = body_of(version).title
+            return LastNote(cid_text(version.item_id), title, readership, is_edited=version.item is not None)
+
+        return await self._store.read(read_last_note)
 
     async def add_holders(self, result: _Deleted) -> _Deleted:
         """Add to the result of a deletion the readers who may still have its items."""

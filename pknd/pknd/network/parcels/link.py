@@ -88,6 +88,7 @@ class FrameReader:
     """Reader of a parcel's frames. It fetches only as much as is asked for."""
 
     def __init__(self, link: HelperLink, sender: AuthorId, name: bytes, size: int) -> None:
+        self.helper = link.helper
         self._link = link
         self._sender = sender
         self._name = name

@@ -32,9 +32,11 @@ from pknd.network.contents.carried_records import CarriedRecords, find_erased_re
 from pknd.network.contents.fetcher import BACKGROUND_BYTES, MAX_BACKGROUND_TRUST_DISTANCE
 from pknd.network.parcels.dependencies import ParcelDependencies
 from pknd.network.parcels.link import FrameReader, HelperLink, ParcelGone
+from pknd.network.peers.call_rule import may_meet
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.social.circles import epoch_of
+from pknd.storage.store.social.peers import record_sign_of_life
 from pknd.storage.store.social.people import untrust_times
 
 _MAX_IDENTITY_RECORDS = 256
@@ -104,7 +106,20 @@ async def _open_and_store(
     opened = await asyncio.to_thread(open_parcel, file, deps.env.keys.device_key)
     if opened.cover.author != parcel.sender:
         raise BadFile("another person has signed it")
-    return opened.body_key if await _store(deps, opened, frames, parcel.size) else None
+    is_stored = await _store(deps, opened, frames, parcel.size)
+    await _note_sign_of_life(deps, opened, frames.helper)
+    return opened.body_key if is_stored else None
+
+
+async def _note_sign_of_life(deps: ParcelDependencies, opened: OpenedParcel, helper: AuthorId) -> None:
+    cover = opened.cover
+    if cover.device != deps.env.keys.device and may_meet(
+        deps.people.view, m.Contact(cover.device, cover.author)
+    ):
+        time = min(cover.time, deps.env.now())
+        await deps.env.store.write(
+            lambda db: record_sign_of_life(db, cover.device, cover.author, time, through=helper)
+        )
 
 
 async def _store(deps: ParcelDependencies, opened: OpenedParcel, frames: FrameReader, size: int) -> bool:

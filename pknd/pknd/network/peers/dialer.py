@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Protocol
 
-from cachetools import FIFOCache
+from cachetools import FIFOCache, TTLCache
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.gossip.neighbourhood import NeighbourCandidate, Neighbourhood, ViewLimits
@@ -31,6 +32,8 @@ _DIAL_CANCEL_GRACE_SECONDS = 1.0
 
 The dial may be just about to succeed.
 """
+_SILENT_LISTING_SECONDS = 600.0
+"""Time for which a neighbour stays listed who was heard once, but neither reached nor heard again."""
 GUEST_GRACE_SECONDS = 20.0
 """Time for which a stranger or a new peer stays connected although the limit on neighbours is reached.
 
@@ -113,6 +116,10 @@ class Dialer:
 
         Each entry also notes the state of `_known_devices` at the lookup, to tell when to search again.
         """
+        self._silent_targets = TTLCache[Key, tuple[Target, bytes], float](
+            MAX_INSTANCES, _SILENT_LISTING_SECONDS, clock
+        )
+        """The unreached targets that answer no question, each as it was last heard, with its blinded id."""
         self._awaited_devices: list[Collection[DeviceId]] = []
         self._dial_round_ended = asyncio.Event()
         self._wake = Wakeup()
@@ -143,10 +150,16 @@ class Dialer:
         if self._is_unreached(device or announcement.instance) or has_changed:
             self._wake.set()
 
-    def forget_instance(self, instance: str) -> None:
-        """Forget an instance that has left."""
+    def forget_instance(self, instance: str, is_silent: bool = False) -> None:
+        """Forget an instance that has left.
+
+        One that only `is_silent` may be unable to hear questions. If it was not reached, it stays listed.
+        """
         log.event("peer.gone", LogLevel.DEBUG, instance=_instance_label(instance))
-        self._blinded_ids.pop(instance, None)
+        blinded = self._blinded_ids.pop(instance, b"")
+        for key, target in self.unreached_targets().items() if is_silent else ():
+            if target.instance == instance:
+                self._silent_targets[key] = (replace(target), blinded)
         self._plan.forget_instance(instance)
 
     def discovery_method(self, device: DeviceId) -> str | None:
@@ -175,6 +188,7 @@ class Dialer:
     def forget_network(self) -> None:
         """Note that this machine may be in a new network, and cancel the dials in progress."""
         self._plan.forget_network()
+        self._silent_targets.clear()
         for key in self._dial_timers:
             self._expire_dial(key)
 
@@ -203,16 +217,35 @@ class Dialer:
 
     def unreached_targets(self) -> dict[Key, Target]:
         """List the targets that are announced on this network, and whose last dial has failed."""
-        targets = self._plan.targets.items()
-        return {
+        unreached = {
             key: target
-            for key, target in targets
+            for key, target in self._plan.targets.items()
             if target.announced_at is not None and target.failures and self._is_unreached(key)
-            if self._call_scope(key) is not CallScope.NOWHERE
         }
+        for key, (target, _) in self._silent_targets.items():
+            unreached.setdefault(key, target)
+        return {
+            key: target for key, target in unreached.items() if self._call_scope(key) is not CallScope.NOWHERE
+        }
+
+    def count_passed_over(self) -> int:
+        """Count the announced computers that are not dialled, because there are enough neighbours."""
+        selector = self._neighbour_selector
+        if len(selector.neighbours) < selector.limits.target:
+            return 0
+        return sum(
+            bool(target.address_book.announced_addresses)
+            for key, target in self._plan.targets.items()
+            if key not in selector.neighbours
+            and not self._is_unreached(key)
+            and self._plan.addresses_to_dial(key)
+        )
 
     def on_connected(self, device: DeviceId) -> None:
         """Note a new connection, in either direction."""
+        for key, (target, blinded) in list(self._silent_targets.items()):
+            if self._recognise_device(target.instance or "", blinded) == device:
+                del self._silent_targets[key]
         is_full = len(self._neighbour_selector.neighbours) >= self._neighbour_selector.limits.most
         if device in self._newly_dialled_devices:
             self._wake.set()

@@ -9,6 +9,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from pkn_protocol.reach.addresses import is_ipv6, is_loopback
+from pkn_system import system
 from pknd.base.libraries.registry import LibraryError, loading_libraries
 
 if TYPE_CHECKING:
@@ -37,14 +38,18 @@ def interface_addresses(*, both_families: bool = False) -> list[str]:
     These are its IPv4 addresses, and an IPv6 address for each adapter without IPv4. With `both_families`, the
     adapters that have IPv4 add an IPv6 address too.
     """
-    adapters = []
-    for adapter in list_adapters():
+    return _addresses_of(list_adapters(), both_families=both_families)
+
+
+def _addresses_of(adapters: Sequence[ifaddr.Adapter], *, both_families: bool = False) -> list[str]:
+    by_adapter = []
+    for adapter in adapters:
         # Windows also lists the fixed address of an unplugged adapter. Plugging it in is then a change.
         own_addresses = [ip.ip for ip in adapter.ips if isinstance(ip.ip, str) and is_own_address(ip.ip)]
         if both_families or all(address.startswith(_SELF_ASSIGNED_PREFIXES) for address in own_addresses):
             own_addresses += list(filter(is_own_address, _ipv6_addresses(adapter)))[:1]
-        adapters.append(own_addresses)
-    return choose_reachable(*adapters)
+        by_adapter.append(own_addresses)
+    return choose_reachable(*by_adapter)
 
 
 def discovery_addresses() -> list[str]:
@@ -52,9 +57,17 @@ def discovery_addresses() -> list[str]:
     return interface_addresses(both_families=True)
 
 
+def describe_links() -> list[str]:
+    """List the addresses for mDNS, and the adapters that have kept an address but lost their cable."""
+    with_address = [adapter.name for adapter in list_adapters()]
+    return [*discovery_addresses(), *(name for name in with_address if not system.has_carrier(name))]
+
+
 def has_network() -> bool:
-    """Tell whether this machine has an address other than loopback. Assume so if none is known."""
-    return not all(map(is_loopback, interface_addresses())) or not list_adapters()
+    """Tell whether this machine has a link and an address other than loopback. Assume so if none is known."""
+    adapters = list_adapters()
+    linked = [adapter for adapter in adapters if system.has_carrier(adapter.name)]
+    return not all(map(is_loopback, _addresses_of(linked))) or not adapters
 
 
 def choose_reachable(*adapters: Sequence[str]) -> list[str]:

@@ -15,16 +15,14 @@ from typing import TYPE_CHECKING
 
 from cachetools import FIFOCache
 
-from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.people import Announcement
-from pkn_protocol.control.status import Alert, LogLevel
+from pkn_protocol.control.status import LogLevel
 from pkn_protocol.reach.addresses import is_ipv6, is_loopback
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.libraries.registry import LibraryError, loading_libraries
 from pknd.base.tasks import Tasks
-from pknd.network.peers.dial_outcome import ALLOW_NETWORK_ADVICE
 from pknd.network.peers.interfaces import (
     LINK_LOCAL_PREFIX,
     Subnet,
@@ -59,6 +57,8 @@ The announcement is sent three times within a second.
 _STOP_TIMEOUT_SECONDS = 1.0
 _WILDCARD_HOSTS = (None, "0.0.0.0", "::")  # noqa: S104 - compared, not bound
 _MULTICAST_GROUP = ("224.0.0.251", 5353)
+_PORT_TAKEN_ERRORS = (errno.EADDRINUSE, errno.EACCES)
+"""Windows denies access to a port that another program has bound exclusively."""
 _EMPTY_DNS_QUERY = bytes(12)
 _MAX_UNANSWERED_QUERIES = 2
 """An instance counts as having left once it ignores this many queries (RFC 6762, 10.5)."""
@@ -92,7 +92,7 @@ class LocalDiscovery:
     The service uses the network interfaces that the daemon listens on.
 
     `on_found` is called on the event loop for each announcement of another instance. `on_lost` is called for
-    each instance that says goodbye or stays silent.
+    each instance that says goodbye or stays silent, with whether it is the latter.
     """
 
     def __init__(
@@ -101,7 +101,7 @@ class LocalDiscovery:
         *,
         random_bytes: Callable[[int], bytes],
         on_found: Callable[[FoundInstance], None],
-        on_lost: Callable[[str], None] = lambda instance: None,
+        on_lost: Callable[[str, bool], None] = lambda instance, is_silent: None,
     ) -> None:
         self._device = device
         self._random_bytes = random_bytes
@@ -111,11 +111,15 @@ class LocalDiscovery:
         self._started_at = 0.0
         self._state = Announcement.OFF
         self._is_loopback_only = False
-        self._external_ipv4: list[str] = []
-        self._is_offline = False
-        self._was_denied = False
+        self.external_ipv4: list[str] = []
+        self.is_offline = False
+        self.start_error = ""
+        """Why mDNS did not start for some IP family, if it did not."""
+        self._families_without_port: list[tuple[list[str], list[str]]] = []
+        """For each IP family whose port was taken: its interfaces, and the addresses to announce."""
+        self._denied_hosts: tuple[str, ...] = ()
         self._port = 0
-        self._subnets: list[Subnet] = []
+        self.subnets: list[Subnet] = []
         self._own_names: deque[str] = deque(maxlen=_MAX_OWN_NAMES)
         self._transports: list[MdnsTransport] = []
         self._unanswered_counts: dict[str, int] = {}
@@ -133,34 +137,26 @@ class LocalDiscovery:
         return self._state
 
     def probe_denial(self) -> bool:
-        """Send an empty multicast query, and return whether the system denied it.
+        """Send an empty multicast query on each network, and return whether the system denied them all.
 
         This is needed because zeroconf does not report its errors.
         """
-        self._was_denied = bool(self._external_ipv4) and all(map(_is_multicast_denied, self._external_ipv4))
-        return self._was_denied
+        self._denied_hosts = tuple(filter(_is_multicast_denied, self.external_ipv4))
+        return bool(self._denied_hosts) and len(self._denied_hosts) == len(self.external_ipv4)
 
-    def is_denied(self) -> bool:
-        """Tell whether the operating system denies pkn access to the local network.
+    def find_denied_hosts(self) -> tuple[str, ...]:
+        """List this machine's addresses from which the operating system lets pkn send nothing.
 
-        The check sends a multicast probe. If mDNS is off, the check sends nothing and returns False, unless
-        `probe_denial` has already found a denial after a failed dial.
+        If mDNS is off, a probe is sent only once `probe_denial` has found a denial after a failed dial.
         """
-        return bool(self._instance_name or self._was_denied) and self.probe_denial()
+        if self._instance_name or self._denied_hosts:
+            self.probe_denial()
+        return self._denied_hosts
 
-    def alerts(self) -> list[Alert]:
-        if self._is_offline:
-            return [AlertKind.NO_NETWORK.note("this computer is in no network")]
-        if self.is_denied():
-            return [
-                AlertKind.LOCAL_NETWORK.fault(
-                    "this system denies pkn the local network", ALLOW_NETWORK_ADVICE
-                )
-            ]
-        if clone := next(filter(self._is_clone, self._instances.values()), None):
-            text = f"a copy of this computer's pkn runs at {clone.addresses[0]}, so their notes drift apart"
-            return [AlertKind.COPIED_HOME.fault(text)]
-        return []
+    def find_clone(self) -> str:
+        """Return the address at which a copy of this home announces itself, or "" if none does."""
+        clone = next(filter(self._is_clone, self._instances.values()), None)
+        return "" if clone is None else clone.addresses[0]
 
     def _is_clone(self, instance: FoundInstance) -> bool:
         """Tell whether an instance has this device's key, but runs at another address or port."""
@@ -184,7 +180,7 @@ class LocalDiscovery:
         }
         for name, count in self._unanswered_counts.items():
             if count > _MAX_UNANSWERED_QUERIES:
-                self.on_removed(name)
+                self.on_removed(name, is_silent=True)
         known_instances = [name for name in self._instances if name in settled_instances]
         for transport in self._transports:
             transport.send_query(query_id, known_instances)
@@ -197,8 +193,9 @@ class LocalDiscovery:
         is_wildcard = host in _WILDCARD_HOSTS
         addresses = await asyncio.to_thread(discovery_addresses) if is_wildcard or host is None else [host]
         self._is_loopback_only = all(map(is_loopback, addresses))
-        self._is_offline = is_wildcard and not await asyncio.to_thread(has_network)
-        self._external_ipv4 = [
+        self.subnets = await asyncio.to_thread(own_subnets)
+        self.is_offline = is_wildcard and not await asyncio.to_thread(has_network)
+        self.external_ipv4 = [
             address for address in addresses if ":" not in address and not is_loopback(address)
         ]
         return addresses
@@ -208,7 +205,7 @@ class LocalDiscovery:
         self._instance_name = self._random_bytes(_INSTANCE_NAME_BYTES).hex()
         self._own_names.append(f"{self._instance_name}.{SERVICE_TYPE}")
         log.event("mdns.starting", LogLevel.DEBUG, instance=self._instance_name, announces=announces)
-        self._port, self._subnets = port, own_subnets()
+        self._port = port
         self._state = Announcement.WAITING if announces else Announcement.OFF
         self._started_at = asyncio.get_running_loop().time()
         addresses = await self.read_interfaces(host)
@@ -222,12 +219,12 @@ class LocalDiscovery:
             for wants_ipv6 in (False, True)
         )
         family_start_results = await asyncio.gather(
-            *(self._start_family(family, announced_addresses, port) for family in families if family)
+            *(self._start_family(family, announced_addresses) for family in families if family)
         )
         if announces and not any(family_start_results):
             self._state = Announcement.NOT_SEEN
 
-    async def _start_family(self, interfaces: list[str], announced_addresses: list[str], port: int) -> bool:
+    async def _start_family(self, interfaces: list[str], announced_addresses: list[str]) -> bool:
         """Browse on the interfaces of one IP family, and announce `announced_addresses`, if any.
 
         Return whether that succeeded.
@@ -239,22 +236,48 @@ class LocalDiscovery:
             with loading_libraries():
                 module = await asyncio.to_thread(import_module, "pknd.network.peers.mdns_transport")
             transport: MdnsTransport = module.MdnsTransport(SERVICE_TYPE, self)
-            self._exit_stack.push_async_callback(transport.close)
-            await transport.open(interfaces)
+            async with AsyncExitStack() as opening:
+                opening.push_async_callback(transport.close)
+                await transport.open(interfaces)
+                self._exit_stack.push_async_exit(opening.pop_all())
             self._transports.append(transport)
             self.send_query()
             if announced_addresses:
                 addresses = [_pack_address(address) for address in announced_addresses]
                 properties = {"v": "1", "id": blinded_id(self._device, self._instance_name).hex()}
-                await transport.announce(self._instance_name, addresses, port, properties)
+                await transport.announce(self._instance_name, addresses, self._port, properties)
         except (OSError, LibraryError) as error:
-            log.event("mdns.failed", LogLevel.WARNING, error=str(error) or type(error).__name__)
+            self.start_error = str(error) or type(error).__name__
+            log.event("mdns.failed", LogLevel.WARNING, error=self.start_error)
+            if isinstance(error, OSError) and error.errno in _PORT_TAKEN_ERRORS:
+                self._families_without_port.append((interfaces, announced_addresses))
             return False
         return True
+
+    @property
+    def is_port_taken(self) -> bool:
+        return bool(self._families_without_port)
+
+    async def retry_taken_port(self) -> None:
+        """Start the IP families whose port was taken, if it is free by now."""
+        families = self._families_without_port
+        if not await asyncio.to_thread(_is_port_free):
+            return
+        self._families_without_port = []
+        self.start_error = ""
+        for interfaces, announced_addresses in families:
+            if (
+                await self._start_family(interfaces, announced_addresses)
+                and self._state is Announcement.NOT_SEEN
+            ):
+                self._state = Announcement.WAITING
+                self._started_at = asyncio.get_running_loop().time()
 
     async def stop(self) -> None:
         """Withdraw this daemon's announcement with an mDNS goodbye, and stop listening."""
         self._state = Announcement.OFF
+        self.start_error = ""
+        self._families_without_port = []
         self._transports.clear()
         await self._tasks.stop()
         try:
@@ -284,9 +307,9 @@ class LocalDiscovery:
         elif not is_new:
             self._begin_resolving(name, resolve)
 
-    def on_removed(self, name: str) -> None:
+    def on_removed(self, name: str, *, is_silent: bool = False) -> None:
         if self._instances.pop(name, None) is not None:
-            self._on_lost(name)
+            self._on_lost(name, is_silent)
 
     def _begin_resolving(self, name: str, resolve: Resolver) -> None:
         is_running = bool(self._transports)
@@ -298,7 +321,7 @@ class LocalDiscovery:
             info = await resolve()
         if info is None:
             return
-        instance = read_announcement(name, info, loopback_only=self._is_loopback_only, subnets=self._subnets)
+        instance = read_announcement(name, info, loopback_only=self._is_loopback_only, subnets=self.subnets)
         if instance is None:
             log.event("mdns.not_understood", LogLevel.DEBUG, instance=name)
         elif self._instances.get(name) != instance:
@@ -354,6 +377,19 @@ def _is_diallable(address: str, *, loopback_only: bool) -> bool:
     except ValueError:
         return False
     return parsed.is_loopback == loopback_only and not (parsed.is_multicast or parsed.is_unspecified)
+
+
+def _is_port_free() -> bool:
+    """Tell whether the port of mDNS can be shared. A full start would fill the log at each try."""
+    with socket.socket(type=socket.SOCK_DGRAM) as probe:
+        for option in ("SO_REUSEADDR", "SO_REUSEPORT"):
+            if hasattr(socket, option):
+                probe.setsockopt(socket.SOL_SOCKET, getattr(socket, option), 1)
+        try:
+            probe.bind(("", _MULTICAST_GROUP[1]))
+        except OSError:
+            return False
+    return True
 
 
 def _is_multicast_denied(address: str) -> bool:

@@ -117,7 +117,10 @@ class MdnsTransport(RecordUpdateListener):
             self._listener.on_changed(name, partial(self._resolve, zeroconf, name), is_new=is_new)
 
     async def _resolve(self, zeroconf: Zeroconf, name: str) -> ServiceInfo | None:
-        info = AsyncServiceInfo(self._service_type, name)
+        try:
+            info = AsyncServiceInfo(self._service_type, name)
+        except ZeroconfError:
+            return None  # No pkn has such a name.
         return info if await info.async_request(zeroconf, _RESOLVE_TIMEOUT_MS) else None
 
 

@@ -1,38 +1,24 @@
-"""Directory of peers for the control API, which also keeps the database's table of peers up to date."""
+"""Directory of peers: it dials typed addresses, and keeps the database's table of peers up to date."""
 
 from __future__ import annotations
 
 import asyncio
 import ipaddress
-import re
 import sqlite3
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Iterable
 
-from pkn_protocol.alerts import AlertKind
-from pkn_protocol.amounts import summarise_names
 from pkn_protocol.channel.errors import ChannelError, CloseCode
-from pkn_protocol.control.errors import Candidate, ErrorCode
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import (
-    Announcement,
     ConnectRequest,
     Found,
-    Peer,
-    PeerAddress,
-    Peers,
-    PeerState,
-    Trust,
-    UnreachedPeer,
 )
-from pkn_protocol.control.reach import Reachability
-from pkn_protocol.control.status import Alert, Fetching
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.invitations.invitation import Address
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.reach.onions import onion_key
-from pkn_protocol.records.ids import AuthorId, BadId, DeviceId, did_key, parse_did_key
-from pkn_protocol.sync.facts import Progress
-from pkn_protocol.sync.marks import StepState
+from pkn_protocol.records.ids import AuthorId, BadId, DeviceId, parse_did_key
+from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
 from pknd.formats.http_client.routes import Traffic
 from pknd.network.channel.connection import Connection
@@ -42,34 +28,26 @@ from pknd.network.channel.tunnels import ProxyFailed
 from pknd.network.peers.address_book import INVITATION, PUBLIC, AddressBook, AddressEntry
 from pknd.network.peers.call_rule import is_refused
 from pknd.network.peers.dial_outcome import explain_failure
+from pknd.network.peers.dial_plan import Key
 from pknd.network.peers.dialer import Dialer
-from pknd.network.peers.discovery_timer import RECHECK_SECONDS, USER_WAIT_SECONDS, DiscoveryTimer
 from pknd.network.peers.interfaces import interface_addresses
 from pknd.network.peers.known_devices import NeighbourCandidates
-from pknd.network.peers.mdns import LocalDiscovery
-from pknd.network.sync.service import Sync
-from pknd.social.people.service import People
-from pknd.social.trust.references import find_person, strip_name_marks
-from pknd.social.trust.view import PeopleView
+from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import DEFAULT_PORT
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.items.places import count_notes_by_author
-from pknd.storage.store.records.sync.marks import match_times, trust_shown
-from pknd.storage.store.social.device_names import device_names
 from pknd.storage.store.social.peers import (
-    PeerRow,
     SavedAddressBook,
     add_address,
     peers,
     record_connection,
+    record_dial_in,
     record_disconnection,
+    record_sign_of_life,
     save_address_book,
 )
 from pknd.storage.store.social.people import author_of, devices_of
 
-_MIN_DEVICE_PREFIX_CHARS = 8
-_MAX_NAMED_PEERS = 3
 CONNECT_TIMEOUT_SECONDS = 15.0
 """Time for connecting to a typed address. That takes five round trips, of up to 2.5 s on a slow line."""
 _ONION_TIMEOUT_SECONDS = 55.0
@@ -83,28 +61,17 @@ class PeerDirectory:
         self,
         env: Environment,
         config: ConfigFile,
-        people: People,
-        sync: Sync,
+        people: CurrentView,
         network: Network,
         dialer: Dialer,
-        discovery: LocalDiscovery,
         candidates: NeighbourCandidates,
-        discovery_timer: DiscoveryTimer,
-        *,
-        reachability: Callable[[], Reachability],
-        meeting_problem: Callable[[DeviceId], str | None],
     ) -> None:
         self._env = env
         self._config = config
         self._people = people
-        self._sync = sync
         self._network = network
         self._dialer = dialer
-        self._discovery = discovery
         self._neighbour_candidates = candidates
-        self._discovery_timer = discovery_timer
-        self.reachability = reachability
-        self._get_introduction_problem = meeting_problem
 
     def listen_addresses(self) -> tuple[str, ...]:
         """List the addresses at which others can dial this device."""
@@ -114,119 +81,11 @@ class PeerDirectory:
         hosts = interface_addresses() if host is None else [host]
         return tuple(join_address(host, self._network.port) for host in hosts)
 
-    async def list_peers(self) -> Peers:
-        """List the peers for the user, and speed up the mDNS search, as the user may be awaiting a peer."""
-        self._discovery_timer.renew()
-        return await self.network_status()
+    def author_of(self, key: Key) -> AuthorId | None:
+        return self._neighbour_candidates.author_of(key)
 
-    async def network_status(self) -> Peers:
-        """List the peers for a health check. Unlike `list_peers`, this does not speed up the search."""
-        known_peers = await self._read_peers()
-        unreached = self._unreached_peers()
-        alerts = tuple(self._own_alerts())
-        is_explained = unreached or alerts or any(peer.state is PeerState.ONLINE for peer in known_peers)
-        hint = "" if is_explained else self._no_peers_hint()
-        is_hidden_mode = self._config.config.hidden
-        announcement = self._discovery.announcement_state
-        return Peers(
-            known_peers,
-            self.listen_addresses(),
-            announcement,
-            hint,
-            self.reachability(),
-            is_hidden_mode,
-            unreached,
-            alerts,
-        )
-
-    async def alerts(self) -> list[Alert]:
-        """List alerts about what now prevents connections to peers.
-
-        A device that is seen on the local network but not reached usually gets only a hint. It counts as a
-        fault if it belongs to a friend or colleague and seems to be blocked, for example by a firewall.
-        """
-        alerts = self._own_alerts()
-        unreached_peers = self._unreached_peers()
-        if alerts or not unreached_peers:
-            return alerts
-        stale_before = self._env.monotonic() - USER_WAIT_SECONDS
-        if any(
-            not target.is_blocked or (target.announced_at or 0) < stale_before
-            for target in self._dialer.unreached_targets().values()
-        ):
-            self._discovery_timer.renew(RECHECK_SECONDS)
-        blocked_peers = self._unreached_peers(only_faults=True)
-        names = [
-            f"{peer.name or 'a computer'} at {peer.address_book[0].address}"
-            for peer in blocked_peers or unreached_peers
-        ]
-        text = f"seen on this network, but not reached: {summarise_names(names, _MAX_NAMED_PEERS)}"
-        return [
-            AlertKind.BLOCKED_NEIGHBOUR.fault(text)
-            if blocked_peers
-            else AlertKind.UNREACHED_NEIGHBOUR.note(text)
-        ]
-
-    def _own_alerts(self) -> list[Alert]:
-        if missing_address := self._network.pending_address:
-            text = f"pkn waits for the address {missing_address.host}, which this computer does not have"
-            return [AlertKind.LISTEN_ABSENT.fault(text)]
-        return self._discovery.alerts()
-
-    def _unreached_peers(self, *, only_faults: bool = False) -> tuple[UnreachedPeer, ...]:
-        view = self._people.view
-        unreached_peers = []
-        for key, target in self._dialer.unreached_targets().items():
-            author = self._neighbour_candidates.author_of(key)
-            is_near = author and (author in (view.me, *view.trusted) or view.circles_with(author))
-            if (is_near and target.is_blocked) or not only_faults:
-                seen_at = self._env.now() - round(1000 * (self._env.monotonic() - (target.announced_at or 0)))
-                device = key.hex() if isinstance(key, bytes) else None
-                name = view.label(author) if author else None
-                unreached_peers.append(
-                    UnreachedPeer(device, name, seen_at, _to_peer_addresses(target.address_book))
-                )
-        return tuple(unreached_peers)
-
-    async def find_peer(self, ref: str) -> Peer:
-        """Find a device by the beginning of its key, by its name, or by its owner's name."""
-        self._discovery_timer.renew()
-        all_peers = await self._read_peers()
-        text = ref.casefold()
-        matching = [
-            peer
-            for peer in all_peers
-            if len(text) >= _MIN_DEVICE_PREFIX_CHARS and peer.device.startswith(text)
-        ]
-        matching = matching or await self._find_by_name(ref, all_peers)
-        if not matching:
-            if re.fullmatch(f"[0-9a-f]{{{_MIN_DEVICE_PREFIX_CHARS},}}", text):
-                raise DomainError(
-                    ErrorCode.NO_SUCH_PEER, f"no device matches {ref!r}", NextStep(Step.LIST_PEERS)
-                )
-            hint = f"type a name, or {_MIN_DEVICE_PREFIX_CHARS} or more characters of a device"
-            raise DomainError(
-                ErrorCode.BAD_REFERENCE, f"no peer is called {ref!r}", Notice(hint, NextStep(Step.LIST_PEERS))
-            )
-        if len(matching) > 1:
-            candidates = tuple(Candidate(peer.device[:16], peer.name or "") for peer in matching)
-            raise DomainError(ErrorCode.AMBIGUOUS, f"{ref!r} matches several devices", "name one", candidates)
-        return matching[0]
-
-    async def _find_by_name(self, name: str, all_peers: Sequence[Peer]) -> list[Peer]:
-        try:
-            person = await self._env.store.read(lambda db: find_person(db, self._people.view, name))
-        except DomainError:
-            # A claimed name will do here, since it gives nobody a right.
-            padded_name = f" {strip_name_marks(name).casefold()} "
-            return [
-                peer
-                for peer in all_peers
-                if padded_name in f" {peer.petname or ''} {peer.name or ''} ".casefold()
-            ]
-        return [peer for peer in all_peers if peer.author == did_key(person)]
-
-    async def connect(self, request: ConnectRequest) -> Peer:
+    async def connect(self, request: ConnectRequest) -> DeviceId:
+        """Connect to the computer at a typed address, and remember that address."""
         host, port = parse_address(request.address)
         device, author = await self._parse_expected_peer(request.id)
         owner = author or (None if device is None else self._neighbour_candidates.author_of(device))
@@ -256,7 +115,7 @@ class PeerDirectory:
                 ErrorCode.UNREACHABLE, problem, failure.advice or "check the address"
             ) from error
         await self.remember_manual_peer(connection, None if connection.route.is_tor else (host, port))
-        return await self.find_peer(connection.peer.device.hex())
+        return connection.peer.device
 
     async def _dial_typed_address(
         self, host: str, port: int, device: DeviceId | None, author: AuthorId | None
@@ -375,13 +234,35 @@ class PeerDirectory:
             self._dialer.address_book(peer.device).record_success(listener, now)
         book = to_saved_book(self._dialer.address_book(peer.device))
 
+        is_inbound = not connection.outbound and connection.route.kind is RouteKind.DIALLED
+        has_dialled_in = is_inbound and not is_loopback(connection.address)
+
         def save_connection(db: sqlite3.Connection) -> None:
             record_connection(
                 db, peer.device, peer.author, address=address, found_via=found_by, version=peer.agent, now=now
             )
             save_address_book(db, peer.device, book)
+            if has_dialled_in:
+                record_dial_in(db, peer.device)
 
         await self._env.store.write(save_connection)
+
+    async def note_signs_of_life(self, records: Iterable[Record], through: AuthorId) -> None:
+        """Remember that absent friends and colleagues have written, and who brought their records."""
+        absent_people = self._people.view.friends_and_colleagues - self._network.connected_authors()
+        times: dict[tuple[DeviceId, AuthorId], int] = {}
+        for record in records:
+            # An author's own key signs a device's first record, and tells of no device.
+            if record.author in absent_people and record.by not in (record.author, self._env.keys.device):
+                signer = (DeviceId(record.by), record.author)
+                times[signer] = max(times.get(signer, 0), min(record.time, self._env.now()))
+
+        def save_times(db: sqlite3.Connection) -> None:
+            for (device, author), time in times.items():
+                record_sign_of_life(db, device, author, time, through=through)
+
+        if times:
+            await self._env.store.write(save_times)
 
     async def on_disconnected(self, connection: Connection) -> None:
         """Store when the peer of an ended connection was last heard, its round-trip time and its traffic."""
@@ -421,169 +302,9 @@ class PeerDirectory:
             )
         return DeviceId(device), None
 
-    async def _read_peers(self) -> tuple[Peer, ...]:
-        view = self._people.view
-        progress = self._sync.progress_by_device()
-        steps = {device: self._sync.step_state(link) for device, link in self._network.connections.items()}
-        return await self._env.store.read(lambda db: self._describe_peers(db, view, progress, steps))
-
-    def _describe_peers(
-        self,
-        db: sqlite3.Connection,
-        view: PeopleView,
-        progress: Mapping[DeviceId, Progress],
-        steps: Mapping[DeviceId, StepState],
-    ) -> tuple[Peer, ...]:
-        note_counts = count_notes_by_author(db)
-        rows = {row.device: row for row in peers(db)}
-        connections = self._network.connections
-        names = device_names(db)
-        has_trusted = trust_shown(db, view.me)
-        saved_match_times = match_times(db)
-        described = []
-        for device in {**rows, **connections}:
-            connection = connections.get(device)
-            row = rows.get(device)
-            stored_author = None if row is None else row.author
-            author = stored_author if connection is None else connection.peer.author
-            peer = self._describe_device(device, row)
-            if author is not None:
-                peer = _with_owner(peer, author, view, note_counts)
-            if connection is None:
-                peer = replace(peer, problem=self._explain_absence(device, peer.address_book))
-            else:
-                peer = _with_connection(peer, connection, view)
-            if author == view.me:
-                peer = replace(peer, petname=names.get(device))
-            step = steps.get(device, StepState())
-            described.append(
-                replace(
-                    peer,
-                    fetching=fetching_status(progress.get(device, Progress())),
-                    trusted_you=None if author is None else has_trusted.get(author),
-                    in_step=step.is_in_step,
-                    last_in_step=step.last_match.time if step.last_match else saved_match_times.get(device),
-                )
-            )
-        return tuple(
-            sorted(
-                described,
-                key=lambda peer: (peer.state is not PeerState.ONLINE, peer.distance or 9, peer.device),
-            )
-        )
-
-    def _describe_device(self, device: DeviceId, row: PeerRow | None) -> Peer:
-        """Describe a device as it was last seen, without its owner or a present connection."""
-        first_found_by = Found.INBOUND.value if row is None else row.found_via
-        return Peer(
-            device=device.hex(),
-            author=None,
-            name=None,
-            petname=None,
-            trust=Trust.NONE,
-            distance=None,
-            state=PeerState.OFFLINE,
-            found=Found(self._dialer.discovery_method(device) or first_found_by),
-            addresses=() if row is None else row.addresses,
-            last_seen=None if row is None else row.last_seen,
-            rtt_ms=None if row is None else row.rtt_ms,
-            version=None if row is None else row.version,
-            items=0,
-            bytes_in=0,
-            bytes_out=0,
-            address_book=_to_peer_addresses(self._dialer.address_book(device)),
-        )
-
-    def _explain_absence(self, device: DeviceId, book: Iterable[PeerAddress]) -> str | None:
-        """Say why a device is not connected, if the reason is known."""
-        errors = (entry.error for entry in book if entry.failing)
-        return self._get_introduction_problem(device) or next(errors, None)
-
-    def _no_peers_hint(self) -> str:
-        addresses = self.listen_addresses()
-        announcement = self._discovery.announcement_state
-        port = addresses[0].rpartition(":")[2] if addresses else str(DEFAULT_PORT)
-        if self._config.config.hidden:
-            return "this computer hides from strangers, so meet people by an invitation"
-        if announcement is Announcement.OFF:
-            if addresses and all(is_loopback(parse_address(address)[0]) for address in addresses):
-                local_connect_step = NextStep(Step.CONNECT, {"port": "PORT"})
-                return Notice(
-                    "mDNS is off, and by the setting listen only this computer can reach you",
-                    local_connect_step,
-                )
-            return Notice("mDNS is off", NextStep(Step.CONNECT_FROM_THERE, {"port": port}))
-        connect_step = NextStep(Step.CONNECT, {"port": str(DEFAULT_PORT)})
-        if announcement is Announcement.SEEN:
-            return Notice(
-                "no other device was found on this network yet; a guest Wi-Fi may keep them apart",
-                connect_step,
-            )
-        return Notice("this network may block multicast", connect_step)
-
-
-def _with_owner(peer: Peer, author: AuthorId, view: PeopleView, note_counts: Mapping[AuthorId, int]) -> Peer:
-    return replace(
-        peer,
-        author=did_key(author),
-        name=view.names.get(author),
-        petname=view.petname(author),
-        trust=view.trust(author),
-        distance=view.distances.get(author),
-        circles=view.circles_with(author),
-        member_name=view.member_names.display_names.get(author),
-        former_circles=view.circles_left_by(author),
-        met_in=view.past_shared_circles.get(author, ()),
-        items=note_counts.get(author, 0),
-        untrusted=author in view.untrusted,
-    )
-
-
-def _with_connection(peer: Peer, connection: Connection, view: PeopleView) -> Peer:
-    addresses = peer.addresses
-    if not addresses and not connection.is_relayed:
-        addresses = (join_address(*connection.remote),)
-    return replace(
-        peer,
-        state=PeerState.ONLINE,
-        addresses=addresses,
-        last_seen=connection.last_heard,
-        rtt_ms=connection.rtt_ms,
-        version=connection.peer.agent,
-        bytes_in=connection.bytes_in,
-        bytes_out=connection.bytes_out,
-        way="relayed" if connection.is_relayed else "direct",
-        through=_name_relay(connection, view),
-    )
-
-
-def _name_relay(connection: Connection, view: PeopleView) -> str | None:
-    if connection.route.is_tor:
-        return "Tor"
-    relay = connection.route.relay
-    return None if relay is None else view.label(relay.author)
-
 
 def to_saved_book(book: AddressBook) -> SavedAddressBook:
     return {join_address(*entry.address): (entry.origin, entry.last_success) for entry in book.entries}
-
-
-def _to_peer_addresses(book: AddressBook) -> tuple[PeerAddress, ...]:
-    addresses = []
-    for entry in book.entries:
-        error, hint = (entry.failure.problem, entry.failure.advice) if entry.failure else (None, "")
-        address = join_address(*entry.address)
-        addresses.append(
-            PeerAddress(
-                address, entry.origin, entry.last_success, entry.last_failure, entry.is_failing, error, hint
-            )
-        )
-    return tuple(addresses)
-
-
-def fetching_status(progress: Progress) -> Fetching | None:
-    """Return how many of the missing records have been received, or None if none is missing."""
-    return Fetching(progress.come, progress.known) if progress.known else None
 
 
 def parse_address(text: str, default_port: int = DEFAULT_PORT) -> tuple[str, int]:

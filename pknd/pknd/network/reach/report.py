@@ -10,7 +10,6 @@ from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.values import value_class
 from pknd.network.channel.network import Network
-from pknd.network.peers.mdns import LocalDiscovery
 from pknd.network.peers.service import join_address
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.network.reach.pipes import pipe_limits
@@ -30,7 +29,6 @@ class ReachReporter:
     network: Network
     reach: Reach
     mapper: PortMapper
-    discovery: LocalDiscovery
 
     def __call__(self) -> Reachability:
         config = self.config.config
@@ -89,7 +87,7 @@ class ReachReporter:
             return Reachability("introduced", "reachable through Tor")
         if NoticeCode.PORT_NOT_ASKED.matches(problem):
             return Reachability("closed", f"not open to the internet: {problem}")
-        if self.discovery.is_denied() or not (addresses.interfaces or addresses.public_ipv6):
+        if not (addresses.interfaces or addresses.public_ipv6):
             return Reachability("closed", "no known way to this machine")
         advice = "connect to a friend whose machine is reachable"
         return Reachability(

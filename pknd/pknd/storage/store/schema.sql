@@ -376,7 +376,9 @@ CREATE TABLE peer (
     refused_until INTEGER NOT NULL DEFAULT 0,
     address_book TEXT NOT NULL DEFAULT '{}',
     public_address TEXT,
-    is_helper INTEGER NOT NULL DEFAULT 0
+    is_helper INTEGER NOT NULL DEFAULT 0,
+    heard_through BLOB,
+    has_dialled_in INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
 
 CREATE TABLE person (
@@ -1757,5 +1759,6 @@ SELECT 'pkn', column1, datetime() FROM (VALUES
     ('0093_source_hashes'),
     ('0094_refusals'),
     ('0095_tables'),
-    ('0096_unfinished_parcels')
+    ('0096_unfinished_parcels'),
+    ('0097_heard_through')
 );

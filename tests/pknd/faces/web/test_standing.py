@@ -45,7 +45,7 @@ async def test_a_removed_member_and_a_leaver_read_what_happened(tmp_path: Path, 
                 text = part_of((await browser.get(address))[1], "main").text_content()
                 assert "Anna" in text and "stranger" not in text, address
             assert "stranger" not in part_of((await browser.get("/who?q=rota"))[1], "main").text_content()
-        peers = (await chiara.daemon.network.directory.list_peers()).peers
+        peers = (await chiara.daemon.network.peer_list.list_peers()).peers
         assert {relationship_label(peer) for peer in peers} == {"former colleague"}
         async with browser_of(bruno.daemon) as browser:
             assert "You have left aero" in (await browser.send("/circles/leave", name="aero", sure="yes"))[1]

@@ -32,7 +32,7 @@ async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path, monkey
         link = (await anna.daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
         # In an office the two have met before the newcomer has a name.
         address = new.daemon.network.directory.listen_addresses()[0]
-        assert not (await anna.daemon.network.directory.connect(ConnectRequest(address))).name
+        assert not (await anna.daemon.network.peer_list.connect(ConnectRequest(address))).name
         assert "Welcome to pkn" in (await browser.get("/"))[1]
         assert (await browser.send("/welcome", name=" ", link=link))[0] == 422
         assert (await new.daemon.library.identity.identity()).name == ""

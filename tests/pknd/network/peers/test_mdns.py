@@ -55,7 +55,7 @@ class Seen:
         self.found.append(found)
         self._changed.set()
 
-    def _on_gone(self, instance: str) -> None:
+    def _on_gone(self, instance: str, is_silent: bool) -> None:
         self.gone.append(instance)
         self._changed.set()
 

@@ -152,7 +152,7 @@ async def test_tickets_unknown_used_twice_or_late_end_their_own_connection_only(
     scene.hugo.daemon.network.channel.tickets.lifetime_seconds = 0.01
     late, _ = await scene.tickets()
     await settle()
-    assert scene.hugo.daemon.network.directory.reachability().pipes == 1
+    assert scene.hugo.daemon.network.peer_list.reachability().pipes == 1
     assert await is_closed(await scene.show(late))
     assert await carries(other, one)
 

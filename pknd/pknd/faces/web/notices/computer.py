@@ -61,7 +61,7 @@ def fault_notices(
     notices = [PageNotice("problem", Urgency.BROKEN, as_sentence(problem)) for problem in problems]
     if is_removed:
         notices.append(_removal_notice())
-    return notices + [_alert_notice(alert, back) for alert in without_problems(alerts)]
+    return notices + [alert_notice(alert, back) for alert in without_problems(alerts)]
 
 
 def delivery_notice(
@@ -73,7 +73,7 @@ def delivery_notice(
     return PageNotice("undelivered", Urgency.INFORMATION, text, advice, link)
 
 
-def _alert_notice(alert: Alert, back: str) -> PageNotice:
+def alert_notice(alert: Alert, back: str) -> PageNotice:
     step = alert.next if with_advice(alert.next) else alert.hint
     link = link_for_hint(step)
     advice = "" if "`" in step else str(step)

@@ -1,4 +1,4 @@
-"""The Settings page, with the state of this machine and its peers."""
+"""The Settings page, with the state of this machine."""
 
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ from aiohttp import web
 from pkn_protocol.alerts import Urgency
 from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES
-from pkn_protocol.control.people import Found, Peers, Trust
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.status import (
     GIVE_LEADS,
@@ -71,17 +70,7 @@ async def _show_settings(
 ) -> web.StreamResponse:
     face = request.app[FACE]
     services = face.services
-    status, peers, settings, known_people = await asyncio.gather(
-        services.status.status(),
-        services.network.directory.list_peers(),
-        services.social.settings.settings(),
-        face.known_people_with_counts(),
-    )
-    named_peers = [
-        (peer, known_people.speaker_by_id(peer.author or "", peer.name or peer.device[:10], claimed=True))
-        for peer in peers.peers
-        if peer.trust is not Trust.BLOCKED
-    ]
+    status, settings = await asyncio.gather(services.status.status(), services.social.settings.settings())
     # These defaults are described in prose, which the form could not send back as a value.
     values = {
         setting.key: ""
@@ -91,19 +80,16 @@ async def _show_settings(
     }
     values |= {"name": status.name} | (form_values or {})
     circles = {values["default_audience"], *(circle.name for circle in await face.writable_circles())}
-    firewall = await asyncio.to_thread(_firewall_advice, peers)
+    firewall = await _find_firewall_advice(face, status)
     return face.render(
         request,
         "machine.html",
         status=422 if error_text else 200,
         state=status,
-        around=named_peers,
         values=values,
         circles=sorted(circles - {"private", "trusted", "public"}),
-        hint=peers.hint,
         partners_learn=GIVE_LEADS_WARNING,
         helpers_learn=LEAVE_PARCELS_WARNING,
-        unreached=peers.unreached,
         firewall=firewall,
         notices=await _gather_notices(face, status, firewall),
         undelivered=await services.network.deliveries.undelivered(),
@@ -118,8 +104,8 @@ async def _show_settings(
 
 async def _show_notices(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    firewall = await asyncio.to_thread(_firewall_advice, await face.network.directory.list_peers())
-    board = await _gather_notices(face, await face.services.status.status(), firewall)
+    status = await face.services.status.status()
+    board = await _gather_notices(face, status, await _find_firewall_advice(face, status))
     return face.render(request, "notices/list.html", notices=board)
 
 
@@ -137,19 +123,18 @@ async def _gather_notices(face: Face, status: Status, firewall_advice: str) -> N
     return NoticeBoard(notices, "/machine/notices")
 
 
-def _firewall_advice(peers: Peers) -> str:
-    """Return instructions for opening the daemon's port in an active firewall. This blocks.
-
-    Return "" if a peer has already connected from outside.
-    """
-    addresses = (address.rpartition(":") for address in peers.listen)
+async def _find_firewall_advice(face: Face, status: Status) -> str:
+    """Return instructions for opening the daemon's port in an active firewall, unless a peer has got in."""
+    addresses = (address.rpartition(":") for address in status.listen)
     ports = [int(port) for host, _, port in addresses if not is_loopback(host.strip("[]"))]
-    if not ports or any(peer.found is Found.INBOUND for peer in peers.peers):
+    if not ports or await face.network.peer_list.has_dialled_in():
         return ""
+    return await asyncio.to_thread(_read_firewall_instructions, ports[0])
+
+
+def _read_firewall_instructions(port: int) -> str:
     try:
-        return next(
-            (firewall_instructions(firewall, ports[0]) for firewall in system.firewalls(Path("/"))), ""
-        )
+        return next((firewall_instructions(firewall, port) for firewall in system.firewalls(Path("/"))), "")
     except OSError as error:
         # A managed computer may hide its firewall's state, and Settings must still open.
         log.failure("firewall.unknown", error)

@@ -157,7 +157,7 @@ async def _connect(request: web.Request, fields: Mapping[str, Any]) -> web.Strea
         if joining.circle is not None:
             return redirect_to("/circle?" + urlencode({"name": joining.circle.name}))
         return redirect_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
-    peer = await face.network.directory.connect(ConnectRequest(address))
+    peer = await face.network.peer_list.connect(ConnectRequest(address))
     return redirect_to("/people" if peer.author is None else f"/people/{peer.author}/meet")
 
 

@@ -3,25 +3,28 @@
 from __future__ import annotations
 
 import asyncio
+from collections import defaultdict
 from typing import NamedTuple
 
 from aiohttp import web
 
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.invitations import InvitationState
-from pkn_protocol.control.people import Peer, Person, Trust
+from pkn_protocol.control.people import Peer, Peers, Person, Trust
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.tie_words import describe_removal, describe_ties
+from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.common.words import Speaker
 from pknd.faces.web.face import FACE, Face, KnownPeople, redirect_to
 from pknd.faces.web.news.friends import newest_notes, recent_friends
+from pknd.faces.web.notices.computer import alert_notice
 from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.teams.collections import folder_context
 from pknd.faces.web.teams.recent_changes import recent_change_lines
 from pknd.faces.web.teams.trusting import compare_fingerprints, trust_person
+from pknd.network.peers.service import parse_address
 
-_MAX_STRANGERS = 20
-_MAX_TOP_TAGS = 5
 _MAX_RECENT_CHANGES = 6
 _MAX_NEWEST_ITEMS = 6
 
@@ -29,8 +32,8 @@ _MAX_NEWEST_ITEMS = 6
 class _PersonRow(NamedTuple):
     person: Person
     speaker: Speaker
-    tags: list[str]
     computers: list[Peer]
+    """The person's computers, the one that stands for her first."""
     deleted_items: int
     """The number of items whose deletion the person has not confirmed."""
 
@@ -38,6 +41,7 @@ class _PersonRow(NamedTuple):
 def routes() -> list[WebRoute]:
     return [
         get("/people", _show_people),
+        get("/people/events", _stream_changes),
         get("/people/{person}", _show_person, phone=True),
         get("/people/{person}/meet", compare_fingerprints),
         post("/people/{person}/trust", trust_person),
@@ -47,11 +51,12 @@ def routes() -> list[WebRoute]:
 
 async def _show_people(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
+    revision = face.revision()
     known_people, invitation_list, join_list, network, holders = await asyncio.gather(
         face.known_people_with_counts(),
         face.network.invitations.list_invitations(),
         face.network.joins.list_joins(),
-        face.network.directory.network_status(),
+        face.network.peer_list.list_peers(),
         face.network.readership.holders_of_recent_deletions(),
     )
     invitations = [
@@ -59,56 +64,58 @@ async def _show_people(request: web.Request) -> web.StreamResponse:
         for invitation in invitation_list.invitations
         if invitation.state is InvitationState.OPEN and invitation.kind == "person"
     ]
-    acquaintances = [
-        person
-        for person in known_people.people
-        if person.distance is not None or person.circles or person.trust is Trust.BLOCKED
-    ]
-    strangers = [
-        person
-        for person in known_people.people
-        if person not in acquaintances and (person.items or person.online or person.trusted_you)
-    ]
-    strangers.sort(
-        key=lambda person: (
-            not (person.former_circles or person.met_in),
-            not person.trusted_you,
-            not person.online,
-            -person.items,
-        )
-    )
-    shown_people = [*acquaintances, *strangers[:_MAX_STRANGERS]]
-    tags = await asyncio.gather(*(_top_tags(face, person) for person in shown_people))
     deleted_items = {holder.reader.author: holder.items for holder in holders.holders} if holders else {}
+    computers = defaultdict(list)
+    for peer in network.peers:
+        computers[peer.author].append(peer)
+    shows_all = "all" in request.query
     people = [
         _PersonRow(
-            person,
-            _as_speaker(known_people, person),
-            top_tags,
-            [peer for peer in network.peers if peer.author == person.id],
-            deleted_items.get(person.id, 0),
+            person, _as_speaker(known_people, person), computers[person.id], deleted_items.get(person.id, 0)
         )
-        for person, top_tags in zip(shown_people, tags, strict=True)
+        for person in _list_people(known_people, network, shows_all=shows_all)
     ]
-    omitted_count = max(len(strangers) - _MAX_STRANGERS, 0)
+    omitted = computers.keys() - {row.person.id for row in people} - {None}
+    diagnosis = network.diagnosis
     return face.render(
         request,
         "people.html",
         near=known_people,
         newest=await newest_notes(face, await recent_friends(face, known_people)),
         people=people,
-        left=omitted_count,
+        network=network,
+        addresses=[address for address in network.listen if not is_loopback(parse_address(address)[0])],
+        diagnosis=diagnosis and alert_notice(diagnosis, "/people"),
+        left=0 if shows_all else len(omitted),
         invitations=invitations,
         waiting=join_list.joins,
+        digest=revision,
     )
+
+
+def _list_people(known_people: KnownPeople, network: Peers, *, shows_all: bool) -> list[Person]:
+    """List the people of the peer list in its order, then the vouched and the blocked ones, and the user."""
+    listed = (peer for peer in network.peers if (peer.listed or shows_all) and peer.trust is not Trust.SELF)
+    ids = [peer.author for peer in listed if peer.author]
+    ids += [person.id for person in known_people.people if person.distance]
+    ids += [person.id for person in known_people.people if person.trust is Trust.BLOCKED]
+    ids += [known_people.me.id] if known_people.me else []
+    return [person for author in dict.fromkeys(ids) if (person := known_people[author])]
+
+
+async def _stream_changes(request: web.Request) -> web.StreamResponse:
+    async def read_revision() -> str:
+        return str(request.app[FACE].revision())
+
+    return await send_changes(request, read_revision)
 
 
 async def _show_person(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     person = await face.social.people.person(request.match_info["person"])
     known_people = await face.known_people_with_counts()
-    top_tags, folder = await asyncio.gather(
-        _top_tags(face, person),
+    subjects, folder = await asyncio.gather(
+        face.network.peer_list.subjects_of(person),
         folder_context(face, TreeRequest(author=person.id), known_people),
     )
     recent_changes = await recent_change_lines(face, TreeRequest(author=person.id), limit=_MAX_RECENT_CHANGES)
@@ -128,7 +135,7 @@ async def _show_person(request: web.Request) -> web.StreamResponse:
         person=person,
         by=_as_speaker(known_people, person),
         called=known_people.display_name(person),
-        subjects=top_tags,
+        subjects=subjects,
         near=known_people,
         vouchers=vouchers,
         ties=list(describe_ties(person, known_people.display_name(person))),
@@ -170,13 +177,3 @@ async def _newest_team_pages(face: Face, person: Person) -> list[ItemSummary]:
 def _as_speaker(known_people: KnownPeople, person: Person) -> Speaker:
     go_between = None if person.distance in (0, 1) else known_people.voucher_name(person.id)
     return known_people.person_speaker(person, go_between)
-
-
-async def _top_tags(face: Face, person: Person) -> list[str]:
-    """List the tags that a person uses most, which show what they write about."""
-    if not person.items:
-        return []
-    return [
-        tag_count.tag
-        for tag_count in (await face.library.items.tags(author=person.id, limit=_MAX_TOP_TAGS)).tags
-    ]

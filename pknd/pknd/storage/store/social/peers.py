@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Callable
+from dataclasses import field
 
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
@@ -24,24 +25,25 @@ class PeerRow:
     """A known device, as a row of table `peer`. `found_via` says how it was first discovered."""
 
     device: DeviceId
-    author: AuthorId | None
-    addresses: tuple[str, ...]
-    address_book: SavedAddressBook
-    found_via: str
-    last_seen: int | None
-    rtt_ms: float | None
-    version: str | None
-    bytes_in: int
-    bytes_out: int
-    violations: int
-    refused_until: int
-    public_address: str | None
-    is_helper: bool
+    author: AuthorId | None = None
+    addresses: tuple[str, ...] = ()
+    address_book: SavedAddressBook = field(default_factory=dict)
+    found_via: str = "introduced"
+    last_seen: int | None = None
+    rtt_ms: float | None = None
+    version: str | None = None
+    bytes_in: int = 0
+    bytes_out: int = 0
+    violations: int = 0
+    refused_until: int = 0
+    public_address: str | None = None
+    is_helper: bool = False
+    heard_through: AuthorId | None = None
 
 
 _COLUMNS = (
     "device, author, addresses, found, last_seen, rtt_ms, version, bytes_in, bytes_out, violations,"
-    " refused_until, public_address, is_helper, address_book"
+    " refused_until, public_address, is_helper, heard_through, address_book"
 )
 
 
@@ -53,6 +55,17 @@ def peers(db: sqlite3.Connection) -> list[PeerRow]:
 def get_peer(db: sqlite3.Connection, device: DeviceId) -> PeerRow | None:
     row = db.execute(f"SELECT {_COLUMNS} FROM peer WHERE device = ?", (device,)).fetchone()  # noqa: S608
     return None if row is None else _peer_from_row(row)
+
+
+def unmet_person_row(db: sqlite3.Connection, person: AuthorId) -> PeerRow:
+    """Make up a row for a person who has none, from her newest record. Without any, it names no device."""
+    newest = db.execute(
+        "SELECT signer, min(time, received) FROM record WHERE author = ?1 AND signer <> ?1"
+        " ORDER BY time DESC LIMIT 1",
+        (person,),
+    ).fetchone()
+    device, last_seen = newest or (b"", None)
+    return PeerRow(DeviceId(device), person, last_seen=last_seen)
 
 
 def record_connection(
@@ -76,6 +89,7 @@ def record_connection(
         "INSERT INTO peer (device, author, addresses, found, last_seen, version)"
         " VALUES (?1, ?2, ?3, ?4, ?5, ?6)"
         " ON CONFLICT (device) DO UPDATE SET author = ?2, addresses = ?3, last_seen = ?5, version = ?6,"
+        " heard_through = NULL,"
         # Keep the first means of discovery, unless it is the uninformative 'inbound'.
         " found = CASE found WHEN 'inbound' THEN ?4 ELSE found END",
         (device, author, json.dumps(addresses), found_via, now, version),
@@ -85,15 +99,32 @@ def record_connection(
 
 
 def record_sign_of_life(
-    db: sqlite3.Connection, device: DeviceId, author: AuthorId, time: int, version: str | None = None
+    db: sqlite3.Connection,
+    device: DeviceId,
+    author: AuthorId,
+    time: int,
+    version: str | None = None,
+    *,
+    through: AuthorId | None = None,
 ) -> None:
-    """Record a sign of life that arrived without a connection, such as through a mailbox."""
+    """Record a sign of life that arrived without a connection: by a mailbox, or `through` somebody."""
     db.execute(
-        "INSERT INTO peer (device, author, found, last_seen, version) VALUES (?1, ?2, 'inbound', ?3, ?4)"
-        " ON CONFLICT (device) DO UPDATE SET last_seen = ?3, version = coalesce(?4, version)"
+        "INSERT INTO peer (device, author, found, last_seen, version, heard_through)"
+        " VALUES (?1, ?2, iif(?5 IS NULL, 'inbound', 'introduced'), ?3, ?4, ?5)"
+        " ON CONFLICT (device) DO UPDATE SET last_seen = ?3, version = coalesce(?4, version),"
+        " heard_through = ?5"
         " WHERE coalesce(last_seen, 0) < ?3 OR (last_seen = ?3 AND coalesce(version, '') != ?4)",
-        (device, author, time, version),
+        (device, author, time, version, through),
     )
+
+
+def record_dial_in(db: sqlite3.Connection, device: DeviceId) -> None:
+    """Record that a device has got through to this computer's port from another computer."""
+    db.execute("UPDATE peer SET has_dialled_in = 1 WHERE device = ?", (device,))
+
+
+def has_any_dialled_in(db: sqlite3.Connection) -> bool:
+    return db.execute("SELECT 1 FROM peer WHERE has_dialled_in").fetchone() is not None
 
 
 def last_heard_times(db: sqlite3.Connection) -> dict[AuthorId, int]:
