@@ -56,6 +56,9 @@ class ReaderWords(NamedTuple):
                 group = self._with_presence(unconfirmed)
             sentences.append(f"Not confirmed for {group}.")
         sentences += self._describe_parcels(unconfirmed, in_full=in_full)
+        if held_back := [reader for reader in readers if reader.held_back]:
+            names = join_with_and(self._names(held_back))
+            sentences.append(f"You have untrusted {names} since, so it waits until you meet.")
         if untrusting := [reader for reader in readers if reader.trusted_you is False]:
             sentences.append(f"{not_trusted_yet(self._names(untrusting))}.")
         if readership.public:

@@ -26,6 +26,8 @@ class Reader:
     last_connected: int | None = None
     trusted_you: bool | None = None
     left_with: tuple[str, ...] = ()
+    held_back: bool = False
+    """Whether the user has ended her trust since she wrote the version, so that no helper gets it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -131,3 +131,27 @@ def test_a_stranger_at_the_helpers_address_is_named_and_gets_nothing(friends):
         assert "a stranger answers at" in " ".join((status.stdout + status.stderr).split())
         assert anna.online() == 0 and marks(anna) == ["1 page for Ben: on this computer only"]
         assert parcels_at(server) == 0 and not server.asked_of_disk("SELECT 1 FROM peer")
+
+
+def test_a_lost_comment_that_its_reader_has_passed_on_counts_as_delivered(friends):
+    _, anna, ben = friends
+    with awake(anna):
+        note = anna.publish("# Medlar\n\nAfter the frost.")
+    Background.current().run(back_up(ben.inside))
+    with awake(ben):
+        ben.pkn("comment", note, "Or with quince.")
+    with awake(anna):
+        assert "quince" in shown(anna, note)
+    go_back(ben.inside)
+    with awake(ben):
+        ben.pkn("status", "--review", "--yes")
+        settle()
+        assert "quince" in shown(ben, note) and marks(ben) == []
+
+
+def test_a_note_says_that_it_waits_for_a_meeting_after_an_untrust(friends):
+    _, anna, _ = friends
+    with awake(anna):
+        letter = anna.publish("# Key\n\nUnder the sorrel pot.", "--to", "Ben")
+        anna.pkn("untrust", "Ben")
+        assert "You have untrusted Ben since, so it waits until you meet." in shown(anna, letter)

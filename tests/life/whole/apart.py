@@ -290,6 +290,9 @@ class _Ending:
         if item["audience"] == "trusted" and self._opinions[owner].get(reader) != "trusted":
             return True  # She is no reader any more, and only an old key opens it for her.
         own_item = self._before[word.writer].items.get(item["item"], item)
+        readers = (own_item["readership"] or {}).get("readers", ())
+        if any(entry["held_back"] and self._world.people[entry["author"]] == reader for entry in readers):
+            return True
         # A later version by another person has the word too.
         marks = [*self._marks[word.writer], *self._marks[self._world.people[item["author"]]]]
         # A comment goes to the item's owner first.

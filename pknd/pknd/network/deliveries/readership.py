@@ -32,7 +32,7 @@ from pknd.storage.store.records.sync.marks import (
     trust_shown,
     wire_forms,
 )
-from pknd.storage.store.social.people import author_of, devices_of
+from pknd.storage.store.social.people import author_of, devices_of, untrust_times
 
 _DELETION_MEMORY_MS = 30 * 24 * 3_600_000
 """Time for which the status names a deletion. A lost computer would otherwise keep it there for ever."""
@@ -142,6 +142,8 @@ def _read_readership(
         scopes = {form.scope for form in forms}
         people -= {person for person in people - confirmed if scopes.isdisjoint(circle.readable_by(person))}
     has_trusted = {} if circle or audience is None else trust_shown(db, view.me)
+    end_times = {} if circle or audience is None else untrust_times(db)
+    untrusted = {person for person, time in end_times.items() if any(form.time <= time for form in forms)}
     readers = [
         Reader(
             did_key(person),
@@ -151,6 +153,7 @@ def _read_readership(
             last_connected=_last_connected(devices[person]),
             trusted_you=has_trusted.get(person),
             left_with=() if person in confirmed else _helpers_for(view, parcels, person),
+            held_back=person in untrusted - confirmed,
         )
         for person in people | confirmed
     ]

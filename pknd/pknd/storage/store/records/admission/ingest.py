@@ -67,6 +67,7 @@ from pknd.storage.store.records.items.versions import (
     refresh_stale_items,
 )
 from pknd.storage.store.records.lookup import StoredRecord, decode_stored
+from pknd.storage.store.records.sync.deliveries import record_relay_receipt
 from pknd.storage.store.sources.web_pages import on_page_part_stored
 
 _LINK_INNER_RECORD_SQL = "UPDATE record SET inner = ? WHERE rowid = ?"
@@ -257,6 +258,8 @@ def _store_relayed_remark(db: sqlite3.Connection, row: NewRow, near: Collection[
         remark = replace(remark, understood=False)
     if refusal_if_retracted(db, remark) is None:
         _store_inner_record(db, remark, row, near)
+        if remark.author != record.author:
+            record_relay_receipt(db, remark.id)
 
 
 __all__ = ["IngestOutcome", "IngestStatus", "apply_withheld", "ingest", "scope_of", "store_waiting_remarks"]

@@ -131,6 +131,11 @@ def record_mailbox_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -
     )
 
 
+def record_relay_receipt(db: sqlite3.Connection, remark: Cid) -> None:
+    """Mark a remark as delivered, because the owner of its item has relayed it."""
+    db.execute("DELETE FROM undelivered WHERE record = (SELECT rowid FROM record WHERE id = ?)", (remark,))
+
+
 def record_copies_receipt(db: sqlite3.Connection, record: Record) -> None:
     """Mark as delivered the files that another member stores, according to that member's `copies` record."""
     if record.kind == COPIES and record.understood:
