@@ -23,7 +23,11 @@ from pkn_protocol.records.suggestions import patch_of
 from pknd.faces import web
 from pknd.faces.web.server import all_routes as web_routes
 from pknd.formats.capture.files.reading import capture_stored
-from pknd.library.contents.inline_photos import without_inline_metadata
+from pknd.library.contents.inline_photos import (
+    has_inline_location,
+    strip_inline_metadata,
+    without_inline_metadata,
+)
 from pknd.library.publishing import input_rules
 from pknd.library.publishing.inputs import FILE_FIELD, TEXT_FIELDS
 from pknd.storage.store.contents.reading import read_payload
@@ -360,3 +364,43 @@ def test_a_notebook_s_photo_is_cleaned_too() -> None:
     cleaned = without_inline_metadata(capture_stored("kiln.ipynb", "", source)).data or b""
     [encoded] = re.findall(rb"base64,([^)]+)", cleaned)
     assert len(cleaned) == len(source) and MAKER.encode() not in base64.b64decode(encoded)
+
+
+@pytest.mark.parametrize("line_end", ["&#10;", "&#xD;&#xA;", "\\n", "%0A", "\r\n"])
+def test_a_wrapped_photo_is_cleaned_and_still_opens(line_end: str) -> None:
+    address = "".join(line + line_end for line in re.findall(".{1,76}", PHOTO))
+    text = f'<image href="data:image/jpeg;base64,{address}"/>'
+    cleaned = strip_inline_metadata(text)
+    assert has_inline_location(text) and not has_inline_location(cleaned)
+    picture = base64.b64decode(cleaned.partition(",")[2].partition('"')[0].replace(line_end, ""))
+    assert len(cleaned) == len(text) and MAKER.encode() not in picture
+    assert Image.open(BytesIO(picture)).convert("RGB").size == (8, 8)
+
+
+def test_the_words_behind_an_unquoted_address_stay() -> None:
+    cleaned = strip_inline_metadata(f'<img src=data:image/jpeg;base64,{PHOTO.rstrip("=")} alt="Kiln">')
+    assert cleaned.endswith(' alt="Kiln">') and PHOTO.rstrip("=") not in cleaned
+
+
+def test_a_photo_with_escaped_slashes_is_found_and_its_json_stays_whole() -> None:
+    text = f'{{"photo": "data:image/jpeg;base64,{PHOTO}"}}'.replace("/", "\\/")
+    assert has_inline_location(text) and strip_inline_metadata(text) == text
+
+
+@pytest.mark.parametrize("start", ["/9j/4AAQSkZJRgABAQEASABIAAD/2wBD", "AAAAIGZ0eXBpc29tAAACAGlzb21pc28y"])
+def test_a_manual_s_shortened_address_is_no_photo(start: str) -> None:
+    text = f'Write `<img src="data:image/jpeg;base64,{start}...">`.'
+    assert strip_inline_metadata(text) == text and not has_inline_location(text)
+
+
+@pytest.mark.slow
+async def test_a_script_s_comment_may_call_a_page_a_draft(tmp_path: Path) -> None:
+    anna = Inside("Anna", tmp_path)
+    async with anna.running():
+        rota = (await call(anna, "items.PUBLISH", text="# Rota", audience="trusted"))["item"]
+        await call(anna, "remarks.ADD_COMMENT", rota, text="It is still a #draft, so wait.\n")
+        for marked in ("I think of leaving. #private #draft", "# Leaving\n\nDear all,\n\n#draft"):
+            with pytest.raises(pkn_client.Error, match="it is tagged"):
+                await call(anna, "remarks.ADD_COMMENT", rota, text=marked)
+        comments = (await call(anna, "items.ITEM", rota))["comments"]
+        assert [comment["text"] for comment in comments] == ["It is still a #draft, so wait."]

@@ -15,9 +15,19 @@ from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.capture.traces.removal import may_reveal_location, strip_camera_metadata
 
 _MARK = ";base64,"
-# Only an address in quotation marks or brackets may go on in the next line.
-_ENCODED_FILE = lazy_pattern(rf"""(?<={_MARK})(?:[\w+/\s]++=*+(?=["')])|[\w+/]++=*+)""", re.ASCII)
-_DIGIT_RUN = lazy_pattern(r"[^\s=]+")
+_GAP = r"[\s=]|&#(?:1[03]|x[AaDd]);|\\[nr]|%0[AaDd]"
+"""The padding, and the line ends that XML, JSON and URLs escape. Inkscape writes `&#10;`."""
+_ESCAPED_SLASH = "\\/"
+_WRAPPED_DIGITS = rf"""(?:[\w+/]++|\\/|{_GAP})++(?=\\?["')])"""
+# Only an address in quotation marks or brackets may go on after a gap.
+_ADDRESS = lazy_pattern(
+    rf"""(?P<head>(?P<opening>["'(]\s*+data:[\w\\/+.;=-]{{0,100}}?)?{_MARK})"""
+    rf"(?P<file>(?(opening){_WRAPPED_DIGITS}|(?!))|[\w+/]++)",
+    re.ASCII,
+)
+_GAP_OR_DIGITS = lazy_pattern(rf"{_GAP}|([\w+/]++)", re.ASCII)
+_MIN_PHOTO_BYTES = 128
+"""No location fits into less. Manuals show such beginnings of photos as examples."""
 
 
 def may_have_inline_files(parsed: ParsedContent) -> bool:
@@ -29,14 +39,17 @@ def may_have_inline_files(parsed: ParsedContent) -> bool:
 
 def strip_inline_metadata(text: str) -> str:
     """Clean each photo of a text. All lengths stay, so the positions of hidden comments still hold."""
-    return _ENCODED_FILE.sub(lambda match: _clean(match[0]), text) if _MARK in text else text
+    if _MARK not in text:
+        return text
+    return _ADDRESS.sub(lambda address: address["head"] + _clean(address["file"]), text)
 
 
 def has_inline_location(text: str) -> bool:
     """Tell whether a text has a photo with camera metadata, or one whose format cannot be cleaned."""
-    photos = map(_decode, _ENCODED_FILE.findall(text)) if _MARK in text else ()
-    return any(may_reveal_location(reader_of(photo), len(photo)) for photo in photos) or (
-        strip_inline_metadata(text) != text
+    photos = (_decode(address["file"]) for address in _ADDRESS.finditer(text)) if _MARK in text else ()
+    return any(
+        may_reveal_location(reader_of(photo), len(photo)) or _strip_and_pad(photo) != photo
+        for photo in photos
     )
 
 
@@ -66,23 +79,31 @@ def without_inline_metadata(parsed: ParsedContent) -> ParsedContent:
 
 def _decode(encoded: str) -> bytes:
     try:
-        return binascii.a2b_base64(encoded + "==")
+        photo = binascii.a2b_base64("".join(_GAP_OR_DIGITS.findall(encoded)) + "==")
     except binascii.Error:
         return b""
+    return photo if len(photo) >= _MIN_PHOTO_BYTES else b""
+
+
+def _strip_and_pad(photo: bytes) -> bytes:
+    # Viewers ignore whatever follows a picture's end.
+    return strip_camera_metadata(photo).ljust(len(photo), b"\0")
 
 
 def _clean(encoded: str) -> str:
     photo = _decode(encoded)
-    # Viewers ignore whatever follows a picture's end.
-    cleaned = strip_camera_metadata(photo).ljust(len(photo), b"\0")
-    if cleaned == photo or len(cleaned) > len(photo):
+    cleaned = _strip_and_pad(photo)
+    # Another digit behind a backslash would break the JSON around it.
+    if cleaned == photo or len(cleaned) > len(photo) or _ESCAPED_SLASH in encoded:
         return encoded
     digits = binascii.b2a_base64(cleaned).decode()
     position = 0
 
     def take_digits(run: re.Match[str]) -> str:
         nonlocal position
+        if run[1] is None:
+            return run[0]
         position += len(run[0])
         return digits[position - len(run[0]) : position]
 
-    return _DIGIT_RUN.sub(take_digits, encoded)
+    return _GAP_OR_DIGITS.sub(take_digits, encoded)

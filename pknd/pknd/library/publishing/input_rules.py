@@ -6,12 +6,14 @@ may overrule, or raises DomainError where no yes helps. `SharingCheck` applies a
 
 from __future__ import annotations
 
+import re
 import sqlite3
 from collections.abc import Callable
 from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.mails import mail_type
+from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -43,6 +45,7 @@ from pknd.storage.store.sources.source_files import source_at
 from pknd.storage.store.store import Store
 
 _ORG_TAG = ":noexport:"
+_STATE_TAG = lazy_pattern(r"#(?:status/)?(?:draft|unpublished)\b", re.IGNORECASE)
 
 
 @value_class
@@ -121,6 +124,9 @@ def check_mark(given: Input, outgoing: Outgoing) -> Objection | None:
     audience = outgoing.audience
     if given.is_mail or not outgoing.is_made_of(given):
         return None
+    if outgoing.version is None and given.path is None and "\n" not in (line := (given.text or "").strip()):
+        # "It is still a #draft" speaks of the item on which it comments, and is no note with that tag.
+        given = Input(given.field, _STATE_TAG.sub("", line))
     marked = with_stated_audience(overrule_guess(given.parse()), outgoing.people, audience)
     if marked.audience is None or choose_audience(audience, marked.audience, audience) == audience:
         return None
