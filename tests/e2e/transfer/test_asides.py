@@ -13,7 +13,9 @@ from pknd.formats.media.documents.extraction import document_facts
 from tests.support.chain import short_chain  # noqa: F401
 from tests.support.documents import docx, paragraph, related, xml, zipped
 from tests.support.folders import write
+from tests.support.following import following
 from tests.support.inside_node import settle
+from tests.support.mails import mail
 
 NOTES = "The board met twice and talked at length about the weather. " * 12 + "Do not mention the closure."
 
@@ -116,6 +118,7 @@ def test_each_way_to_readers_names_them_once(short_chain, tmp_path: Path) -> Non
     anna = short_chain[0]
     names = ("new", "next", "moved", "attached", "imported", "filed/one")
     folder = write(tmp_path / "files", {f"{name}.pptx": slides(f"Say {name}.") for name in names})
+    write(folder, {"mails/talk.eml": bytes(mail("Talk", "Here it is.", files={"talk.pptx": slides()}))})
     file = anna.pkn("publish", str(folder / "new.pptx"), "--to", "trusted")["item"]
     private_file = anna.pkn("publish", str(folder / "moved.pptx"), "--to", "private")["item"]
     note = anna.pkn("publish", "-m", "# Meeting", "--to", "trusted")["item"]
@@ -126,6 +129,7 @@ def test_each_way_to_readers_names_them_once(short_chain, tmp_path: Path) -> Non
         ("edit", note, "--append", f"![]({folder / 'attached.pptx'})"),
         ("move", private_file, "--to", "trusted", "--yes"),
         ("move", f"{folder / 'filed'}/", "--to", "trusted", "--yes"),
+        ("import", str(folder / "mails"), "--to", "trusted", "--yes"),
         ("import", str(folder / "imported.pptx"), "--to", "trusted", "--yes"),
     ):
         result = anna.run(*command)
@@ -137,9 +141,22 @@ def test_each_way_to_readers_names_them_once(short_chain, tmp_path: Path) -> Non
 @pytest.mark.slow
 def test_a_result_says_that_it_quotes_notes_also_from_afar(short_chain, tmp_path: Path) -> None:  # noqa: F811
     anna, carla, bea = short_chain
-    folder = write(tmp_path / "files", {"year.pptx": slides()})
-    bea.pkn("publish", str(folder / "year.pptx"), "--to", "public")
+    files = {"year.pptx": slides(), "offer.docx": SAMPLES[".docx"][0], "kiln.xlsx": SAMPLES[".xlsx"][0]}
+    folder = write(tmp_path / "files", files)
+    for name in files:
+        bea.pkn("publish", str(folder / name), "--to", "public")
     settle()
     for reader in (bea, carla, anna):
         for word, section in (("closure", "Slide 2, speaker's notes"), ("steady", "Slide 2")):
             assert [hit["section"] for hit in reader.pkn("query", word)["hits"]] == [section], reader.name
+        hits = reader.pkn("query", "dear")["hits"]
+        assert [hit["section"] for hit in hits] == ["Comment", "Comment"], reader.name
+
+
+@pytest.mark.slow
+async def test_a_followed_folder_names_those_of_a_later_file(tmp_path: Path) -> None:
+    async with following(tmp_path, {"plan.md": "# Plan\n"}, "trusted") as garden:
+        write(garden.folder, {"offer.docx": SAMPLES[".docx"][0]})
+        await garden.rests()
+        notes = [(Path(note.path).name, note.note) for note in (await garden.state()).notes]
+        assert notes == [("offer.docx", "readers also get the comments in this file")]

@@ -197,6 +197,9 @@ class PageConversions:
         self._add_attachments(path, ConvertedPage(page.parsed, page.files))
         return new_paths
 
+    def is_in_mail(self, path: Path) -> bool:
+        return path in self._mail_files
+
     def is_unreadable_mail(self, path: Path) -> bool:
         return path in self._unreadable_mails
 

@@ -200,20 +200,18 @@ def _scan_notices(scan: ImportScan, plans: Mapping[int, FilePlan]) -> list[FileN
 
 def _describe_asides(scan: ImportScan, plans: Mapping[int, FilePlan]) -> list[FileNote]:
     """Say in one line which shared documents have speaker's notes or comments."""
-    numbers = [
-        number
-        for number, plan in plans.items()
-        if scan.files[number].asides
-        and plan.audience != PRIVATE
-        and scan.path(number) not in scan.converted.conversions.attachment_paths
-    ]
-    if not numbers:
-        return []
-    names = ["this file", *(scan.path(number).name for number in numbers[1:])]
-    [text] = describe_asides(
-        [(name, scan.files[number].asides) for name, number in zip(names, numbers, strict=True)]
-    )
-    return [FileNote(format_path(plans[numbers[0]].file.path), text)]
+    conversions = scan.converted.conversions
+    files = []
+    for number, plan in plans.items():
+        if not (asides := scan.files[number].asides) or plan.audience == PRIVATE:
+            continue
+        path = scan.path(number)
+        if conversions.is_in_mail(path):
+            files.append((conversions.shown_path(path), asides))
+        elif path not in conversions.attachment_paths:  # A converted document is named by its page.
+            files.append((plan.file.path, asides))
+    names = [(path.name if index else "this file", asides) for index, (path, asides) in enumerate(files)]
+    return [FileNote(format_path(files[0][0]), text) for text in describe_asides(names)]
 
 
 def _with_one_unshown_warning(
