@@ -145,12 +145,6 @@ def sender_of(field: object, excerpt: str, media_type: str | None) -> Sender | N
     return None
 
 
-def sender_in(excerpt: str, media_type: str | None) -> str | None:
-    """Return the name that the excerpt of a mail, or of an earlier release's page, gives its sender."""
-    sender = sender_of(None, excerpt, media_type)
-    return None if sender is None else sender.name
-
-
 def name_in_mail(name: str) -> str:
     """Return the name that a file of a mail's page had in its mail, without the digest that pkn adds."""
     return _NAME_DIGEST.sub("", name)

@@ -8,7 +8,6 @@ from pkn_protocol.mails import (
     has_several_mails,
     mail_type,
     name_for_saving,
-    sender_in,
     sender_of,
 )
 from pkn_protocol.text.encodings import decode_html
@@ -126,7 +125,8 @@ def test_labels_are_the_web_s_and_a_bad_character_costs_one(label: str, data: by
     ],
 )
 def test_an_excerpt_names_the_sender(excerpt: str, media_type: str | None, sender: str | None) -> None:
-    assert sender_in(excerpt, media_type) == sender
+    found = sender_of(None, excerpt, media_type)
+    assert (found and found.name) == sender
 
 
 @pytest.mark.parametrize(

@@ -48,24 +48,27 @@ async def quote_mails(media: MediaReader, request: _Request) -> _Request:
     An entrance that takes no mails need not call this, since `input_rules.py` refuses a source. It also
     refuses a mail that cannot be read.
     """
-    consent = current_consent()
     for name in TEXT_FIELDS:
         text = getattr(request, name, None)
         if not isinstance(text, str) or not is_mail(text):
             continue
-        mail = capture_stored("", "", text.encode(errors="replace"))
         try:
-            section = await asyncio.to_thread(mail_as_section, media, mail, level=2)
+            request = replace(request, **{name: await asyncio.to_thread(_quote_mail, media, text)})
         except CaptureError:
             if name == "append":
                 raise  # Released scripts know this code.
-            continue
-        request = replace(request, **{name: section.text})
-        consent.warnings |= {warning: warning for warning in section.warnings}
-        for given in consent.inputs:
-            # An editor may have changed the line ends.
-            given.is_quoted = given.is_quoted or (given.text or "").split() == text.split()
     return request
+
+
+def _quote_mail(media: MediaReader, source: str) -> str:
+    """Return the text of a mail's page, and note that for the request's rules. Blocking."""
+    section = mail_as_section(media, capture_stored("", "", source.encode(errors="replace")), level=2)
+    consent = current_consent()
+    consent.warnings |= {warning: warning for warning in section.warnings}
+    for given in consent.inputs:
+        # An editor may have changed the line ends.
+        given.is_quoted = given.is_quoted or (given.text or "").split() == source.split()
+    return section.text or ""
 
 
 def has_mail_words(text: str) -> bool:
