@@ -10,14 +10,16 @@ from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field, replace
 from functools import partial
 from hashlib import blake2b
+from itertools import filterfalse
 from pathlib import Path
 
 from pkn_system import system
+from pknd.formats.capture.files.clutter import is_transient
 from pknd.formats.capture.files.folder import FoundFile, walk
 from pknd.formats.capture.files.ignore_rules import IgnoreRules
 from pknd.storage.store.sources.folders import FollowedFolder
 from pknd.storage.store.sources.kept_back import kept_back_trees
-from pknd.storage.store.sources.source_files import source_paths_below
+from pknd.storage.store.sources.source_files import source_at, source_paths_below
 from pknd.storage.store.store import Store
 from pknd.transfer.folders.attachments import is_note
 from pknd.transfer.folders.debouncing import FileState
@@ -140,14 +142,20 @@ def scan_notes(
     Return None unless they are all ordinary notes in known folders. Any other change, such as a deletion or a
     new rule, may concern further files, and needs a whole scan.
     """
-    paths = touched_paths | earlier.changed.keys()
+    skipped_paths = {str(file.path) for file in earlier.skipped_files}
+
+    def is_passing_file(path: str) -> bool:
+        """Tell whether it is an editor's by-product, which has come and gone, or is left out already."""
+        if not is_transient(Path(path).name) or os.path.lexists(path) != (path in skipped_paths):
+            return False
+        return path not in earlier.folders and not store.read_blocking(partial(source_at, path=Path(path)))
+
+    paths = {*filterfalse(is_passing_file, touched_paths), *earlier.changed}
     if not all(is_note(path) and str(Path(path).parent) in earlier.folders for path in paths):
         return None
     focus = {*paths, *(str(parent) for path in paths for parent in Path(path).parents)}
     result = scan_folder(store, folder, earlier.known_stamps, focus=focus)
-    if result is None or result.skipped_files or result.stamps.keys() != paths:
-        return None
-    if any(str(file.path) in paths for file in earlier.skipped_files):
+    if result is None or result.skipped_files or result.stamps.keys() != paths or paths & skipped_paths:
         return None
     return replace(result, folders=earlier.folders, skipped_files=earlier.skipped_files)
 

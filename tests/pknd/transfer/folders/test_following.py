@@ -277,7 +277,11 @@ async def test_a_large_folder_is_not_scanned_for_a_new_note(tmp_path, monkeypatc
             return is_known(scan, entry, rules)
 
         monkeypatch.setattr(FolderScan, "is_known", watched_is_known)
-        write(garden.folder, {"beds/pea.md": "# Pea\n"})
+        write(garden.folder, {"beds/pea.md": "# Pod\n"})
+        await garden.becomes("Bean", "Kale", "Leek", "Pod")
+        # Many editors write another file first.
+        write(garden.folder, {"beds/pea.md.tmp": "# Pea\n"})
+        (garden.folder / "beds/pea.md.tmp").replace(garden.folder / "beds/pea.md")
         await garden.becomes("Bean", "Kale", "Leek", "Pea")
         assert "pea.md" in looked_at and looked_at.isdisjoint({"kale.md", "leek.md"})
         # A new rule and a renaming still count.
