@@ -18,6 +18,7 @@ MIN_LONG_NUMBER_DIGITS = 7
 """From this length on, people group a number's digits as they like."""
 _MAX_VALUES = 3
 _MIN_TELEPHONE_DIGITS, _MAX_TELEPHONE_DIGITS = 9, 17
+_MIN_DIGITS_WITH_CODE = 11
 _MIN_PRICE_DIGITS = 3
 """A smaller number with decimals may be a version, and 3.10 is not 3.1."""
 _PADDED_WIDTHS = range(4, 13)
@@ -27,7 +28,7 @@ _BORDER = lazy_pattern(r"[.,]?(?:[\s;()\"€$£]++|$)")
 _THOUSANDS = lazy_pattern(r"\d{1,3}( \d{3})+")
 _LONG_NUMBER = lazy_pattern(rf"(?:[a-z]{{2}}\d\d[a-z]{{4}}|[a-z]{{0,4}})\d{{{MIN_LONG_NUMBER_DIGITS},30}}")
 _AMOUNT = lazy_pattern(
-    r"(?:[^\W\d_]+-|[#€$£])?(?P<number>(?P<whole>[0-9]{1,3}(?:[,.'’][0-9]{3}){1,5}|[0-9]{1,12})"
+    r"(?:[^\W\d_]+-|[#€$£])?(?P<number>(?P<whole>[1-9][0-9]{0,2}(?:[,.'’][0-9]{3}){1,5}|[0-9]{1,12})"
     r"(?:[.,](?P<cents>[0-9]{1,2}))?)[€$£?,.]?"
 )
 _COUNTRY_CODE = lazy_pattern(
@@ -171,12 +172,15 @@ def _read_long_number(run: Sequence[str], text: str) -> TypedValue:
     single_words = [*_pad(core)] if number.isdecimal() else []
     if number.isdecimal() and _MIN_TELEPHONE_DIGITS <= len(number) <= _MAX_TELEPHONE_DIGITS:
         is_international = number.startswith("00") or f"+{run[0]}" in text.replace("+ ", "+")
-        if is_international and (country := _COUNTRY_CODE.match(core)):
+        # Lists and messengers drop the plus. Few national numbers are so long without a nought.
+        may_have_code = is_international or len(core) == len(number) >= _MIN_DIGITS_WITH_CODE
+        if may_have_code and (country := _COUNTRY_CODE.match(core)):
             core = core[country.end() :].removeprefix("0")
             digits.append(core)
             single_words += [country[0] + core, f"00{country[0]}{core}"]
-        else:
-            single_words += [code + core for code in _list_country_codes()]
+        if not is_international:
+            national = number.lstrip("0")
+            single_words += [code + national for code in _list_country_codes()]
         digits.append(f"0{core}")
     return TypedValue(
         tuple(run),

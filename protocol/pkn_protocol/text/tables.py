@@ -18,14 +18,16 @@ JUDGED_ROWS = 12
 """The number of rows at the top, and after a blank row, among which heads are sought."""
 _MIN_FULLNESS = 0.75
 """The least number of cells that heads have, as a share of that of a usual row."""
-_MAX_VALUE_CHARS = 100
+_MAX_VALUE_CHARS, _MAX_UNIT_CHARS = 100, 3
 _VALUE = lazy_pattern(
-    r"(?P<YEAR>(?:19|20)\d\d)"
+    r"(?P<EMPTY>[-–—?]++|(?i:#?n/a|tb[acd]))"
+    r"|(?P<YEAR>(?:19|20)\d\d)"
     r"|(?P<DATE>(?:\d{1,4}[-/.]\w{1,3}[-/.]\d{2,4}|\d\d?:\d\d)\b.*+|(?:19|20)\d\d[-/]\d\d)"
-    r"|(?P<AMOUNT>\W*+(?:[A-Z]{3} )?\d[\d\W]*+[^\W\d]{0,3}\W*+)"
+    r"|(?P<AMOUNT>\W*+(?:[A-Z]{3} )?\d[\d\W]*+)"
+    r"|(?P<MEASURE>\W*+\d[\d\W]*+[^\W\d]{1,3}\W*+)"
     r"|(?P<CODE>\S*?(?:\w@\w|://|\d{3})\S*+)"
 )
-"""Matches a cell that holds a value. The group's name is that of its `_Kind`."""
+"""Matches a cell that holds a value, or stands for a missing one. The group's name is that of its `_Kind`."""
 _SEPARATORS = "\t;,|"
 """In order of preference. The semicolon precedes the comma, since its files often have decimal commas."""
 _SEPARATOR_LINE = lazy_pattern(r'\ufeff?"?sep=(.)"?\r?\n')
@@ -52,6 +54,8 @@ class _Kind(Enum):
     YEAR = auto()
     DATE = auto()
     AMOUNT = auto()
+    MEASURE = auto()
+    """An amount with a unit. Above bare amounts it names a column, as "250 ml" does."""
     CODE = auto()
     """An address or a part's number."""
 
@@ -138,7 +142,11 @@ def _begins_table(rows: Sequence[Row], block: range, heads: int, earlier_heads: 
     if not earlier_data:
         return not any(earlier[1:]) or (_names_values(row, next_row) and not _has_values(row))
     data = rows[earlier_data[0]]
-    if row == earlier or (_names_values(row, next_row) and not _has_like_values(row, data)):
+    if row == earlier:
+        return True
+    if _continues_columns(row, earlier, [rows[number] for number in (*earlier_data, *below)]):
+        return False
+    if _names_values(row, next_row) and not _has_like_values(row, data):
         return True
     if _has_values(row):
         return False
@@ -150,6 +158,18 @@ def _begins_table(rows: Sequence[Row], block: range, heads: int, earlier_heads: 
     has_sections = earlier_data[0] > earlier_heads + 1
     is_set_apart = heads > block.start or not any(rows[block.start - 2])
     return has_other_columns or _names_values(row, data) or (is_set_apart and not has_sections)
+
+
+def _continues_columns(row: Row, heads: Row, data: Sequence[Row]) -> bool:
+    """Tell whether a row fills the columns of `heads`, with a word of the data or one such as "free"."""
+    if [*map(bool, row)] != [*map(bool, heads)]:
+        return False
+    is_repeated = any(cell and cell == other for line in data for cell, other in zip(row, line, strict=False))
+    has_remark = row[0][:1].isupper() and any(
+        cell.islower() and len(cell) > _MAX_UNIT_CHARS and head[:1].isupper()
+        for cell, head in zip(row, heads, strict=True)
+    )
+    return is_repeated or has_remark
 
 
 def _find_title(rows: Sequence[Row], start: int, end: int) -> int:
@@ -180,7 +200,7 @@ def _names_values(row: Row, other: Row) -> bool:
     """Tell whether a row has words above a value of the other, or a year or date above an amount."""
     return any(
         (kind is _Kind.WORDS and below not in _TEXT_KINDS)
-        or (kind in (_Kind.YEAR, _Kind.DATE) and below is _Kind.AMOUNT)
+        or (kind in (_Kind.YEAR, _Kind.DATE) and below in (_Kind.AMOUNT, _Kind.MEASURE))
         for kind, below in _kinds_by_column(row, other)
     )
 

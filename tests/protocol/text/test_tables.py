@@ -26,6 +26,13 @@ CASES = {
         "Part,Count,Price / nut,1,2.50 / / bolt,none,3.50 / pin,4,1.20",
         ["Part"],
     ),
+    "a dash after a blank row": ("Item,Cost / Tea,3 / / Cake,- / Bun,5", ["Item"]),
+    "an open price after a blank row": ("Item,Cost / Tea,3 / / Cake,TBD / Bun,5", ["Item"]),
+    "a remark after a blank row": ("Item,Cost / Tea,3 / / Cake,free / Bun,5", ["Item"]),
+    "a rota with a break": ("Time,Mon,Tue / 9:00,Ada,Bo / / Noon,Cy,Bo / 13:00,Ada,Cy", ["Time"]),
+    "sizes as heads": ("Soap,100ml,250ml / Rose,3,4 / Lime,5,6", ["Soap"]),
+    "measures without heads": ("Rose,100ml,3 / Lime,250ml,5", []),
+    "a unit among second heads": ("Part,Count / nut,151 / / Van,km / red,9000", ["Part", "Van"]),
     "a second table": ("Part,Count / nut,151 / / Van,Miles / red,9000", ["Part", "Van"]),
     "a second table of words, with a title": (
         "Name,Town / Ada,Leeds / / Rooms / Room,Use / Attic,store",

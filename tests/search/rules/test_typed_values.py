@@ -19,6 +19,7 @@ from pkn_protocol.search.typed_values import Closeness, find_values
         ("3 April 2026", "04/03/2026", Closeness.POSSIBLE),
         ("+442079460958", "call (020) 7946-0958", Closeness.SAME),
         ("+442079460958", "20 | 7946 | 0958", Closeness.ABSENT),
+        ("14155550132", "call (415) 555-0132", Closeness.SAME),
         ("697", "000697", Closeness.SAME),
         ("697", "1,697.20 or 697.13", Closeness.ABSENT),
         ("1234.5", "1.234,50 €", Closeness.SAME),
@@ -27,6 +28,10 @@ from pkn_protocol.search.typed_values import Closeness, find_values
 )
 def test_a_text_has_a_value_in_any_spelling(query, text, closeness):
     assert find_values(query)[0].closeness(text, is_month_first=False) is closeness
+
+
+def test_three_decimals_are_no_thousands():
+    assert not any("125" in value.single_words for value in find_values("0.125"))
 
 
 def test_an_american_text_has_the_month_first():
