@@ -21,6 +21,8 @@ _HASHES_PER_FINGERPRINT = 32
 _HASH_MASK = (1 << 20) - 1
 """Mask that cuts hashes to 20 bits, so that a hash does not identify its phrase."""
 _MIN_MATCH_RATIO = 0.65
+_MIN_TELLING_SAMPLES = 3
+"""A text with fewer samples is known by a phrase or two, which anybody may type again."""
 _LENGTH_MARGIN_PHRASES = 20
 """Margin in the length limit for a match, which is twice the indexed text's phrases plus this number.
 
@@ -61,8 +63,11 @@ class FingerprintIndex(Generic[_T]):
                 self._texts_by_hash.setdefault(phrase_hash, []).append(len(self._texts))
             self._texts.append((size, len(sample), value))
 
-    def find_matches(self, text: str | None) -> list[_T]:
-        """Return the values of the indexed texts that are nearly the same as `text`."""
+    def find_matches(self, text: str | None, *, may_be_typed: bool = False) -> list[_T]:
+        """Return the values of the indexed texts that are nearly the same as `text`.
+
+        If it `may_be_typed`, a very short text matches only with the same number of phrases.
+        """
         if not text or not self._texts_by_hash:
             return []
         hashes = set(_phrase_hashes(text))
@@ -73,6 +78,8 @@ class FingerprintIndex(Generic[_T]):
             for text_number in self._texts_by_hash[shared]
         ).items():
             size, samples, value = self._texts[number]
+            if may_be_typed and samples < _MIN_TELLING_SAMPLES and len(hashes) != size:
+                continue
             if hits >= _MIN_MATCH_RATIO * samples and len(hashes) <= 2 * size + _LENGTH_MARGIN_PHRASES:
                 matches.append(value)
         return matches

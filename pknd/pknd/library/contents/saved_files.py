@@ -142,7 +142,8 @@ class SavedFiles:
         with open_content(parsed) as (read_range, size):
             first_bytes = read_range(0, _DIGESTED_PREFIX_BYTES)
         origins = self._origins_by_digest.get(_digest(first_bytes, size))
-        return first_bytes, origins or self._fingerprints.find_matches(parsed.text)
+        has_no_file = parsed.name is None
+        return first_bytes, origins or self._fingerprints.find_matches(parsed.text, may_be_typed=has_no_file)
 
 
 class SavedFilesCache:
