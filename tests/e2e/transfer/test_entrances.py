@@ -36,6 +36,7 @@ from tests.support import machines
 from tests.support.documents import cell, notebook
 from tests.support.folders import write
 from tests.support.inside import Inside
+from tests.support.loop_clock import LoopClock
 from tests.support.mails import UNSEEN, mail
 from tests.support.office import open_office
 from tests.support.page import Browser, browser_of
@@ -404,3 +405,38 @@ async def test_a_script_s_comment_may_call_a_page_a_draft(tmp_path: Path) -> Non
                 await call(anna, "remarks.ADD_COMMENT", rota, text=marked)
         comments = (await call(anna, "items.ITEM", rota))["comments"]
         assert [comment["text"] for comment in comments] == ["It is still a #draft, so wait."]
+
+
+@pytest.mark.slow
+async def test_a_phrase_of_a_short_saved_note_may_be_typed_again(tmp_path: Path) -> None:
+    anna = Inside("Anna", tmp_path)
+    async with anna.running() as daemon:
+        rota = (await call(anna, "items.PUBLISH", text="# Rota", audience="trusted"))["item"]
+        task = (await call(anna, "items.PUBLISH", text="Call Bob about the kiln", audience="private"))["item"]
+        await daemon.library.items.contents.payload(task, timeout_s=1, saves=True)
+        await call(anna, "remarks.ADD_COMMENT", rota, text="I will call Bob about the kiln tomorrow")
+        folder = write(tmp_path / "files", {"task.md": "Call Bob about the kiln tomorrow"})
+        for change in ({"append": "Call Bob about the kiln\r\n"}, {"path": str(folder / "task.md")}):
+            with pytest.raises(pkn_client.Error, match="was saved from an item for you alone"):
+                await call(anna, "items.EDIT", rota, **change)
+
+
+@pytest.mark.slow
+async def test_a_picture_from_outside_needs_one_yes_until_it_changes(tmp_path: Path) -> None:
+    LoopClock.is_shared = True  # The file's time is compared with the attachment's.
+    files = {"assets/kiln.jpg": photo("JPEG"), "notes/kiln.md": "![](../assets/kiln.jpg)"}
+    folder = write(tmp_path / "vault", files)
+    change = {"path": str(folder / "notes/kiln.md"), "files_in": str(folder / "notes")}
+    anna = Inside("Anna", tmp_path)
+    async with anna.running():
+        rota = (await call(anna, "items.PUBLISH", text="# Rota", audience="trusted"))["item"]
+        with pytest.raises(pkn_client.Error, match="outside its folder") as refusal:
+            await call(anna, "items.EDIT", rota, **change)
+        await call(anna, "items.EDIT", rota, consent=refusal.value.consent or "", **change)
+        first_text = (await call(anna, "items.ITEM", rota))["text"]
+        write(folder, {"notes/kiln.md": "![](../assets/kiln.jpg) Hot."})
+        await call(anna, "items.EDIT", rota, **change)
+        assert (await call(anna, "items.ITEM", rota))["text"] == f"{first_text} Hot."
+        write(folder, {"assets/kiln.jpg": photo("JPEG", size=(8, 8))})
+        with pytest.raises(pkn_client.Error, match="outside its folder"):
+            await call(anna, "items.EDIT", rota, **change)

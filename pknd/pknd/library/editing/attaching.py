@@ -34,7 +34,7 @@ from pknd.library.editing.stranded_files import (
 from pknd.library.links.file_copies import choose_copy
 from pknd.library.links.targets import item_id_in_link, local_hrefs
 from pknd.library.publishing.attachments import MARKUP_SUFFIXES
-from pknd.library.publishing.consent import current_consent
+from pknd.library.publishing.consent import Consent, current_consent, with_consent
 from pknd.library.publishing.origins import ContentOrigin
 from pknd.library.publishing.preconditions import not_ended_or_erased
 from pknd.library.publishing.publisher import Publisher
@@ -178,18 +178,16 @@ class AttachmentService:
                     choose_copy, item=source.item, audience=audience, people=self._publisher.people
                 )
                 ids_by_name[name] = cid_text(await self._store.read(choose))
+            elif existing_id := await self._find_same_attachment(version, path):
+                ids_by_name[name] = existing_id
             else:
                 upload = await self.prepare_upload(
                     PublishRequest(path=str(path)), cid_text(version.record.id)
                 )
-                existing_id = await self._store.read(
-                    partial(self._find_same_attachment, version=version, path=path, size=upload.size)
-                )
-                ids_by_name[name] = existing_id or upload.item
-                if existing_id is None:
-                    uploads.append(upload)
-                    notes.append(f'"{name}" is attached, for the same readers')
-                    notes += upload.warnings
+                ids_by_name[name] = upload.item
+                uploads.append(upload)
+                notes.append(f'"{name}" is attached, for the same readers')
+                notes += upload.warnings
         if ids_by_name:
             request = replace(
                 request, path=None, text=await asyncio.to_thread(replace_names_with_ids, text, ids_by_name)
@@ -306,10 +304,19 @@ class AttachmentService:
             name for item_text in texts if item_text is not None for name in linked_file_names(item_text.text)
         }
 
-    def _find_same_attachment(
-        self, db: sqlite3.Connection, version: StoredRecord, path: Path, size: int
-    ) -> str | None:
+    async def _find_same_attachment(self, version: StoredRecord, path: Path) -> str | None:
         """Find the attachment that an earlier edit made from this file, if the file is unchanged."""
+        ids_by_size = await self._store.read(partial(self._list_namesakes, version=version, path=path))
+        if not ids_by_size:
+            return None
+        # This upload only tells the size without camera metadata. It is never stored, so it needs no yes.
+        with with_consent(Consent(covers_all=True)):
+            upload = await self.prepare_upload(PublishRequest(path=str(path)), cid_text(version.record.id))
+        return ids_by_size.get(upload.size)
+
+    def _list_namesakes(self, db: sqlite3.Connection, version: StoredRecord, path: Path) -> dict[int, str]:
+        """Map sizes to the user's attachments that have a file's name, and are newer than its last change."""
+        ids_by_size = {}
         status = path.stat()
         me = self._publisher.people.me
         changed_at = max(status.st_mtime, status.st_ctime) * 1000
@@ -317,9 +324,9 @@ class AttachmentService:
             stored.record for cid in linked_ids(db, version.record) if (stored := get_record(db, cid))
         ):
             name = file.body.name if isinstance(file.body, Item) else None
-            if (file.author, name, _payload_size(file)) == (me, path.name, size) and changed_at < file.time:
-                return cid_text(file.id)
-        return None
+            if (file.author, name) == (me, path.name) and changed_at < file.time:
+                ids_by_size[_payload_size(file)] = cid_text(file.id)
+        return ids_by_size
 
 
 async def _markdown_of(request: EditRequest) -> str:
