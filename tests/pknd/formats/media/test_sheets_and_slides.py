@@ -149,6 +149,22 @@ def test_an_open_document_slide_is_read_likewise(read):
     assert lines(read(".odp", odf("", parts))[0]) == ["Sales", "Above", "Below", "| Sold", "May | 7"]
 
 
+@pytest.mark.parametrize(("source", "values"), [("local-table", ["| Sold", "May | 7"]), ("Hidden", [])])
+def test_an_open_document_sheet_has_its_charts_title_and_own_values(read, source, values):
+    table = "".join(
+        f"<table-row><table-cell><p>{name}</p></table-cell><table-cell><p>{value}</p></table-cell></table-row>"
+        for name, value in (("", "Sold"), ("May", "7"))
+    )
+    series = f'<series values-cell-range-address="{source}.$B$2:.$B$2"/>'
+    shapes = '<shapes><frame><object href="./Object 1"/></frame></shapes>'
+    parts = {
+        "mimetype": "application/vnd.oasis.opendocument.spreadsheet",
+        "content.xml": xml(f'<table name="Year">{shapes}<table-row/></table>'),
+        "Object 1/content.xml": xml(f"<chart><title><p>Sales</p></title>{series}</chart>{table}"),
+    }
+    assert lines(read(".ods", odf("", parts))[0]) == ["Year", "Sales", *values]
+
+
 def test_an_old_workbook_names_its_hidden_parts(read):
     rows = [["Team", "qq", "Pay"], ["Sales", "qq", 12.5], ["", "", 99], ["qq", "qq", 1]]
     data = xls(

@@ -81,6 +81,7 @@ def read_open_document(file: BinaryIO, extraction: Extraction) -> None:
     styles.add(common_styles)
     converter = _BlockConverter(styles, extraction)
     if media_type.endswith(b".spreadsheet"):
+        converter.read_chart = partial(_read_chart, package, extraction, is_in_sheet=True)
         _read_sheets(package, styles, converter, extraction)
         return
     # The headers of slides are mostly those of the template.
@@ -129,7 +130,9 @@ def _place_of(shape: Element) -> Place | None:
     return None if placed is None else Place(*(parse_measure(get_attribute(placed, axis)) for axis in "yx"))
 
 
-def _read_chart(package: Package, extraction: Extraction, folder: str) -> Iterator[Element]:
+def _read_chart(
+    package: Package, extraction: Extraction, folder: str, *, is_in_sheet: bool = False
+) -> Iterator[Element]:
     part = f"{folder}/{_CONTENT_PART}"
     if part in package:
         chart = package.parse_part(part, extraction)
@@ -137,7 +140,10 @@ def _read_chart(package: Package, extraction: Extraction, folder: str) -> Iterat
             make_element("p", text="".join(line.itertext()))
             for line in chart.iterfind(".//{*}chart/{*}title/{*}p")
         )
-        yield open_chart_table(chart)
+        ranges = (get_attribute(series, "values-cell-range-address") for series in chart.iter("{*}series"))
+        # The cells of a sheet are shown there, unless they are hidden. The chart's copy may have hidden ones.
+        if not is_in_sheet or all(cells.startswith("local-table.") for cells in ranges):
+            yield open_chart_table(chart)
 
 
 class _BlockConverter:
