@@ -175,6 +175,7 @@ def test_dates_and_numbers_are_found_as_people_type_them(anna, tmp_path, name):
     titles_by_words = {
         **dict.fromkeys(("+442079460958", "02079460958", "0044 20 7946 0958", "020 7946 0958"), "Glazier"),
         **dict.fromkeys(("+44 161 496 0123", "+441614960123", "+44 (0)161 4960123"), "Roofer"),
+        "441614960123": "Roofer",
         **dict.fromkeys(("0113 496 0777", "01134960777"), "Smith"),
     }
     assert {words: anna.query(words)[0]["title"] for words in titles_by_words} == titles_by_words

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sqlite3
 from collections.abc import Collection, Iterator, Sequence
+from functools import cache
 from itertools import islice
 
 import numpy as np
@@ -38,6 +39,8 @@ _MIN_GROUPED_DIGITS = 4
 
 _Form = tuple[tuple[str, ...], tuple[int, ...]]
 """Words of a query, and the stems in a row that say the same."""
+_Group = tuple[str, int, Uint32Array]
+"""The digits before a group, its stem, and the texts that have it and groups for those digits."""
 
 
 def find_spaced_forms(
@@ -82,8 +85,8 @@ def _list_stems(
     for date in filter(all, value.dates):
         yield from (tuple(whole_stems(wording, lang)) for lang, wording in spell_date(*date) if lang in langs)
     yield from (tuple(whole_stems(wording, "en")) for wording in value.wordings)
-    for number in value.digits:
-        yield from _groupings(db, index, number)
+    if value.digits:
+        yield from _groupings(db, index, value.digits)
 
 
 def _spaced_wordings(name: str) -> Iterator[str]:
@@ -100,46 +103,58 @@ def _spaced_wordings(name: str) -> Iterator[str]:
         yield f"{int(name):,}".replace(",", " ")
 
 
-def _groupings(db: sqlite3.Connection, index: IndexReader, number: str) -> Iterator[tuple[int, ...]]:
-    """Yield the divisions of a number whose groups stand in a row in some text.
+def _groupings(
+    db: sqlite3.Connection, index: IndexReader, numbers: Sequence[str]
+) -> Iterator[tuple[int, ...]]:
+    """Yield the divisions of a number's spellings whose groups stand in a row in some text.
 
-    It is not enough that a text has all groups, since a table of figures has every short one.
+    It is not enough that a text has all groups, since a table of figures has every short one. The groups
+    are joined from the end, which the spellings share.
     """
-    stems_by_start = [
-        [
-            (end, stem_hash(number[start:end]))
-            # Only a country's code stands alone as one digit.
-            for end in range(start + 1 + (start > 2), min(start + _MAX_GROUP_CHARS, len(number)) + 1)
-        ]
-        for start in range(len(number))
-    ]
-    indexed_stems = index.indexed_stems(stem for groups in stems_by_start for _, stem in groups)
-    docs_by_stem = {stem: index.documents_with_any([stem]) for stem in indexed_stems}
-    # For each position, the groups that begin there, each with the texts that also have groups for the rest.
-    steps: dict[int, list[tuple[int, int, Uint32Array]]] = {}
-    docs_with_rest: dict[int, Uint32Array] = {}
-    for start, groups in reversed([*enumerate(stems_by_start)]):
-        steps[start] = []
-        for end, stem in groups:
-            if stem in docs_by_stem and (end == len(number) or end in docs_with_rest):
-                docs = docs_by_stem[stem]
-                steps[start].append((end, stem, _intersect(docs, docs_with_rest.get(end, docs))))
-        if steps[start]:
-            docs_with_rest[start] = np.unique(np.concatenate([docs for *_, docs in steps[start]]))
-    pending: list[tuple[int, tuple[int, ...], Uint32Array]]
-    pending = [(end, (stem,), docs) for end, stem, docs in steps[0] if len(docs)]
-    for _ in range(_MAX_GROUPING_STEPS):
+    last_groups = _list_last_groups(index, numbers)
+
+    @cache
+    def select_in_row(stems: tuple[int, ...], docs: tuple[int, ...]) -> Uint32Array:
+        return np.array(documents_with_stem_sequence(db, docs, stems, limit=len(docs))[::-1], np.uint32)
+
+    pending: list[tuple[str, tuple[int, ...], Uint32Array]]
+    pending = [(rest, (stem,), docs) for number in numbers for rest, stem, docs in last_groups[number]]
+    for _ in range(_MAX_GROUPING_STEPS * len(numbers)):
         if not pending:
             return
-        start, stems, docs = pending.pop()
-        if start == len(number):
+        digits, stems, docs = pending.pop()
+        if not digits:
             yield stems
-        for end, stem, next_docs in steps.get(start, ()):
-            newest = _intersect(docs, next_docs)[-_MAX_GROUPED_TEXTS:].tolist()
-            if newest and (
-                in_row := documents_with_stem_sequence(db, newest, (*stems, stem), limit=len(newest))
-            ):
-                pending.append((end, (*stems, stem), np.array(in_row[::-1], np.uint32)))
+        for rest, stem, earlier_docs in last_groups.get(digits, ()):
+            newest = tuple(_intersect(docs, earlier_docs)[-_MAX_GROUPED_TEXTS:].tolist())
+            if newest and len(in_row := select_in_row((stem, *stems), newest)):
+                pending.append((rest, (stem, *stems), in_row))
+
+
+def _list_last_groups(index: IndexReader, numbers: Sequence[str]) -> dict[str, list[_Group]]:
+    """Map each beginning of the numbers to the groups with which it may end."""
+    beginnings = sorted({number[:end] for number in numbers for end in range(1, len(number) + 1)})
+    splits = {
+        digits: [
+            (digits[:cut], stem_hash(digits[cut:]))
+            # Only a country's code stands alone as one digit.
+            for cut in range(max(0, len(digits) - _MAX_GROUP_CHARS), len(digits) - (len(digits) > 3))
+        ]
+        for digits in beginnings
+    }
+    indexed_stems = index.indexed_stems(stem for pairs in splits.values() for _, stem in pairs)
+    docs_by_stem = {stem: index.documents_with_any([stem]) for stem in indexed_stems}
+    groups: dict[str, list[_Group]] = {digits: [] for digits in beginnings}
+    docs_by_digits: dict[str, Uint32Array] = {}
+    for digits, pairs in splits.items():
+        for rest, stem in pairs:
+            if stem in docs_by_stem and (not rest or rest in docs_by_digits):
+                docs = _intersect(docs_by_stem[stem], docs_by_digits[rest]) if rest else docs_by_stem[stem]
+                if len(docs):
+                    groups[digits].append((rest, stem, docs))
+        if groups[digits]:
+            docs_by_digits[digits] = np.unique(np.concatenate([docs for *_, docs in groups[digits]]))
+    return groups
 
 
 def _intersect(docs: Uint32Array, other_docs: Uint32Array) -> Uint32Array:
