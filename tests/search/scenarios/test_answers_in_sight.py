@@ -119,6 +119,15 @@ def test_a_row_stands_below_its_own_heads(anna, tmp_path, name):
     assert {"Item           Spring   Autumn", "Diesel         10       20", "Driver   Miles"} <= set(rows)
 
 
+@pytest.mark.parametrize(("count", "name"), [(30, "Part"), (8, "Part" * 25)])
+def test_a_label_finds_the_row_of_its_own_section(anna, tmp_path, count, name):
+    parts = [[f"{name}{number}", 1, 2] for number in range(count)]
+    rows = [["Item", "Spring", "Autumn"], ["North depot"], *parts, ["Diesel", 10, 20]]
+    publish_table(anna, tmp_path, "costs.csv", [*rows, ["South depot"], *parts, ["Diesel", 30, 40]])
+    assert passage(anna, "south diesel").endswith("South depot Diesel · 30 · 40")
+    assert passage(anna, "north diesel").endswith("North depot Diesel · 10 · 20")
+
+
 def test_a_markdown_table_keeps_its_header_above_its_sections(anna):
     rows = [
         "Size | 10 | 20",
