@@ -104,10 +104,21 @@ def _xls_sheet(rows, records):
     return b"".join([_record(0x809, "4H2I", 0x600, 0x10, 0, 0, 0, 0), *records, *cells, _record(0xA)])
 
 
-def xls(sheets, *, hidden_rows=(), hidden_columns=(), merged=(), streams: Mapping[str, object] = {}):
+XLS_FILTER = (
+    _record(0x1AE, "2H", 1, 0x401)
+    + _record(0x17, "4H", 1, 0, 0, 0)
+    + _record(0x18, "HBB3H4x3B5H", 0x21, 0, 1, 11, 0, 1, 0, 0x0D, 0x3B, 0, 0, 1, 0, 2)
+)
+"""The records of a filter on A1:C2 of the first sheet."""
+XLS_OTHER_WORKBOOK = _record(0x1AE, "2HB3sHB2s", 1, 3, 0, b"pay", 2, 0, b"qq")
+
+
+def xls(
+    sheets, *, hidden_rows=(), hidden_columns=(), merged=(), more=b"", streams: Mapping[str, object] = {}
+):
     """A file of Excel 97. A sheet whose name begins with "qq" is hidden.
 
-    `merged` has each range's top, bottom, left and right.
+    `merged` has each range's top, bottom, left and right. `more` has further records of the workbook.
     """
     records = [
         *(_record(0x208, "6HI", row, 0, 0, 255, 0, 0, 0x20) for row in hidden_rows),
@@ -117,14 +128,14 @@ def xls(sheets, *, hidden_rows=(), hidden_columns=(), merged=(), streams: Mappin
     head = _record(0x809, "4H2I", 0x600, 5, 0, 0, 0, 0) + _record(0x31, "5H4B2B", 200, 0, 0, 400, *[0] * 7)
     head += _record(0xE0, "3H", 0, 0, 0xFFF4, text=bytes(14))
     bodies = [_xls_sheet(rows, records) for rows in sheets.values()]
-    offset = len(head) + sum(12 + len(name) for name in sheets) + 4
+    offset = len(head) + sum(12 + len(name) for name in sheets) + len(more) + 4
     for name, body in zip(sheets, bodies, strict=True):
         head += _record(0x85, "I4B", offset, name.startswith("qq"), 0, len(name), 0, text=name.encode())
         offset += len(body)
     created = (DATED + 11_644_473_600_000) * 10_000
     summary = struct.pack("<HH20xI16xI6I", 0xFFFE, 0, 1, 48, 52, 2, 2, 24, 12, 40)
     summary += struct.pack("<II8sIQ", 30, 7, b"Garden", 64, created)
-    workbook = head + _record(0xA) + b"".join(bodies)
+    workbook = head + more + _record(0xA) + b"".join(bodies)
     return compound_file({"Workbook": workbook, "\x05SummaryInformation": summary, **streams})
 
 

@@ -10,7 +10,17 @@ from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.hidden_content import HiddenContent
 from pknd.formats.html.csv_tables import csv_table
 from pknd.formats.media.reader import MediaReader
-from tests.support.documents import odf, paragraph, related, workbook, xls, xml, zipped
+from tests.support.documents import (
+    XLS_FILTER,
+    XLS_OTHER_WORKBOOK,
+    odf,
+    paragraph,
+    related,
+    workbook,
+    xls,
+    xml,
+    zipped,
+)
 
 
 @pytest.fixture(scope="module")
@@ -65,6 +75,7 @@ def test_the_row_of_a_filter_stays_the_heads(read):
     rows = [["Size", 10, 20], ["Diesel", 3, 4]]
     assert heads(read(".xlsx", workbook(rows))[1]) == [[]]
     assert heads(read(".xlsx", workbook(rows, '<autoFilter ref="A1:C2"/>'))[1]) == [["Size", "10", "20"]]
+    assert heads(read(".xls", xls({"Costs": rows}, more=XLS_FILTER))[1]) == [["Size", "10", "20"]]
 
 
 def test_a_cell_keeps_a_link_to_the_web(read):
@@ -178,6 +189,12 @@ def test_an_old_workbook_names_its_hidden_parts(read):
     assert lines(facts) == ["Staff", "Team | Pay", "Sales | 12.5", "Sales | 99"]
     hidden = HiddenContent.SHEETS, HiddenContent.ROWS, HiddenContent.COLUMNS, HiddenContent.EMBEDDED_DATA
     assert facts.hidden == hidden and heads(page) == [["Team", "Pay"]]
+
+
+def test_an_old_workbook_names_its_copy_of_another_ones_cells(read):
+    facts, _ = read(".xls", xls({"Staff": [["Wren"]]}, more=XLS_OTHER_WORKBOOK))
+    assert facts.hidden == (HiddenContent.EMBEDDED_DATA,)
+    assert not read(".xls", xls({"Staff": [["Wren"]]}, more=XLS_FILTER))[0].hidden
 
 
 def test_macros_are_named_and_a_wrong_suffix_does_no_harm(read):

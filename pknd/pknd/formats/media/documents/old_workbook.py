@@ -46,6 +46,9 @@ def read_xls(file: BinaryIO, extraction: Extraction) -> None:
     except xlrd.XLRDError as error:
         problem = ExtractionProblem.ENCRYPTED if "encrypted" in str(error) else ExtractionProblem.DAMAGED
         raise UnreadableDocument(problem) from error
+    # A link to another workbook comes with a copy of its cells. xlrd has no public name for such links.
+    if xlrd.book.SUPBOOK_EXTERNAL in book._supbook_types:
+        extraction.hidden.add(HiddenContent.EMBEDDED_DATA)
     for number in range(book.nsheets):
         source = book.sheet_by_index(number)
         if source.visibility:
@@ -85,6 +88,9 @@ def _read_sheet(source: Any, extraction: Extraction) -> None:
     sheet.hidden_columns = {
         column for column, info in source.colinfo_map.items() if info.hidden or not info.width
     }
+    auto_filter = source.book.name_and_scope_map.get(("_filterdatabase", source.number))
+    if auto_filter and auto_filter.result and auto_filter.result.kind == xlrd.oREF:
+        sheet.declared_heads = {cells.rowxlo for cells in auto_filter.result.value or ()}
     for top, below, left, after in source.merged_cells:
         sheet.merged_ranges[top, left] = (below - 1, after - 1)
     for link in source.hyperlink_list:
