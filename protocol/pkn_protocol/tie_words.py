@@ -4,15 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pkn_protocol.amounts import join_with_and, summarise_names
+from pkn_protocol.amounts import count, join_with_and, summarise_names
 from pkn_protocol.control.people import Person, Trust
 
 _MAX_NAMED_FRIENDS = 5
 
 
 def describe_removal(person: Person, name: str) -> list[str]:
-    """Return a clause on the teams from which a block has just removed a person, if there are any."""
-    return [f"{name} is now out of {join_with_and(list(person.removed_from))}"] if person.removed_from else []
+    """Return a clause for each change that a block has just made in the user's teams."""
+    clauses = []
+    if person.removed_from:
+        clauses.append(f"{name} is now out of {join_with_and(list(person.removed_from))}")
+    if person.deleted_team_items:
+        items = count(person.deleted_team_items, "item")
+        clauses.append(f"this computer no longer has {items} in your teams that only {name} wrote")
+    return clauses
 
 
 def describe_ties(person: Person, name: str) -> Iterator[str]:

@@ -156,17 +156,19 @@ def _print_terminal_table(peers: Sequence[Peer]) -> None:
         for peer in peers
     ]
     headers = [header for header in rows[0] if any(row[header] for row in rows)]
-    # Only its id names a stranger, or one of a person's computers, in a command.
-    needs_ids = len(computers) < len(peers) or not all(map(_is_close, peers))
-    droppable: tuple[str, ...] = ("trusted you", "in step", "notes", "relation")
-    if not needs_ids:
-        droppable = ("id", *droppable)
-    shrinkable = ("relation", "name") if "knows about" in headers else ("relation",)
+    has_subjects = "knows about" in headers
+    # Only its id names one of a person's computers in a command, or a stranger who has just come.
+    needs_ids = len(computers) < len(peers) or not (has_subjects or all(map(_is_close, peers)))
+    droppable = (
+        ("trusted you", "in step", "notes", "relation")
+        if needs_ids
+        else ("id", "trusted you", "in step", "notes")
+    )
     print_table(
         headers,
         [[row[header] for header in headers] for row in rows],
-        flexible=headers.index("knows about") if "knows about" in headers else 0,
-        shrinkable=[headers.index(header) for header in shrinkable],
+        flexible=headers.index("knows about") if has_subjects else 0,
+        shrinkable=() if has_subjects else (1,),
         droppable=[headers.index(header) for header in droppable if header in headers],
     )
 
@@ -180,7 +182,7 @@ def _print_piped_table(peers: Sequence[Peer]) -> None:
         ["device", "name", "person", "trust", "state", "rtt", "items", "found"],
         [
             [
-                device_ref(peer.device),
+                device_ref(peer.device) or "-",
                 known_name(peer),
                 key_ref(peer.author) if peer.author else "",
                 relationship_label(peer),
@@ -218,6 +220,8 @@ def _print_notices(app: App, listing: Peers) -> None:
         )
         if not is_among_fields:
             app.note(f"{alert.text}; {alert.next or alert.hint}")
+    if listing.peers and listing.hint and not listing.diagnosis:
+        app.note(f"this network: {listing.hint}")
 
 
 def _describe_address(peer_address: PeerAddress) -> str:
@@ -240,7 +244,7 @@ def print_peer(peer: Peer) -> None:
             (wording("relation"), relationship_label(peer)),
             ("trusted you", describe_their_trust(peer)),
             (wording("connection"), _describe_state(peer)),
-            ("heard through", sanitized(peer.heard_through or "")),
+            ("last heard of", _describe_hearsay(peer)),
             ("in step", describe_step(peer)),
             ("last seen", "" if peer.last_seen is None else format_time(peer.last_seen)),
             ("round trip", _format_rtt(peer)),
@@ -277,9 +281,14 @@ def _describe_presence(peer: Peer) -> str:
         return "online, syncing" if peer.in_step is False and _is_close(peer) else "online"
     if peer.nearby:
         return "near, not reached"
-    if peer.heard_through and peer.last_seen is not None:
-        return f"through {peer.heard_through}, {short_ago(peer.last_seen)}"
-    return _describe_state(peer)
+    return _describe_hearsay(peer) or _describe_state(peer)
+
+
+def _describe_hearsay(peer: Peer) -> str:
+    if peer.heard_at is None:
+        return ""
+    age = short_ago(peer.heard_at)
+    return sanitized(f"through {peer.heard_through}, {age}") if peer.heard_through else f"wrote {age}"
 
 
 def _format_rtt(peer: Peer) -> str:

@@ -152,7 +152,8 @@ class StatusReport(AlertList):
         read_requests = (
             () if self._env.store.is_damaged else (await self._library.sign_offs.inbox_requests()).requests
         )
-        network_status = await self._network.peer_list.network_status()
+        peer_list = self._network.peer_list
+        network_status = None if self._env.store.is_damaged else await peer_list.network_status()
         return Status(
             id=did_key(me),
             name=self._people.view.names.get(me, ""),
@@ -179,8 +180,8 @@ class StatusReport(AlertList):
             damaged=self._env.store.needs_repair,
             recovered=await self._social.recovery.recent_recovery(),
             backup=await self._storage.backups.state(),
-            reach=network_status.reach,
-            diagnosis=network_status.diagnosis,
+            reach=network_status.reach if network_status else peer_list.reachability(),
+            diagnosis=network_status.diagnosis if network_status else None,
             removed=self._people.is_this_device_removed,
             alerts=alerts,
             defaults=await self.exposing_defaults(),

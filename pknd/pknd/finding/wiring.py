@@ -160,6 +160,7 @@ class FindingWing:
             load_read_requests=self._library.sign_offs.inbox_requests,
             describe_passing=self.referrals.describe_passing,
             may_know=self.expert_search.may_know,
+            default_scope=lambda: self.queries.default_scope,
             result_names=lambda: self.copies.recent_hits.claimed_names,
         )
 

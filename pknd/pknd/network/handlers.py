@@ -116,10 +116,11 @@ class PeerHandlers:
             self.wing.courier.on_keeps(connection)
             return
         if isinstance(message, m.Seek | m.Present):
-            was_helper = connection.is_helper
             self.wing.reach.receive(connection, message)
-            # A helper that has sent `Keeps` leaves the flag out, unless it was asked for contacts.
-            connection.is_helper = was_helper or (isinstance(message, m.Present) and message.helper)
+            if isinstance(message, m.Present):
+                connection.has_presented = True
+                # A helper that has sent `Keeps` leaves the flag out, unless it was asked for contacts.
+                connection.is_helper |= message.helper
             return
         if isinstance(message, m.LiveMessage):
             await self.live.receive(connection, message)

@@ -136,8 +136,10 @@ class Peer:
     """Whether a screen gives the device a row. Of another person's devices, at most the first has one."""
     nearby: bool = False
     """Whether the device is among the `unreached` ones of this network."""
+    heard_at: int | None = None
+    """The time of the last sign of life, if that is later than `last_seen` and came through others."""
     heard_through: str | None = None
-    """The name of the helper or friend who brought the last sign of life, if that was no connection."""
+    """The name of the helper or friend who brought it, if that is known."""
     helper: bool = False
     older: bool = False
     """Whether the device last ran an older release than this computer."""
@@ -268,6 +270,8 @@ class Person:
     """Set for blocked and untrusted people."""
     removed_from: tuple[str, ...] = ()
     """The teams from which a block has removed the person. Only the reply to that block has them."""
+    deleted_team_items: int = 0
+    """The pages and files in teams that only this person wrote, and that the block has just deleted here."""
 
 
 @dataclass(frozen=True, slots=True)

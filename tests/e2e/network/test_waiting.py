@@ -83,7 +83,7 @@ async def test_the_browser_lists_addresses_and_a_friend_is_a_fault_only_if_she_i
     network.dialer.on_announcement(friend)
     network.dialer.on_announcement(FoundInstance(f"s.{SERVICE_TYPE}", ("127.0.0.2",), port, bytes(8)))
     await settle()
-    text = " ".join(part_of((await browser.get("/machine"))[1], "main").text_content().split())
+    text = " ".join(part_of((await browser.get("/people"))[1], "main").text_content().split())
     assert "Nearby, but not reached" in text and "An unknown computer was seen nearby" in text
     assert (
         f"127.0.0.1:{port}, typed in. Connected" in text and f"127.0.0.2:{port}, found nearby. Failed" in text

@@ -78,7 +78,7 @@ def test_his_edits_of_common_pages_stay_and_his_own_words_go(triangle, tmp_path)
     settle()
     assert reads(anna, "nettle") and "dial.png" in whole_files(anna)
 
-    said(anna, "block", "Sam", "--yes")
+    assert "no longer has 1 item in your teams that only Sam wrote" in said(anna, "block", "Sam", "--yes")
     sam.pkn("edit", page, "--append", "Later quince.")
     settle(60)
     Background.current().run(anna.inside.daemon.network.maintain())
@@ -94,6 +94,22 @@ def test_his_edits_of_common_pages_stay_and_his_own_words_go(triangle, tmp_path)
     said(anna, "unblock", "Sam")
     settle(60)
     assert reads(anna, "quince") and "may be missing" not in said(anna, "show", page)
+
+
+def test_a_computer_that_is_added_after_the_block_says_that_his_edits_may_be_missing(triangle, tmp_path):
+    anna, carla, sam = triangle
+    found_works(anna, carla, sam)
+    page = anna.publish("# Oven\n\nCure at 180 degrees.", "--to", "works", "--kind", "page")
+    settle()
+    sam.pkn("edit", page, "--append", "Or at 120.")
+    settle()
+    anna.pkn("block", "Sam", "--yes")
+    settle(60)
+    later_page = anna.publish("# Kiln", "--to", "works", "--kind", "page")
+    with awake(desk := second_computer(anna, tmp_path / "desk")):
+        settle(60)
+        assert "whom you blocked, may be missing" in said(desk, "show", page)
+        assert "may be missing" not in said(desk, "show", later_page)
 
 
 def test_a_block_says_from_which_team_it_removes_him(triangle):
@@ -256,8 +272,19 @@ def test_a_shutdown_says_which_refusal_has_not_left(triangle, tmp_path):
     anna.pkn("team", "remove", "works", sam.id, "--yes")
     settle(60)
     warnings = warnings_of_shutdown(anna)
-    assert "untrust or removal of a computer has reached neither" in warnings
-    assert "removal from works has reached neither" in warnings
+    assert "untrust or removal of a computer is not known to have reached" in warnings
+    assert "removal from works is not known to have reached" in warnings
     with awake(desk):
         assert warnings_of_shutdown(anna) == ""
     assert warnings_of_shutdown(anna) == ""
+
+
+def test_a_shutdown_says_that_the_end_of_a_team_has_not_left(triangle, tmp_path):
+    anna, carla, sam = triangle
+    found_works(anna, carla, sam)
+    with awake(desk := second_computer(anna, tmp_path / "desk")):
+        pass
+    anna.pkn("team", "delete", "works", "--yes")
+    assert "removal from works is not known to have reached" in warnings_of_shutdown(anna)
+    with awake(desk):
+        assert warnings_of_shutdown(anna) == ""

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+from urllib.parse import urljoin
+
 import lxml.html
 import pytest
+from playwright.sync_api import expect
 
+from tests.support.chromium import Visit
+from tests.support.chromium import chromium as chromium
 from tests.support.harness import running, trust_each_other, wait_for
 from tests.support.helpers import awake, befriend_apart, join_helper, new_helper
 from tests.support.inside_node import Background, InsideNode, settle
@@ -84,7 +89,8 @@ def test_a_friend_who_is_known_only_through_a_helper_has_a_row(tmp_path):
             server_row, bruno_row, _ = people_rows(open_view(anna))
             assert "helper" in server_row and "Through Server" in bruno_row
             [peer] = [peer for peer in anna.pkn("peers")["peers"] if peer["petname"] == "Bruno"]
-            assert peer["state"] == "offline" and peer["last_seen"]
+            # What others bring proves no exchange with his computer.
+            assert (peer["state"], peer["last_seen"]) == ("offline", None) and peer["heard_at"]
 
 
 @pytest.mark.parametrize("top", ["", "notes/til/"])
@@ -103,7 +109,20 @@ def test_a_row_names_the_largest_subjects_that_the_viewer_can_read(tmp_path, top
             bruno.publish(f"# Visit {number}\n\nNothing new.", "--to", "private", "--tag", "illness")
         settle()
 
-        assert any("postgres, vim, git" in row for row in terminal_rows(anna, "peers"))
+        assert any("friend" in row and "postgres, vim, git" in row for row in terminal_rows(anna, "peers"))
         links = open_view(anna).xpath('//span[starts-with(., "Knows about")]/a')
         assert [link.text for link in links] == ["postgres", "vim", "git"]
         assert "On vim 3" in open_view(anna, links[1].get("href")).text_content()
+
+
+@pytest.mark.slow
+def test_a_newcomer_appears_and_leaves_while_people_is_open(tmp_path, chromium):
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna):
+        page = Visit(chromium, anna).page
+        page.goto(urljoin(page.url, "/people"))
+        with running(bruno):
+            bruno.connect(anna)
+            expect(page.locator("#peer-list li").first).to_contain_text("Bruno")
+            expect(page.locator("#peer-list")).to_contain_text("1 of 1 person online")
+        expect(page.locator("#peer-list")).to_contain_text("1 more person met earlier")

@@ -85,6 +85,19 @@ def test_a_search_of_the_teams_keeps_looking_only_there(office):
     assert reached() == {"Carla"}
 
 
+@pytest.mark.parametrize(("setting", "people"), [("local", set()), ("teams", {"Carla"})])
+def test_a_narrower_setting_limits_a_search_that_keeps_looking(office, setting, people):
+    anna, carla, reached = office
+    carla.stop()
+    anna.pkn("query", "glaze", "--keep-looking")
+    settle(60)
+    reached()
+    anna.pkn("config", "set", "search_scope", setting)
+    carla.start()
+    settle(60)
+    assert reached() == people
+
+
 def test_no_address_sends_words_further_than_she_chose(office):
     anna, _, reached = office
     anna.pkn("config", "set", "search_scope", "teams")
@@ -111,6 +124,7 @@ def test_the_control_sets_all_searches_and_a_button_widens_one(office, chromium,
     expect(page.locator("#sidebar-search")).to_contain_text("Only this computer")
     page.wait_for_url("**/search?*")
     assert anna.pkn("config", "get", "search_scope")["value"] == "local"
+    assert "only=here" in page.url
 
     page.goto(urljoin(page.url, "/search?q=glaze"))
     assert reached() == set()

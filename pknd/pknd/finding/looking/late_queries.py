@@ -11,6 +11,7 @@ from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.control.query import Scope
 from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.search.budget import Budget
 from pkn_protocol.search.ongoing import FIRST_RESULTS, late_budget
@@ -118,7 +119,8 @@ class LateQueries:
             if search.device != self._env.keys.device or not search.is_looking(self._env.now()):
                 continue
             people = people_of(db, search.number)
-            askable = people_to_ask(view, search.filters.circle, search.scope)
+            scope = search.scope_under(self._queries.default_scope)
+            askable = people_to_ask(view, search.filters.circle, scope)
             awaited = {entry.person for entry in people if entry.is_awaited} & askable
             asked_before = {entry.person for entry in people if entry.attempts}
             due_connections = [connection for connection in connections if connection.peer.author in awaited]
@@ -130,7 +132,7 @@ class LateQueries:
                     search.nodes_left,
                     len(view.trusted & awaited - {person}),
                     is_friend=person in view.trusted,
-                    may_forward=search.filters.circle in (None, PUBLIC) and not search.only_teams,
+                    may_forward=search.filters.circle in (None, PUBLIC) and scope is Scope.HORIZON,
                     is_retry=person in asked_before,
                 )
                 if budget:
@@ -177,9 +179,8 @@ class LateQueries:
         search = await store.read(partial(search_by_number, number=query.search.number))
         if search is None or store.pause.is_active:
             return False
-        return query.connection.peer.author in people_to_ask(
-            self._people.view, search.filters.circle, search.scope
-        )
+        scope = search.scope_under(self._queries.default_scope)
+        return query.connection.peer.author in people_to_ask(self._people.view, search.filters.circle, scope)
 
     def _build_message(self, query: _LateQuery, state: QueryState) -> m.Ask | None:
         if state.sent_to_peers is None:

@@ -43,7 +43,6 @@ from pknd.storage.store.news.ongoing_searches import (
     end_search,
     erase_search,
     follow_clock,
-    limit_to_teams,
     live_versions,
     mark_searches_seen,
     ongoing_searches,
@@ -51,6 +50,7 @@ from pknd.storage.store.news.ongoing_searches import (
     record_answers,
     restart_search,
     results_of,
+    set_scope,
     unread_of,
 )
 from pknd.storage.store.news.unmatched import last_document, queue_documents_after
@@ -157,7 +157,7 @@ class OngoingSearches:
             restart_search(db, number, device, now)
         is_wide = scope in (Scope.HORIZON, Scope.EVERYONE)
         if is_wide or not goes_on:
-            limit_to_teams(db, number, only_teams=not is_wide)
+            set_scope(db, number, self._queries.default_scope, only_teams=not is_wide)
         add_people(
             db, number, people_to_ask(self._people.view, filters.circle, Scope.HORIZON if is_wide else scope)
         )
@@ -252,7 +252,9 @@ class OngoingSearches:
         people = {
             person
             for search in overdue
-            for person in people_to_ask(view, search.filters.circle, search.scope)
+            for person in people_to_ask(
+                view, search.filters.circle, search.scope_under(self._queries.default_scope)
+            )
         }
         return not people - {view.me} or await self._first_sync.wait(people - {view.me})
 

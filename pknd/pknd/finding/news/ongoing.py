@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from pkn_protocol.control.looking import OngoingSearch, SearchNews
+from pkn_protocol.control.query import Scope
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.ongoing import LATE_NODES
 from pkn_protocol.values import value_class
@@ -33,6 +34,7 @@ class SearchDescriber:
     holders: SourceDevices
     now: int
     is_paused: bool
+    default_scope: Scope
 
     def describe_all(self, db: sqlite3.Connection) -> tuple[OngoingSearch, ...]:
         return tuple(self.describe(db, search) for search in ongoing_searches(db))
@@ -40,7 +42,7 @@ class SearchDescriber:
     def describe(self, db: sqlite3.Connection, search: StoredSearch) -> OngoingSearch:
         audience = search.filters.circle
         people = people_of(db, search.number)
-        askable = people_to_ask(self.view, audience, search.scope)
+        askable = people_to_ask(self.view, audience, search.scope_under(self.default_scope))
         unanswered = [entry for entry in people if entry.answered_by is None and entry.person in askable]
         states = results_of(db, search.number)
         reported = [item for item, state in states.items() if state is ResultState.REPORTED]

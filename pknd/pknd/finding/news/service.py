@@ -25,6 +25,7 @@ from pkn_protocol.control.news import (
     WatchMatch,
     WatchRequest,
 )
+from pkn_protocol.control.query import Scope
 from pkn_protocol.control.referrals import Passing
 from pkn_protocol.control.sign_offs import ReadRequest, ToRead
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -110,8 +111,10 @@ class NewsFeed:
         ] = lambda _db, _question: None,
         result_names: Callable[[], Mapping[AuthorId, str]] = dict,
         may_know: MayKnow = lambda _db, _question, _private_items: False,
+        default_scope: Callable[[], Scope] = lambda: Scope.HORIZON,
     ) -> None:
         self._may_know = may_know
+        self._get_default_scope = default_scope
         self._describe_forwarding = describe_passing
         """Callback that says who may know the answer to a question, and to whom it was forwarded."""
         self._load_read_requests = load_read_requests
@@ -162,7 +165,11 @@ class NewsFeed:
         """Return the describer of searches that keep looking, for use inside a database read."""
         env = self._env
         return SearchDescriber(
-            self._people.view, self._get_source_devices(), env.now(), env.store.pause.is_active
+            self._people.view,
+            self._get_source_devices(),
+            env.now(),
+            env.store.pause.is_active,
+            self._get_default_scope(),
         )
 
     async def list_search_news(self) -> tuple[SearchNews, ...]:

@@ -143,6 +143,8 @@ class Connection:
         self.ended: ConnectionEnd | None = None
         self.active_uploads = 0
         self.blocks_refused = 0
+        self.has_presented = False
+        """Whether the peer has sent `Present`. Until then, a helper may not have said that it is one."""
         self.is_helper = False
         """Whether the peer has called itself a helper, as those of earlier releases do too."""
         self.is_proxied = False

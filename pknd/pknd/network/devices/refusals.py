@@ -79,7 +79,7 @@ class RefusalDelivery:
                 }
                 is_recent = self.env.now() - refusal.time < _REMEMBERED_MS
                 uninformed = [device for device in own_devices if device not in informed]
-                if carriers and is_recent and uninformed and informed.isdisjoint(helpers):
+                if is_recent and uninformed and informed.isdisjoint(helpers):
                     undelivered[refusal] = uninformed
             return undelivered
 
@@ -88,7 +88,7 @@ class RefusalDelivery:
 
 def _carriers(view: PeopleView, refusal: Refusal) -> frozenset[AuthorId]:
     """Return the people whose computers take a refusal. Only members get a team's changes."""
-    return view.members(refusal.circle) if refusal.circle else view.friends_and_colleagues
+    return view.members(refusal.circle) | {view.me} if refusal.circle else view.friends_and_colleagues
 
 
 def _describe_undelivered(view: PeopleView, refusal: Refusal, computers: list[str]) -> str:
@@ -96,6 +96,6 @@ def _describe_undelivered(view: PeopleView, refusal: Refusal, computers: list[st
     if refusal.circle:
         act = f"removal from {audience_label(view, refusal.circle)}"
     return (
-        f"your last {act} has reached neither {join_with_and(sorted(set(computers)))} nor a helper,"
+        f"your last {act} is not known to have reached {join_with_and(sorted(set(computers)))} or a helper,"
         " so sharing may go on there as before; start pkn again while one of them is on"
     )

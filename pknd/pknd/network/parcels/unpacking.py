@@ -36,7 +36,7 @@ from pknd.network.peers.call_rule import may_meet
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.admission.removed_devices import removed_at
 from pknd.storage.store.social.circles import epoch_of
-from pknd.storage.store.social.peers import record_sign_of_life
+from pknd.storage.store.social.peers import record_hearsay
 from pknd.storage.store.social.people import untrust_times
 
 _MAX_IDENTITY_RECORDS = 256
@@ -117,9 +117,7 @@ async def _note_sign_of_life(deps: ParcelDependencies, opened: OpenedParcel, hel
         deps.people.view, m.Contact(cover.device, cover.author)
     ):
         time = min(cover.time, deps.env.now())
-        await deps.env.store.write(
-            lambda db: record_sign_of_life(db, cover.device, cover.author, time, through=helper)
-        )
+        await deps.env.store.write(lambda db: record_hearsay(db, cover.device, cover.author, time, helper))
 
 
 async def _store(deps: ParcelDependencies, opened: OpenedParcel, frames: FrameReader, size: int) -> bool:

@@ -90,9 +90,9 @@ def find_own_trouble(computer: ComputerFacts) -> Alert | None:
 
 
 def _check_discovery(computer: ComputerFacts) -> Alert | None:
-    if computer.is_mdns_port_taken:
+    if computer.is_mdns_port_taken and not computer.has_neighbour:
         return AlertKind.MDNS_FAILED.fault(
-            "another program has the port 5353 for itself, so nobody nearby is found"
+            "another program has the port 5353 for itself, so others nearby may not be found"
         )
     if not computer.address:
         return None
@@ -142,7 +142,9 @@ def _check_neighbours(computer: ComputerFacts, unreached: Sequence[Neighbour]) -
     return AlertKind.UNREACHED_NEIGHBOUR.note(text, advice)
 
 
-def explain_absences(absences: Sequence[Absence], router_advice: str) -> Alert | None:
+def explain_absences(
+    computer: ComputerFacts, absences: Sequence[Absence], router_advice: str
+) -> Alert | None:
     """Explain absent friends and colleagues, where `find_trouble` has found nothing.
 
     `router_advice` says how this computer would become reachable, if it is not.
@@ -158,6 +160,8 @@ def explain_absences(absences: Sequence[Absence], router_advice: str) -> Alert |
         return None
     names = _name_with_verb([absence.name for absence in absences])
     text = f"{names} probably off or away; pkn catches up by itself when they are back"
+    if computer.announcement is Announcement.OFF and not computer.is_hidden:
+        text = f"{names} probably off or away, or at a new address, which pkn cannot find while mDNS is off"
     return AlertKind.FRIEND_ABSENT.note(
         text, Notice("if they are on, ask for their address", _connect_step())
     )
@@ -172,9 +176,11 @@ def explain_solitude(computer: ComputerFacts, port: int) -> Alert:
         text = "no other computer was found on this network yet; a guest Wi-Fi may keep them apart"
         return kind.note(text, Notice("", _connect_step()))
     if not computer.address:
-        text = "mDNS is off, and by the setting listen only this computer can reach you"
+        text = "finding by mDNS is off, and by the setting listen only this computer can reach you"
         return kind.note(text, Notice("", NextStep(Step.CONNECT, {"port": "PORT"})))
-    return kind.note("mDNS is off", Notice("", NextStep(Step.CONNECT_FROM_THERE, {"port": str(port)})))
+    return kind.note(
+        "finding by mDNS is off", Notice("", NextStep(Step.CONNECT_FROM_THERE, {"port": str(port)}))
+    )
 
 
 def _connect_step() -> NextStep:

@@ -121,7 +121,7 @@ class PeerList:
             hidden=computer.is_hidden,
             unreached=self._list_unreached(),
             alerts=() if own_trouble is None else (own_trouble,),
-            diagnosis=trouble or explain_absences(absences, router_advice) or solitude,
+            diagnosis=trouble or explain_absences(computer, absences, router_advice) or solitude,
             more_nearby=self.dialer.count_passed_over(),
             dialled_in=await self.has_dialled_in(),
         )
@@ -146,8 +146,11 @@ class PeerList:
             and (peer.trust is Trust.TRUSTED or peer.circles)
         ]
         absences = []
-        for peer in sorted(absent, key=lambda peer: -(peer.last_seen or 0)):
+        for peer in sorted(absent, key=lambda peer: -(peer.heard_at or peer.last_seen or 0)):
             book = self.dialer.address_book(DeviceId(bytes.fromhex(peer.device)))
+            if book.announced_addresses:
+                # She is on, and waits for a dial or a free connection.
+                continue
             failures = (entry.failure for entry in book.entries if entry.is_failing and entry.failure)
             refusal = next(
                 (failure.problem for failure in failures if failure.outcome is DialOutcome.REFUSED), ""
@@ -158,7 +161,7 @@ class PeerList:
 
     def _locate(self, peer: Peer, book: AddressBook) -> Whereabouts:
         # A colleague who was here has only gone home.
-        if peer.heard_through or (peer.circles and peer.trust is not Trust.TRUSTED):
+        if peer.heard_at or (peer.circles and peer.trust is not Trust.TRUSTED):
             return Whereabouts.OFF
         for entry in book.entries:
             host = entry.address[0]
@@ -267,6 +270,8 @@ class PeerList:
 
     def _describe_device(self, row: PeerRow, view: PeopleView) -> Peer:
         """Describe a device as it was last seen, without its owner or a present connection."""
+        is_hearsay = (row.heard_at or 0) > (row.last_seen or 0)
+        go_between = row.heard_through if is_hearsay else None
         return Peer(
             device=row.device.hex(),
             author=None,
@@ -284,7 +289,8 @@ class PeerList:
             bytes_in=0,
             bytes_out=0,
             address_book=_to_peer_addresses(self.dialer.address_book(row.device)),
-            heard_through=None if row.heard_through is None else view.peer_label(row.heard_through),
+            heard_at=row.heard_at if is_hearsay else None,
+            heard_through=None if go_between is None else view.peer_label(go_between),
             helper=bool(row.is_helper),
         )
 
@@ -305,13 +311,17 @@ def _list_rows(
     for device, connection in connections.items():
         row = rows.get(device) or PeerRow(device, found_via=Found.INBOUND)
         rows[device] = replace(row, author=connection.peer.author)
-    met_people = {view.me, *(row.author for row in rows.values())}
+    removed = {device for _, device in view.removed_devices}
+    met_people = {
+        view.me,
+        *(row.author for row in rows.values() if (row.author, row.device) not in view.removed_devices),
+    }
     unmet_strangers = writers - view.known_people - view.blocked - met_people
     if unmet_strangers:
         unmet_strangers &= listed_authors(db)
     former_writers = (writers & view.known_people) - view.trust_network
     unmet_people = (view.friends_and_colleagues | former_writers | unmet_strangers) - met_people
-    return [*rows.values(), *(unmet_person_row(db, person) for person in unmet_people)]
+    return [*rows.values(), *(unmet_person_row(db, person, removed) for person in unmet_people)]
 
 
 def _arrange(view: PeopleView, described: Iterable[Peer]) -> tuple[Peer, ...]:
@@ -344,7 +354,7 @@ def _rank(peer: Peer) -> tuple[object, ...]:
         name.casefold(),
         peer.author or "",
         not peer.nearby,
-        -(peer.last_seen or 0),
+        -(peer.heard_at or peer.last_seen or 0),
         peer.device,
     )
 
@@ -405,6 +415,7 @@ def _with_connection(peer: Peer, connection: Connection, view: PeopleView) -> Pe
         bytes_out=connection.bytes_out,
         way="relayed" if connection.is_relayed else "direct",
         through=_name_relay(connection, view),
+        heard_at=None,
         heard_through=None,
         helper=connection.is_helper,
     )

@@ -261,8 +261,9 @@ class LocalDiscovery:
     async def retry_taken_port(self) -> None:
         """Start the IP families whose port was taken, if it is free by now."""
         families = self._families_without_port
-        if not await asyncio.to_thread(_is_port_free):
-            return
+        for interfaces, _ in families:
+            if not await asyncio.to_thread(_is_port_free, ipv6=is_ipv6(interfaces[0])):
+                return
         self._families_without_port = []
         self.start_error = ""
         for interfaces, announced_addresses in families:
@@ -308,7 +309,8 @@ class LocalDiscovery:
             self._begin_resolving(name, resolve)
 
     def on_removed(self, name: str, *, is_silent: bool = False) -> None:
-        if self._instances.pop(name, None) is not None:
+        # A goodbye also ends the listing of an instance that had fallen silent.
+        if self._instances.pop(name, None) is not None or not is_silent:
             self._on_lost(name, is_silent)
 
     def _begin_resolving(self, name: str, resolve: Resolver) -> None:
@@ -379,9 +381,9 @@ def _is_diallable(address: str, *, loopback_only: bool) -> bool:
     return parsed.is_loopback == loopback_only and not (parsed.is_multicast or parsed.is_unspecified)
 
 
-def _is_port_free() -> bool:
+def _is_port_free(*, ipv6: bool) -> bool:
     """Tell whether the port of mDNS can be shared. A full start would fill the log at each try."""
-    with socket.socket(type=socket.SOCK_DGRAM) as probe:
+    with socket.socket(socket.AF_INET6 if ipv6 else socket.AF_INET, socket.SOCK_DGRAM) as probe:
         for option in ("SO_REUSEADDR", "SO_REUSEPORT"):
             if hasattr(socket, option):
                 probe.setsockopt(socket.SOL_SOCKET, getattr(socket, option), 1)

@@ -24,7 +24,8 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 
 _STALLS_FOR_ALERT = 2
-_STALL_MEMORY_SECONDS = 600.0
+_STALL_MEMORY_SECONDS = 90.0
+"""A stalled link breaks several times a minute. Rarer breaks are those of a laptop that is closed."""
 _MAX_STALLED_DEVICES = 256
 
 

@@ -43,7 +43,7 @@ from pknd.storage.store.social.peers import (
     record_connection,
     record_dial_in,
     record_disconnection,
-    record_sign_of_life,
+    record_hearsay,
     save_address_book,
 )
 from pknd.storage.store.social.people import author_of, devices_of
@@ -259,7 +259,7 @@ class PeerDirectory:
 
         def save_times(db: sqlite3.Connection) -> None:
             for (device, author), time in times.items():
-                record_sign_of_life(db, device, author, time, through=through)
+                record_hearsay(db, device, author, time, through)
 
         if times:
             await self._env.store.write(save_times)
@@ -275,7 +275,7 @@ class PeerDirectory:
                 rtt_ms=connection.rtt_ms,
                 bytes_in=connection.bytes_in,
                 bytes_out=connection.bytes_out,
-                is_helper=connection.is_helper,
+                is_helper=connection.is_helper if connection.is_helper or connection.has_presented else None,
             )
 
         await self._env.store.write(save_disconnection)

@@ -53,7 +53,7 @@ from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.admission.ingest import scope_of
 from pknd.storage.store.records.admission.passed_on_words import has_misjudged_words, judge_passed_on_words
 from pknd.storage.store.records.admission.relayed import relayed_name_of
-from pknd.storage.store.records.items.places import count_notes_by_author
+from pknd.storage.store.records.items.places import count_in_circle, count_notes_by_author
 from pknd.storage.store.records.items.versions import set_near_authors
 from pknd.storage.store.records.quotas.forgetting import forget_blocked
 from pknd.storage.store.records.sync.marks import trust_shown
@@ -390,7 +390,15 @@ class People:
         teams_before = common_teams(self.view, author)
         grants: list[Record] = []
 
+        circles = list(self.view.circles)
+        deleted_team_items = 0
+
+        def count_team_items(db: sqlite3.Connection) -> int:
+            return sum(count_in_circle(db, circle)[0] for circle in circles)
+
         def store_block(db: sqlite3.Connection) -> None:
+            nonlocal deleted_team_items
+            items_before = count_team_items(db)
             # The members of their circles stay acquaintances.
             remember_acquaintances(db, acquaintances(db, self.view.me))
             set_opinion(db, author, Trust.BLOCKED, petname, self._env.now())
@@ -399,6 +407,7 @@ class People:
             # Other members would go on giving them what the user writes there.
             grants[:] = remove_from_circles(db, self._env, author)
             forget_blocked(db, author)
+            deleted_team_items = items_before - count_team_items(db)
 
         was_vouch_withdrawn = await self._write_and_withdraw_vouch(author, store_block)
         await self.on_circles_changed(grants)
@@ -407,6 +416,7 @@ class People:
         return replace(
             await self._describe(author),
             vouch_withdrawn=was_vouch_withdrawn,
+            deleted_team_items=deleted_team_items,
             removed_from=tuple(
                 team.name for circle, team in teams_before.items() if circle not in teams_after
             ),

@@ -11,7 +11,7 @@ from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.social.circle_members import left_after_block
+from pknd.storage.store.social.circle_members import blocked_unseen, left_after_block
 
 
 def common_teams(view: PeopleView, person: AuthorId) -> dict[str, AnyCircle]:
@@ -60,6 +60,8 @@ def describe_missing_edits(db: sqlite3.Connection, view: PeopleView, version: Re
     circle = view.circles.get(version.audience or "")
     if not view.blocked or circle is None or version.kind != "page":
         return ""
-    writers = (view.members(circle.id) - readers_of(circle)) | left_after_block(db, circle.id)
+    writers = (view.members(circle.id) - readers_of(circle)) | left_after_block(db, circle.id, version.time)
+    # A computer that was added after the block has none of their edits.
+    writers |= circle.former & blocked_unseen(db, circle.id, version.time)
     names = view.join_names(writers & view.blocked, " and ")
     return names and f"later edits by {names}, whom you blocked, may be missing"

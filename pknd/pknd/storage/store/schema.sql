@@ -377,6 +377,7 @@ CREATE TABLE peer (
     address_book TEXT NOT NULL DEFAULT '{}',
     public_address TEXT,
     is_helper INTEGER NOT NULL DEFAULT 0,
+    heard_at INTEGER,
     heard_through BLOB,
     has_dialled_in INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
@@ -1415,7 +1416,8 @@ CREATE TABLE ongoing_search (
     nodes_left INTEGER NOT NULL,
     has_ended INTEGER NOT NULL DEFAULT 0,
     end_seen INTEGER,
-    only_teams INTEGER NOT NULL DEFAULT 0
+    only_teams INTEGER NOT NULL DEFAULT 0,
+    scope_setting TEXT NOT NULL DEFAULT 'horizon'
 );
 
 CREATE TABLE ongoing_person (

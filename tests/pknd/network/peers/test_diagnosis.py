@@ -83,6 +83,7 @@ def test_a_trouble_is_named_with_its_step_and_without_the_router(name):
         replace(WELL, announcement=Announcement.WAITING),
         replace(WELL, announcement=Announcement.OFF),
         replace(IN_VPN, has_neighbour=True),
+        replace(WELL, is_mdns_port_taken=True, has_neighbour=True),
         replace(NO_ECHO, address=""),
     ],
 )
@@ -102,7 +103,7 @@ def test_nothing_is_blamed_without_a_sign(computer):
 def test_an_absent_friend_is_no_fault_and_only_one_elsewhere_needs_the_router(
     absence, router_advice, code, words
 ):
-    alert = explain_absences([absence], router_advice)
+    alert = explain_absences(WELL, [absence], router_advice)
     assert alert
     assert (alert.code, alert.next) == (code, "")
     assert words in alert.text
@@ -110,7 +111,12 @@ def test_an_absent_friend_is_no_fault_and_only_one_elsewhere_needs_the_router(
 
 
 def test_without_an_absent_friend_there_is_nothing_to_explain():
-    assert explain_absences([], ROUTER) is None
+    assert explain_absences(WELL, [], ROUTER) is None
+
+
+def test_an_absent_friend_does_not_hide_that_mdns_is_off():
+    alert = explain_absences(replace(WELL, announcement=Announcement.OFF), [Absence("Bruno")], "")
+    assert alert and "mDNS is off" in alert.text
 
 
 @pytest.mark.parametrize(

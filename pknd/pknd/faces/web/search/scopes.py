@@ -50,7 +50,8 @@ async def _set_scope(request: web.Request) -> web.StreamResponse:
     await face.social.settings.set("search_scope", scope.value)
     if "then" not in request.query:
         return redirect_to("/")
-    search_fields = [(name, value) for name, value in fields.items() if name not in (TOKEN_FIELD, "only")]
+    # The address keeps `only`, so that Back never sends these words further.
+    search_fields = [(name, value) for name, value in fields.items() if name != TOKEN_FIELD]
     return redirect_to(f"/search?{urlencode(search_fields)}")
 
 

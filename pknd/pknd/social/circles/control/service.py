@@ -301,6 +301,7 @@ class CircleService(SectionCommands, ParticipationCommands):
         circle = find_managed_circle(view, ref)
         before = await self.circle(ref)
         await self.change_members(circle, lambda db, members: members.remove_all(db, self._env, view))
+        await self._env.store.write(lambda db: note_refusal(db, self._env.now(), circle.id))
         await self._env.store.write(lambda db: set_circle_choice(db, circle.id, is_in=False))
         await self._people.on_circles_changed(())
         return with_warnings(before, "its members get nothing new, and keep what they have")

@@ -39,9 +39,13 @@ class StoredSearch(NamedTuple):
     end_seen: int | None
     only_teams: bool
     """Whether only colleagues are asked, who forward nothing."""
+    scope_setting: str
+    """The setting `search_scope` when the user began the search."""
 
-    @property
-    def scope(self) -> Scope:
+    def scope_under(self, setting: Scope) -> Scope:
+        """Return whom the search asks now. A setting that the user has changed since can only narrow it."""
+        if setting != self.scope_setting and setting is not Scope.HORIZON:
+            return setting
         return Scope.TEAMS if self.only_teams else Scope.HORIZON
 
     @property
@@ -121,8 +125,11 @@ def restart_search(db: sqlite3.Connection, number: int, device: DeviceId, now: i
     db.execute("DELETE FROM ongoing_news WHERE search = ? AND item IS NULL", (number,))
 
 
-def limit_to_teams(db: sqlite3.Connection, number: int, *, only_teams: bool) -> None:
-    db.execute("UPDATE ongoing_search SET only_teams = ? WHERE number = ?", (only_teams, number))
+def set_scope(db: sqlite3.Connection, number: int, setting: Scope, *, only_teams: bool) -> None:
+    db.execute(
+        "UPDATE ongoing_search SET only_teams = ?, scope_setting = ? WHERE number = ?",
+        (only_teams, setting.value, number),
+    )
 
 
 def follow_clock(db: sqlite3.Connection, now: int) -> None:

@@ -64,12 +64,22 @@ def recorded_members(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
     }
 
 
-def left_after_block(db: sqlite3.Connection, circle: str) -> set[AuthorId]:
-    """Return the blocked people who stayed in a circle for some time after they were blocked."""
+def left_after_block(db: sqlite3.Connection, circle: str, after: int) -> set[AuthorId]:
+    """Return the blocked people who stayed in a circle after their block, and beyond a time (ms)."""
     rows = db.execute(
         "SELECT author FROM circle_member JOIN person ON person.author = circle_member.person"
-        " WHERE circle = ? AND NOT present AND trust = 'blocked' AND time > since + ?",
-        (circle, _SAME_ACT_MS),
+        " WHERE circle = ? AND NOT present AND trust = 'blocked' AND time > max(since + ?, ?)",
+        (circle, _SAME_ACT_MS, after),
+    )
+    return {author for (author,) in rows}
+
+
+def blocked_unseen(db: sqlite3.Connection, circle: str, after: int) -> set[AuthorId]:
+    """Return the people who were blocked after a time (ms), and whom this machine never saw in a circle."""
+    rows = db.execute(
+        "SELECT author FROM person WHERE trust = 'blocked' AND since > ?"
+        " AND author NOT IN (SELECT person FROM circle_member WHERE circle = ?)",
+        (after, circle),
     )
     return {author for (author,) in rows}
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import field
 
 from pkn_protocol.records.ids import AuthorId, DeviceId
@@ -38,12 +38,13 @@ class PeerRow:
     refused_until: int = 0
     public_address: str | None = None
     is_helper: bool = False
+    heard_at: int | None = None
     heard_through: AuthorId | None = None
 
 
 _COLUMNS = (
     "device, author, addresses, found, last_seen, rtt_ms, version, bytes_in, bytes_out, violations,"
-    " refused_until, public_address, is_helper, heard_through, address_book"
+    " refused_until, public_address, is_helper, heard_at, heard_through, address_book"
 )
 
 
@@ -57,15 +58,15 @@ def get_peer(db: sqlite3.Connection, device: DeviceId) -> PeerRow | None:
     return None if row is None else _peer_from_row(row)
 
 
-def unmet_person_row(db: sqlite3.Connection, person: AuthorId) -> PeerRow:
+def unmet_person_row(db: sqlite3.Connection, person: AuthorId, removed: Collection[DeviceId]) -> PeerRow:
     """Make up a row for a person who has none, from her newest record. Without any, it names no device."""
     newest = db.execute(
         "SELECT signer, min(time, received) FROM record WHERE author = ?1 AND signer <> ?1"
         " ORDER BY time DESC LIMIT 1",
         (person,),
     ).fetchone()
-    device, last_seen = newest or (b"", None)
-    return PeerRow(DeviceId(device), person, last_seen=last_seen)
+    device, heard_at = newest or (b"", None)
+    return PeerRow(DeviceId(b"" if device in removed else device), person, heard_at=heard_at)
 
 
 def record_connection(
@@ -89,7 +90,6 @@ def record_connection(
         "INSERT INTO peer (device, author, addresses, found, last_seen, version)"
         " VALUES (?1, ?2, ?3, ?4, ?5, ?6)"
         " ON CONFLICT (device) DO UPDATE SET author = ?2, addresses = ?3, last_seen = ?5, version = ?6,"
-        " heard_through = NULL,"
         # Keep the first means of discovery, unless it is the uninformative 'inbound'.
         " found = CASE found WHEN 'inbound' THEN ?4 ELSE found END",
         (device, author, json.dumps(addresses), found_via, now, version),
@@ -99,22 +99,27 @@ def record_connection(
 
 
 def record_sign_of_life(
-    db: sqlite3.Connection,
-    device: DeviceId,
-    author: AuthorId,
-    time: int,
-    version: str | None = None,
-    *,
-    through: AuthorId | None = None,
+    db: sqlite3.Connection, device: DeviceId, author: AuthorId, time: int, version: str | None = None
 ) -> None:
-    """Record a sign of life that arrived without a connection: by a mailbox, or `through` somebody."""
+    """Record a sign of life that arrived without a connection, such as through a mailbox."""
     db.execute(
-        "INSERT INTO peer (device, author, found, last_seen, version, heard_through)"
-        " VALUES (?1, ?2, iif(?5 IS NULL, 'inbound', 'introduced'), ?3, ?4, ?5)"
-        " ON CONFLICT (device) DO UPDATE SET last_seen = ?3, version = coalesce(?4, version),"
-        " heard_through = ?5"
+        "INSERT INTO peer (device, author, found, last_seen, version) VALUES (?1, ?2, 'inbound', ?3, ?4)"
+        " ON CONFLICT (device) DO UPDATE SET last_seen = ?3, version = coalesce(?4, version)"
         " WHERE coalesce(last_seen, 0) < ?3 OR (last_seen = ?3 AND coalesce(version, '') != ?4)",
-        (device, author, time, version, through),
+        (device, author, time, version),
+    )
+
+
+def record_hearsay(
+    db: sqlite3.Connection, device: DeviceId, author: AuthorId, time: int, through: AuthorId
+) -> None:
+    """Record that the computer of `through` has brought something that a device wrote at `time`."""
+    db.execute(
+        "INSERT INTO peer (device, author, found, heard_at, heard_through)"
+        " VALUES (?1, ?2, 'introduced', ?3, ?4)"
+        " ON CONFLICT (device) DO UPDATE SET heard_at = ?3, heard_through = ?4"
+        " WHERE coalesce(heard_at, 0) < ?3",
+        (device, author, time, through),
     )
 
 
@@ -165,12 +170,12 @@ def record_disconnection(
     rtt_ms: float | None,
     bytes_in: int,
     bytes_out: int,
-    is_helper: bool = False,
+    is_helper: bool | None = None,
 ) -> None:
     """Record a closed connection, and add its bytes to the totals."""
     db.execute(
         "UPDATE peer SET last_seen = ?, rtt_ms = coalesce(?, rtt_ms), bytes_in = bytes_in + ?,"
-        " bytes_out = bytes_out + ?, is_helper = ? WHERE device = ?",
+        " bytes_out = bytes_out + ?, is_helper = coalesce(?, is_helper) WHERE device = ?",
         (now, rtt_ms, bytes_in, bytes_out, is_helper, device),
     )
 

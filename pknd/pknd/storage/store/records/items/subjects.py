@@ -8,6 +8,7 @@ from collections.abc import Mapping
 
 from pkn_protocol.control.people import Subject
 from pkn_protocol.records.ids import AuthorId
+from pknd.storage.store.records.tags import tag_counts
 
 _MAX_SUBJECTS = 3
 _MIN_SHARE = 0.02
@@ -20,13 +21,12 @@ def largest_subjects(db: sqlite3.Connection, person: AuthorId, item_count: int) 
     """List the subjects of a person who has `item_count` items here, the largest first."""
     if not item_count:
         return ()
-    tag_rows = db.execute(
-        "SELECT tag, sum(items) AS total FROM tag_total WHERE author = ? AND NOT is_feed_entry"
-        " GROUP BY tag ORDER BY total DESC, tag LIMIT ?",
-        (person, _MAX_SUBJECTS),
-    )
+    tag_rows = tag_counts(db, person, limit=_MAX_SUBJECTS)
+    # No list shows what a lead has written outside of teams.
     folder_rows = db.execute(
-        "SELECT folder, sum(items) FROM folder_total WHERE owner = ? GROUP BY folder", (person,)
+        "SELECT folder, sum(items) FROM folder_total WHERE owner = ? AND (circle > '' OR author NOT IN lead)"
+        " GROUP BY folder",
+        (person,),
     )
     candidates = [*(Subject(tag, total) for tag, total in tag_rows), *_subject_folders(dict(folder_rows))]
     by_name: dict[str, Subject] = {}
