@@ -14,10 +14,8 @@ from pkn_protocol.mailbox.files import (
     unseal,
 )
 from pkn_protocol.records.model import Payload
-from pkn_protocol.records.payload import chunk_count, stored_size
+from pkn_protocol.records.payload import MAX_CARRIED_BYTES, chunk_count, stored_size
 
-MAX_PAYLOAD_BYTES = 100 * 1024 * 1024
-"""Size limit of a payload in a mailbox. Larger ones would fill the storage, so they go over connections."""
 BLOCKS_PER_PART = 8
 """The number of blocks in one part file.
 
@@ -31,7 +29,7 @@ def part_names(circle: str, payload: Payload) -> tuple[str, ...]:
     A payload has no parts if it fits into a pack, or if it is too large for the mailbox.
     """
     chunks = chunk_count(stored_size(payload.size, sealed=payload.key is not None))
-    if chunks == 1 or payload.size > MAX_PAYLOAD_BYTES:
+    if chunks == 1 or payload.size > MAX_CARRIED_BYTES:
         return ()
     # The manifest is the first block.
     numbers = range(chunks // BLOCKS_PER_PART + 1)

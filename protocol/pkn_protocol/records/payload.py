@@ -30,6 +30,9 @@ SEAL_BYTES = 16
 """The size of an encrypted chunk's authentication tag."""
 SEALED_CHUNK_BYTES = BLOCK_BYTES - SEAL_BYTES
 """The size of the plaintext in an encrypted chunk. With the authentication tag, it fills one block."""
+MAX_CARRIED_BYTES = 100 * 1024 * 1024
+"""Size limit of a payload in a mailbox or parcel. Larger ones go over connections only."""
+
 _CHUNK_DOMAIN = b"pkn payload chunk v1"
 _NONCE_BYTES = 24
 _MANIFEST_PREFIX = b"\xa2\x61v\x01\x67entries"

@@ -6,17 +6,17 @@ import sqlite3
 from collections.abc import Iterator, Mapping
 
 from pkn_protocol.mailbox.catalogue import HOUR_MS, is_within
-from pkn_protocol.mailbox.parts import MAX_PAYLOAD_BYTES
 from pkn_protocol.mailbox.snapshot import LocalRecord, MailboxLocalState
 from pkn_protocol.mailbox.writing import FULL_PACK_BYTES, PackPlan
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.payload import MAX_CARRIED_BYTES
 from pknd.storage.store.records.sync.deliveries import undelivered_ids
 
 _UPLOAD_LIMIT_LIFETIME_MS = 6 * HOUR_MS
 _MIN_UPLOAD_BYTES = 32 * 1024
 """Lowest upload limit. A storage that refuses smaller files is taken to be full."""
 _UPLOAD_REFUSED_REASON = "is larger than the mailbox's server allows for an upload"
-_TOO_LARGE_REASON = f"is larger than the {MAX_PAYLOAD_BYTES >> 20} MiB that a mailbox carries"
+_TOO_LARGE_REASON = f"is larger than the {MAX_CARRIED_BYTES >> 20} MiB that a mailbox carries"
 
 
 class UploadLimit:

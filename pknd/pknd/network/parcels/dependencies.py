@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pkn_protocol.mailbox.parts import MAX_PAYLOAD_BYTES
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.payload import MAX_CARRIED_BYTES
 from pkn_protocol.values import value_class
 from pknd.network.channel.network import Network
 from pknd.network.invitations.admission import InvitationHost
@@ -44,7 +44,7 @@ class ParcelDependencies:
 
 def max_carried_bytes(audience: str) -> int:
     """Return the size of the largest content that parcels carry. Of a larger one they have the summary."""
-    return _MAX_UNNAMED_BYTES if audience == TRUSTED else MAX_PAYLOAD_BYTES
+    return _MAX_UNNAMED_BYTES if audience == TRUSTED else MAX_CARRIED_BYTES
 
 
 def chosen_helpers(view: PeopleView) -> frozenset[AuthorId]:

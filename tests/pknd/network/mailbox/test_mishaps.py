@@ -233,7 +233,7 @@ async def test_an_account_that_may_only_read_goes_on_reading(tmp_path: Path) -> 
 
 async def test_a_file_above_the_limit_says_why_it_stays(tmp_path: Path) -> None:
     [anna] = await Apart(tmp_path, "Anna").found()
-    with patch("pkn_protocol.mailbox.parts.MAX_PAYLOAD_BYTES", 1_099_999):
+    with patch("pkn_protocol.mailbox.parts.MAX_CARRIED_BYTES", 1_099_999):
         async with awake(anna) as daemon:
             written = await daemon.network.deliveries.status_of_record(await publish_file(anna, 1_100_000))
             assert (
