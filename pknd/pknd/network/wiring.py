@@ -228,7 +228,6 @@ class NetworkWing:
             self.dialer,
             self.observer,
             self._discovery_timer,
-            self.readership,
             reachability=ReachReporter(config, people, channel, self.reach, self.port_mapper),
             meeting_problem=self.reach.last_problem,
         )

@@ -63,24 +63,6 @@ class ReadershipReports:
         online = self._network.connected_authors()
         return await self._store.read(lambda db: _read_readership(db, view, online, parse_cid(item.id)))
 
-    async def of_last_note(self) -> LastNote | None:
-        """Describe the text that the user has shared last, if it is among her newest records."""
-        view = self._people.view
-        online = self._network.connected_authors()
-
-        def read_last_note(db: sqlite3.Connection) -> LastNote | None:
-            row = db.execute(_SELECT_LAST_NOTE, (view.me,)).fetchone()
-            if row is None:
-                return None
-            version = decode_stored(row[0])
-            readership = _read_readership(db, view, online, version.id)
-            if readership is None:
-                return None
-            title = body_of(version).title
-            return LastNote(cid_text(version.item_id), title, readership, is_edited=version.item is not None)
-
-        return await self._store.read(read_last_note)
-
     async def add_holders(self, result: _Deleted) -> _Deleted:
         """Add to the result of a deletion the readers who may still have its items."""
         if isinstance(result, RetractSummary) and result.dry_run:
@@ -117,6 +99,19 @@ class ReadershipReports:
         return await self._store.read(
             lambda db: _read_holders(db, view, online, deletions, only_expected=only_expected)
         )
+
+
+def read_last_note(db: sqlite3.Connection, view: PeopleView, online: Collection[AuthorId]) -> LastNote | None:
+    """Describe the text that the user has shared last, if it is among her newest records."""
+    row = db.execute(_SELECT_LAST_NOTE, (view.me,)).fetchone()
+    if row is None:
+        return None
+    version = decode_stored(row[0])
+    readership = _read_readership(db, view, online, version.id)
+    if readership is None:
+        return None
+    title = body_of(version).title
+    return LastNote(cid_text(version.item_id), title, readership, is_edited=version.item is not None)
 
 
 def _read_readership(

@@ -21,6 +21,7 @@ from pkn_protocol.control.people import (
     UnreachedPeer,
 )
 from pkn_protocol.control.reach import Reachability
+from pkn_protocol.control.readership import LastNote
 from pkn_protocol.control.status import Alert, Fetching
 from pkn_protocol.control.steps import NextStep, Notice, Step, joined
 from pkn_protocol.reach.addresses import is_public
@@ -32,7 +33,7 @@ from pknd.base.errors import DomainError
 from pknd.base.version import VERSION, release_numbers
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
-from pknd.network.deliveries.readership import ReadershipReports
+from pknd.network.deliveries.readership import read_last_note
 from pknd.network.peers.address_book import AddressBook
 from pknd.network.peers.diagnosis import (
     STALLED_PROBLEM,
@@ -84,22 +85,28 @@ class PeerList:
     dialer: Dialer
     observer: NetworkObserver
     discovery_timer: DiscoveryTimer
-    readership: ReadershipReports
     reachability: Callable[[], Reachability]
     meeting_problem: Callable[[DeviceId], str | None]
 
     async def list_peers(self) -> Peers:
         """List the peers for the user, and speed up the mDNS search, as the user may be awaiting a peer."""
         self.discovery_timer.renew()
-        listing = await self.network_status()
-        described = await self.env.store.read(
-            lambda db: tuple(_with_subjects(db, peer) for peer in listing.peers)
-        )
-        return replace(listing, peers=described, last_note=await self.readership.of_last_note())
+        live = self._copy_live_state()
+        view = self.people.view
+
+        def read(db: sqlite3.Connection) -> tuple[list[Peer], bool, LastNote | None]:
+            described = [_with_subjects(db, peer) for peer in self._describe_peers(db, view, live)]
+            online = {connection.peer.author for connection in live.connections.values()}
+            return described, has_any_dialled_in(db), read_last_note(db, view, online)
+
+        described, has_dialled_in, last_note = await self.env.store.read(read)
+        return replace(self._diagnose(described), dialled_in=has_dialled_in, last_note=last_note)
 
     async def network_status(self) -> Peers:
         """List the peers for a health check, without subjects and without speeding up the search."""
-        known_peers = await self._read_peers()
+        return replace(self._diagnose(await self._read_peers()), dialled_in=await self.has_dialled_in())
+
+    def _diagnose(self, known_peers: Sequence[Peer]) -> Peers:
         computer = self.observer.observe_computer()
         absences = self._find_absences(known_peers)
         reach = self.reachability()
@@ -113,7 +120,7 @@ class PeerList:
         router_advice = reach.plain_advice if reach.state == "closed" else ""
         own_trouble = find_own_trouble(computer)
         return Peers(
-            known_peers,
+            tuple(known_peers),
             self.directory.listen_addresses(),
             computer.announcement,
             hint=_as_hint(solitude),
@@ -123,7 +130,6 @@ class PeerList:
             alerts=() if own_trouble is None else (own_trouble,),
             diagnosis=trouble or explain_absences(computer, absences, router_advice) or solitude,
             more_nearby=self.dialer.count_passed_over(),
-            dialled_in=await self.has_dialled_in(),
         )
 
     async def has_dialled_in(self) -> bool:
@@ -227,17 +233,20 @@ class PeerList:
 
     async def _read_peers(self) -> tuple[Peer, ...]:
         view = self.people.view
+        live = self._copy_live_state()
+        return await self.env.store.read(lambda db: self._describe_peers(db, view, live))
+
+    def _copy_live_state(self) -> _LiveState:
         connections = dict(self.network.connections)
-        live = _LiveState(
+        return _LiveState(
             connections,
             self.sync.progress_by_device(),
             {device: self.sync.step_state(connection) for device, connection in connections.items()},
             frozenset(self.dialer.unreached_targets()),
             self.observer.stalled_devices(),
         )
-        return await self.env.store.read(lambda db: _arrange(view, self._describe_peers(db, view, live)))
 
-    def _describe_peers(self, db: sqlite3.Connection, view: PeopleView, live: _LiveState) -> list[Peer]:
+    def _describe_peers(self, db: sqlite3.Connection, view: PeopleView, live: _LiveState) -> tuple[Peer, ...]:
         note_counts = count_notes_by_author(db)
         has_trusted = trust_shown(db, view.me)
         names = device_names(db)
@@ -266,7 +275,7 @@ class PeerList:
                     older=_is_older(peer.version),
                 )
             )
-        return described
+        return _arrange(view, described)
 
     def _describe_device(self, row: PeerRow, view: PeopleView) -> Peer:
         """Describe a device as it was last seen, without its owner or a present connection."""
