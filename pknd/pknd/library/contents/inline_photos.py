@@ -18,7 +18,7 @@ _MARK = ";base64,"
 _GAP = r"[\s=]|&#(?:1[03]|x[AaDd]);|\\[nr]|%0[AaDd]"
 """The padding, and the line ends that XML, JSON and URLs escape. Inkscape writes `&#10;`."""
 _ESCAPED_SLASH = "\\/"
-_WRAPPED_DIGITS = rf"""(?:[\w+/]++|\\/|{_GAP})++(?=\\?["')])"""
+_WRAPPED_DIGITS = rf"""(?>(?:[\w+/]++|\\/|{_GAP})+)(?=\\?["')])"""
 # Only an address in quotation marks or brackets may go on after a gap.
 _ADDRESS = lazy_pattern(
     rf"""(?P<head>(?P<opening>["'(]\s*+data:[\w\\/+.;=-]{{0,100}}?)?{_MARK})"""
