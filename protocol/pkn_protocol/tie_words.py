@@ -14,7 +14,9 @@ def describe_removal(person: Person, name: str) -> list[str]:
     """Return a clause for each change that a block has just made in the user's teams."""
     clauses = []
     if person.removed_from:
-        clauses.append(f"{name} is now out of {join_with_and(list(person.removed_from))}")
+        clauses.append(
+            f"{name} is now out of {join_with_and(list(person.removed_from))}, also after an unblock"
+        )
     if person.deleted_team_items:
         items = count(person.deleted_team_items, "item")
         clauses.append(f"this computer no longer has {items} in your teams that only {name} wrote")
@@ -30,7 +32,8 @@ def describe_ties(person: Person, name: str) -> Iterator[str]:
     if ties.teams:
         yield f"{name} still reads what you write in {join_with_and(list(ties.teams))}"
     if ties.searched_teams:
-        yield f"{name} still gets your searches, as a colleague in {join_with_and(list(ties.searched_teams))}"
+        teams = join_with_and(list(ties.searched_teams))
+        yield f"{name} may still get your searches, as a colleague in {teams}"
     examples = f", such as {summarise_names(ties.friends, _MAX_NAMED_FRIENDS)}," if ties.friends else ""
     yield f"common friends{examples} can still pass on your public notes, questions and comments"
     if person.trust is Trust.BLOCKED:

@@ -25,15 +25,17 @@ def block(app: App, person: str, yes: bool) -> None:
     Your daemon refuses their devices from now on, which they can notice, and you no longer vouch for them.
     On a terminal you are asked first.
 
-    They leave the teams that you alone manage. In other teams they go on reading you, and their past edits of
-    common pages stay. The command lists what still joins you.
+    They leave the teams that you alone manage, whose links end. In other teams they go on reading you, and
+    their past edits of common pages stay. The command lists what still joins you.
 
-    Undo: pkn unblock; then pkn trust and pkn vouch, if you trusted or vouched for them.
+    Undo: pkn unblock; then pkn trust, pkn vouch and pkn team add, for what the block has ended.
     """
     if not yes and can_ask():
         target = app.client.call(PERSON.of(person))
         if target.trust is not Trust.BLOCKED:
             name = person_name(target.petname, target.name) or "no name"
+            if target.circles:
+                app.note("a block removes them from the teams that you alone manage, whose links then end")
             confirm(
                 f"Block {name} ({key_ref(target.id)}, {relationship_label(target)}) "
                 f"and delete {count(target.items, 'item')} of theirs here?",

@@ -162,7 +162,7 @@ def test_a_vouch_does_not_outweigh_an_untrust_but_a_team_does(triangle, queries)
     found_works(carla, anna, sam)
     anna.pkn("team", "searches", "works", "on")
     anna.pkn("trust", sam.id, "Sam", "--yes")
-    assert "Sam still gets your searches, as a colleague in works" in said(anna, "untrust", "Sam")
+    assert "Sam may still get your searches, as a colleague in works" in said(anna, "untrust", "Sam")
     assert "Sam" in anna.pkn("query", '"tax lawyer"')["asked"]
 
 

@@ -86,6 +86,7 @@ def test_a_friend_who_is_known_only_through_a_helper_has_a_row(tmp_path):
             rows = terminal_rows(anna, "peers")
             assert any(row.startswith("Bruno") and "through Server" in row for row in rows)
             assert any(row.startswith("Server") and "helper" in row for row in rows)
+            assert "Bruno is not connected, but heard of through Server" in " ".join(rows)
             server_row, bruno_row, _ = people_rows(open_view(anna))
             assert "helper" in server_row and "Through Server" in bruno_row
             [peer] = [peer for peer in anna.pkn("peers")["peers"] if peer["petname"] == "Bruno"]

@@ -110,6 +110,10 @@ def read_last_note(db: sqlite3.Connection, view: PeopleView, online: Collection[
     readership = _read_readership(db, view, online, version.id)
     if readership is None:
         return None
+    # The list names missing trust by itself.
+    readership = replace(
+        readership, readers=tuple(replace(reader, trusted_you=None) for reader in readership.readers)
+    )
     title = body_of(version).title
     return LastNote(cid_text(version.item_id), title, readership, is_edited=version.item is not None)
 

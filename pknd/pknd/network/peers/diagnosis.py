@@ -18,7 +18,7 @@ from pkn_protocol.values import value_class
 from pknd.network.peers.dial_outcome import ALLOW_NETWORK_ADVICE
 from pknd.storage.config.settings import DEFAULT_PORT
 
-_MAX_NAMES = 3
+_MAX_NAMES = 5
 STALLED_PROBLEM = "the connection breaks again and again, before anything is in step"
 
 
@@ -66,6 +66,8 @@ class Absence(NamedTuple):
     whereabouts: Whereabouts = Whereabouts.OFF
     refusal: str = ""
     """The answer with which their computer turned down the last dial."""
+    go_between: str | None = None
+    """The name of the connected helper or friend who brought their last sign of life."""
 
 
 def find_trouble(
@@ -158,7 +160,13 @@ def explain_absences(
         return AlertKind.FRIEND_ELSEWHERE.note(text, router_advice)
     if not absences:
         return None
-    names = _name_with_verb([absence.name for absence in absences])
+    unheard = [absence.name for absence in absences if absence.go_between is None]
+    if not unheard:
+        names = _name_with_verb([absence.name for absence in absences])
+        go_betweens = summarise_names(sorted({absence.go_between or "" for absence in absences}), _MAX_NAMES)
+        text = f"{names} not connected, but heard of through {go_betweens}"
+        return AlertKind.FRIEND_ABSENT.note(text, "wait, since notes can go the same way")
+    names = _name_with_verb(unheard)
     text = f"{names} probably off or away; pkn catches up by itself when they are back"
     if computer.announcement is Announcement.OFF and not computer.is_hidden:
         text = f"{names} probably off or away, or at a new address, which pkn cannot find while mDNS is off"

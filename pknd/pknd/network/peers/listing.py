@@ -151,6 +151,7 @@ class PeerList:
             and peer.state is not PeerState.ONLINE
             and (peer.trust is Trust.TRUSTED or peer.circles)
         ]
+        connected_names = {view.peer_label(person) for person in self.network.connected_authors()}
         absences = []
         for peer in sorted(absent, key=lambda peer: -(peer.heard_at or peer.last_seen or 0)):
             book = self.dialer.address_book(DeviceId(bytes.fromhex(peer.device)))
@@ -162,7 +163,8 @@ class PeerList:
                 (failure.problem for failure in failures if failure.outcome is DialOutcome.REFUSED), ""
             )
             name = view.label(parse_did_key(peer.author or ""))
-            absences.append(Absence(name, self._locate(peer, book), refusal))
+            go_between = peer.heard_through if peer.heard_through in connected_names else None
+            absences.append(Absence(name, self._locate(peer, book), refusal, go_between))
         return absences
 
     def _locate(self, peer: Peer, book: AddressBook) -> Whereabouts:

@@ -97,6 +97,7 @@ def test_nothing_is_blamed_without_a_sign(computer):
         (Absence("Bruno"), ROUTER, "friend-absent", "Bruno is probably off"),
         (Absence("Bruno", Whereabouts.ELSEWHERE), "", "friend-absent", "Bruno is probably off"),
         (Absence("Bruno", Whereabouts.ELSEWHERE), ROUTER, "friend-elsewhere", "not known in this network"),
+        (Absence("Bruno", go_between="Server"), ROUTER, "friend-absent", "heard of through Server"),
         (Absence("Bruno", refusal="too many connections"), ROUTER, "friend-absent", "is on, but answers"),
     ],
 )
