@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.support.harness import running
+from tests.support.harness import running, trust_each_other
 from tests.support.helpers import awake, id_of, join_helper, new_helper, parcels_at, second_computer
 from tests.support.inside_node import InsideNode, settle
 from tests.support.named_readers import reads
@@ -103,6 +103,19 @@ def test_an_ended_invitation_leaves_no_trust(strangers, ending):
         assert [join["state"] for join in ben.pkn("join")["joins"]] == ["ended"] * (ending != "given up")
 
 
+def test_a_guest_who_blocks_the_inviter_withdraws_her_request(strangers):
+    server, anna, ben, _ = strangers
+    with awake(anna):
+        text = anna.pkn("invite")["invitation"]
+    with awake(ben):
+        assert ben.pkn("join", text, "--yes")["left_with"] == ["Server"]
+        ben.pkn("block", id_of(anna), "--yes")
+        settle()
+        assert parcels_at(server) == 0 and ben.pkn("join")["joins"][0]["left_with"] == []
+    with awake(anna):
+        assert friends_of(anna) == set()
+
+
 @pytest.fixture
 def own_server(tmp_path):
     """Anna's sleeping laptop, and her running server."""
@@ -154,3 +167,23 @@ def test_only_the_server_admits_and_a_removal_reaches_it(own_server, tmp_path):
     with awake(anna):
         settle()
         assert server.pkn("invite", "list")["invitations"] == []
+
+
+def test_a_guest_who_reaches_only_the_laptop_goes_on_trying(own_server, tmp_path):
+    server, anna = own_server
+    ben, carla = (InsideNode(name, tmp_path) for name in ("Ben", "Carla"))
+    with awake(anna, ben, carla):
+        text = anna.pkn("invite")["invitation"]
+        server.stop()
+        for person in (anna, ben, carla):
+            person.pkn("config", "set", "reach", "relayed")
+        for person in (anna, ben):
+            person.connect(carla)
+            trust_each_other(person, carla)
+        settle(10)
+        ben.run("join", text, "--yes")
+        assert [join["state"] for join in ben.pkn("join")["joins"]] == ["trying"]
+        assert friends_of(anna) == {"Carla"}
+    server.start()
+    with awake(ben):
+        assert friends_of(ben) == {"Anna", "Carla"}

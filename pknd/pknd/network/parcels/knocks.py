@@ -67,16 +67,21 @@ class Knocks:
             if await self._take(parcel):
                 self._settled.add(parcel)
         await self._read_invitations()
-        me = self._deps.env.keys.author
+        view = self._deps.people.view
+        # The outbox cannot tell that a knock for a hash is for a blocked person.
         open_ones = {
-            knock_key(saved.content.secret, me).public: saved
+            knock_key(saved.content.secret, view.me).public: saved
             for saved in self._invitations.accepted
-            if saved.end_reason is None
+            if saved.end_reason is None and not any(map(saved.content.is_by, view.blocked))
         }
         # An answer stays until its guest has withdrawn her knock.
         await self._outbox.withdraw_knocks(keep=open_ones, keep_for={parcel.sender for parcel in waiting})
-        for saved in open_ones.values():
-            await self._knock(saved)
+        knocking = {saved.number for saved in open_ones.values() if await self._knock(saved)}
+        for number, attempt in self._deps.joiner.attempts.items():
+            if number in knocking:
+                attempt.helpers.add(self._helper)
+            else:
+                attempt.helpers.discard(self._helper)
 
     async def _read_invitations(self) -> None:
         change_count = self._store.changes.count(Topic.INVITATIONS)
@@ -85,20 +90,18 @@ class Knocks:
             self._read_at = change_count
             self._settled.clear()
 
-    async def _knock(self, saved: SavedInvitation) -> None:
+    async def _knock(self, saved: SavedInvitation) -> bool:
+        """Leave a knock if that is of use, and tell whether the helper has it."""
         attempt = self._deps.joiner.attempts.get(saved.number)
         if attempt is None or not attempt.was_unreached or not attempt.content.names_helper(self._helper):
-            return
+            return False
         view = self._deps.people.view
         content = saved.content
         inviter = next(filter(content.is_by, {*view.names, *view.known_people, *view.leads}), None)
+        if inviter is None and not self._knows_hashes:
+            return False
         reader = inviter or address_of(content.key_hash)
-        if (inviter or self._knows_hashes) and await self._leave(
-            reader, knock_key(content.secret, view.me), None
-        ):
-            attempt.helpers.add(self._helper)
-        else:
-            attempt.helpers.discard(self._helper)
+        return await self._leave(reader, knock_key(content.secret, view.me), None)
 
     async def _take(self, parcel: m.WaitingParcel) -> bool:
         """Act on a parcel if it is a knock or an answer. Return False if it must be tried again."""

@@ -18,7 +18,7 @@ from pknd.network.reach.memory import ReachMemory
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.social.invitations import saved_invitations
+from pknd.storage.store.social.invitations import admissible_invitations
 
 _USED_INVITATION_GRACE_MS = 24 * 3_600_000
 """Time for which introducers still accept an invitation after it was used.
@@ -72,7 +72,7 @@ class Friends:
         Also remember the people who have joined by an invitation that names introducers.
         """
         handles = {}
-        for invitation in await self._env.store.read(lambda db: saved_invitations(db, own=True)):
+        for invitation in await self._env.store.read(admissible_invitations):
             # A guest may know a friend whom the invitation does not name. A new machine knows nobody.
             if (content := invitation.content).introducers or content.kind is not Kind.DEVICE:
                 valid_until = (
