@@ -10,9 +10,9 @@ import pytest
 from pknd.storage.home import Home, open_home
 from pknd.storage.keys.secrets import read_author_seed, recover_keys
 from pknd.storage.repair import repair
-from tests.support.helpers import awake, id_of, marks, parcels_at
+from tests.support.helpers import awake, befriend_apart, id_of, join_helper, marks, parcels_at
 from tests.support.homes import back_up, damage, go_back
-from tests.support.inside_node import Background, settle
+from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.named_readers import reads
 
 pytestmark = pytest.mark.slow
@@ -155,3 +155,28 @@ def test_a_note_says_that_it_waits_for_a_meeting_after_an_untrust(friends):
         letter = anna.publish("# Key\n\nUnder the sorrel pot.", "--to", "Ben")
         anna.pkn("untrust", "Ben")
         assert "You have untrusted Ben since, so it waits until you meet." in shown(anna, letter)
+
+
+def test_a_comment_that_was_passed_on_before_a_loss_waits_for_a_new_receipt(friends, tmp_path):
+    server, anna, ben = friends
+    carla = InsideNode("Carla", tmp_path)
+    join_helper(server, carla)
+    befriend_apart(anna, carla)
+    with awake(anna):
+        letter = anna.publish("# Key\n\nUnder the sorrel pot.", "--to", "Ben,Carla")
+    Background.current().run(back_up(anna.inside))
+    with awake(ben):
+        ben.pkn("comment", letter, "Or with quince.")
+    with awake(anna):
+        assert "quince" in shown(anna, letter)
+    with awake(carla):
+        assert "quince" in shown(carla, letter)
+    go_back(anna.inside)
+    with awake(anna):
+        anna.pkn("status", "--review", "--yes")
+    with awake(ben):
+        assert marks(ben) == ["1 comment for Anna: left with Server"]
+    with awake(anna):
+        assert "quince" in shown(anna, letter)
+    with awake(ben):
+        assert marks(ben) == []

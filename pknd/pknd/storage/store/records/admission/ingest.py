@@ -259,7 +259,7 @@ def _store_relayed_remark(db: sqlite3.Connection, row: NewRow, near: Collection[
     if refusal_if_retracted(db, remark) is None:
         _store_inner_record(db, remark, row, near)
         if remark.author != record.author:
-            record_relay_receipt(db, remark.id)
+            record_relay_receipt(db, record, remark.id)
 
 
 __all__ = ["IngestOutcome", "IngestStatus", "apply_withheld", "ingest", "scope_of", "store_waiting_remarks"]

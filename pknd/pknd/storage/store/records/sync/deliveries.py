@@ -19,7 +19,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ITEM_KINDS, Record
 from pkn_protocol.records.recognised import is_recognised_part
 from pkn_protocol.records.referrals import status_of
-from pknd.storage.store.settings import DEVICE, OWNER
+from pknd.storage.store.settings import DEVICE, HEARD_RESET, OWNER
 
 _MAX_PAYLOAD_IN_PACK_BYTES = 1024 * 1024
 """Largest payload that travels inside a mailbox's pack (a file with a batch of records).
@@ -131,9 +131,18 @@ def record_mailbox_receipts(db: sqlite3.Connection, sealed_ids: Iterable[Cid]) -
     )
 
 
-def record_relay_receipt(db: sqlite3.Connection, remark: Cid) -> None:
-    """Mark a remark as delivered, because the owner of its item has relayed it."""
-    db.execute("DELETE FROM undelivered WHERE record = (SELECT rowid FROM record WHERE id = ?)", (remark,))
+def record_relay_receipt(db: sqlite3.Connection, relay: Record, remark: Cid) -> None:
+    """Mark a remark as delivered, because the owner of its item has relayed it.
+
+    If the owner has had a loss since, a remark that can be sent again waits for her new receipt.
+    """
+    is_before_loss = relay.time < (HEARD_RESET.of(relay.author).get(db) or 0)
+    db.execute(
+        "DELETE FROM undelivered WHERE record = (SELECT rowid FROM record WHERE id = ?)"
+        " AND NOT (? AND EXISTS"
+        " (SELECT 1 FROM record WHERE inner = undelivered.record AND +kind = 'sealed'))",
+        (remark, is_before_loss),
+    )
 
 
 def record_copies_receipt(db: sqlite3.Connection, record: Record) -> None:
