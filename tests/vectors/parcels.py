@@ -1,11 +1,13 @@
-"""Vectors of parcels at a helper: each message, and a parcel with its label and receipt."""
+"""Vectors of parcels at a helper: each message, a parcel with its label and receipt, and a knock."""
 
 from __future__ import annotations
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import encode_message
+from pkn_protocol.invitations.invitation import SECRET_BYTES
 from pkn_protocol.mailbox.files import FileSigner
 from pkn_protocol.parcels.format import Label, seal_block, seal_first_frame, seal_label, sign_receipt
+from pkn_protocol.parcels.knocks import Knock, knock_key, seal_knock
 from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
 from tests.support.people import Person
 from tests.vectors.channel import Json, plain
@@ -24,6 +26,14 @@ SEALED_LABEL = seal_label(
     LABEL, [DeviceId(ANNA.device.public)], author=ANNA.author, signer=SIGNER, now=TIME, seed=b"l" * 32
 )
 SIGNATURE = sign_receipt(BEN.device, PARCEL.body_key)
+SECRET = b"s" * SECRET_BYTES
+KNOCK_KEY = knock_key(SECRET, BEN.author)
+BENS_SIGNER = FileSigner(BEN.device, BEN.device_record().block)
+KNOCK = seal_knock(
+    Knock([b"record"]), KNOCK_KEY, author=BEN.author, signer=BENS_SIGNER, now=TIME, seed=b"k" * 32
+)
+ADMISSION = Knock([b"record"], m.JoinState.ADMITTED)
+ANSWER = seal_knock(ADMISSION, KNOCK_KEY, author=ANNA.author, signer=SIGNER, now=TIME, seed=b"a" * 32)
 REQUESTS: tuple[m.Message, ...] = (
     m.ListParcels(),
     m.Leave(NAME, BEN.author, 2000, b"label"),
@@ -64,4 +74,9 @@ def files() -> Json:
         "label": SEALED_LABEL.hex(),
         "confirmation": PARCEL.confirmation.hex(),
         "signature": SIGNATURE.hex(),
+        "secret": SECRET.hex(),
+        "guest": BEN.author.hex(),
+        "knock_seed": KNOCK_KEY.seed.hex(),
+        "knock": KNOCK.hex(),
+        "answer": ANSWER.hex(),
     }

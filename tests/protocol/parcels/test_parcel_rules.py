@@ -18,6 +18,7 @@ from pkn_protocol.parcels.format import (
     seal_block,
     sign_receipt,
 )
+from pkn_protocol.parcels.knocks import Knock, knock_key, open_knock
 from pkn_protocol.parcels.room import MAX_PER_PAIR, SMALL_BYTES, Usage, has_room
 from pkn_protocol.parcels.sending import (
     FULL_PARCEL_BYTES,
@@ -31,6 +32,7 @@ from pkn_protocol.parcels.sending import (
 )
 from pkn_protocol.records.ids import DeviceId, dag_cbor_cid
 from tests.support.people import Person
+from tests.vectors import parcels as vectors
 from tests.vectors.parcels import ANNA, BEN, LABEL, PARCEL, RECORDS, SEALED_LABEL, SIGNATURE
 
 SERVER = Person("Server")
@@ -49,6 +51,18 @@ def test_reader_and_sender_open_a_parcel_and_only_the_sender_its_label():
     for refused in (lambda: open_parcel(FILE, SERVER.device), lambda: open_label(SEALED_LABEL, BEN.device)):
         with pytest.raises(BadFile):
             refused()
+
+
+def test_a_knock_and_its_answer_open_only_with_the_secret_and_for_their_guest():
+    cases = ((vectors.KNOCK, BEN, Knock([b"record"])), (vectors.ANSWER, ANNA, vectors.ADMISSION))
+    other_keys = (knock_key(vectors.SECRET, SERVER.author), knock_key(b"other", BEN.author), SERVER.device)
+    for parcel, writer, content in cases:
+        [file] = split_frames(parcel)
+        cover, knock = open_knock(file, vectors.KNOCK_KEY)
+        assert (cover.author, knock) == (writer.author, content)
+        for key in other_keys:
+            with pytest.raises(BadFile):
+                open_knock(file, key)
 
 
 def test_a_parcel_is_no_label_and_blocks_keep_their_order():
