@@ -107,6 +107,8 @@ class Invitation:
     """Whether the user has a server that could not take the invitation."""
     is_removal_pending: bool = False
     """In the reply to a removal: `server` was not reached, and still admits a guest."""
+    helpers: tuple[str, ...] = ()
+    """The names of the helpers with whom a guest whom they serve can leave her request."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -209,7 +211,8 @@ def range_warning(invitation: Invitation) -> str | None:
     """Warn the inviter that an open invitation does not work from everywhere."""
     if invitation.state is not InvitationState.OPEN or invitation.range not in RANGE_WORDS:
         return None
-    return "this invitation " + RANGE_WORDS[invitation.range].format(whose="your")
+    subject = "for other guests, this invitation" if _is_through_helper(invitation) else "this invitation"
+    return f"{subject} {RANGE_WORDS[invitation.range].format(whose='your')}"
 
 
 def range_explanation(joining: Joining) -> str | None:
@@ -226,18 +229,25 @@ def helper_explanation(joining: Joining) -> str:
 
 
 def host_explanation(invitation: Invitation) -> str | None:
-    """Tell an inviter who has a server which computer must be on."""
+    """Tell an inviter who has a server or a helper which computer must be on."""
     if invitation.is_removal_pending:
         return f"your server {invitation.server} is away, and admits a guest until this computer meets it"
     if invitation.state is not InvitationState.OPEN:
         return None
     if invitation.server is not None:
         return f"your server {invitation.server} admits the guest, so this computer may be off"
+    if _is_through_helper(invitation):
+        helpers = " or ".join(invitation.helpers)
+        return f"a guest who also uses {helpers} can join from anywhere, and while this computer is off"
     if invitation.needs_this_computer:
         return (
             "this computer must be on when your guest joins, since your server could not take the invitation"
         )
     return None
+
+
+def _is_through_helper(invitation: Invitation) -> bool:
+    return bool(invitation.helpers) and invitation.server is None and not invitation.needs_this_computer
 
 
 INVITATIONS = Route("GET /v1/invitations", NOTHING, Invitations, "List invitations made here")

@@ -36,6 +36,10 @@ def test_an_invitation_admits_one_guest_through_a_helper(strangers):
     with awake(anna):
         anna.pkn("config", "set", "hidden", "true")
         text = anna.pkn("invite")["invitation"]
+        assert "a guest who also uses Server can join" in " ".join(
+            anna.run("invite", "show", "1").stderr.split()
+        )
+        assert "guest who also uses Server can join" in read_view(anna, "/invitations/1").text_content()
         anna.publish("# Medlar\n\nAfter the frost.")
     with awake(ben):
         joined = ben.run("join", text, "--yes")

@@ -161,6 +161,18 @@ def test_each_mark_says_why_the_helper_does_not_carry_it(readers, tmp_path):
             assert marks(anna) == []
 
 
+def test_adding_an_absent_friend_says_that_the_helper_does_not_tell_him(readers):
+    _, anna, ben = readers
+    warning = "Server is not in this team, so the news reaches Ben only at a meeting with a member"
+    with awake(anna):
+        assert anna.pkn("team", "new", "works", "Ben")["warnings"] == [warning]
+        assert anna.pkn("team", "new", "choir")["warnings"] == []
+        assert warning in anna.pkn("team", "add", "choir", "Ben")["warnings"]
+        with awake(ben):
+            ben.connect(anna)
+            assert anna.pkn("team", "new", "garden", "Ben")["warnings"] == []
+
+
 def test_a_new_note_does_not_judge_the_backlog_again(readers, tmp_path):
     _, anna, _ = readers
 

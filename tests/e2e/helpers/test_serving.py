@@ -106,7 +106,8 @@ def test_an_upgraded_home_asks_first_and_the_setting_withdraws(friends):
         anna.publish(NOTE, "--to", "Ben")
         settle()
         assert parcels_at(server) == 0
-        assert "Server could pass that on, if you turn on the setting leave_parcels" in marks(anna)[0]
+        reason = "Server could pass that on, if you turn on the setting leave_parcels"
+        assert reason in marks(anna)[0]
         assert "May Server pass on what you write" in read_view(anna, "/notices").text_content()
         assert "learns for whom" in " ".join(on_terminal(anna, "status", typed="y").split())
         settle()
@@ -114,7 +115,7 @@ def test_an_upgraded_home_asks_first_and_the_setting_withdraws(friends):
         assert "May Server" not in read_view(anna, "/notices").text_content()
         anna.pkn("config", "set", "leave_parcels", "false")
         settle()
-        assert parcels_at(server) == 0 and marks(anna) == ["1 page for Ben: on this computer only"]
+        assert parcels_at(server) == 0 and marks(anna) == [f"1 page for Ben: on this computer only; {reason}"]
 
 
 def test_a_full_helper_takes_short_notes_and_the_rest_stays_due(friends, tmp_path):

@@ -22,13 +22,16 @@ def test_nothing_is_lost_with_an_older_helper_or_reader(tmp_path):
     ben, old_server = (ReleasedNode(name, tmp_path, "0.12.0") for name in ("Ben", "Attic"))
     with running(anna, server, old_server):
         old_server.pkn("config", "set", "helper", "true")
+        # That release says so only with its introductions, which are off by default on loopback.
+        anna.pkn("config", "set", "reach", "relayed")
         with running(ben):
             for one, other in ((anna, ben), (ben, server), (anna, old_server)):
                 one.connect(other)
                 trust_each_other(one, other)
         wait_for("Ben to be gone", lambda: anna.online() == 1)
         anna.publish("# Key\n\nUnder the sorrel pot.", "--to", "Ben")
-        assert marks(anna) == ["1 page for Ben: on this computer only"]
+        mark = "1 page for Ben: on this computer only; Attic could pass that on with a newer pkn"
+        wait_for("the reason", lambda: marks(anna) == [mark])
 
         anna.connect(server)
         trust_each_other(anna, server)

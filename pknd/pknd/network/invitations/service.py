@@ -379,6 +379,7 @@ class InvitationService:
             None if saved.host is None else await self._env.store.read(partial(_name_server, saved=saved))
         )
         is_for_guest = content.kind is not Kind.DEVICE and server is None and not self._is_helper()
+        helpers = filter(content.names_helper, await self._list_helpers() if content.helper_tags else ())
         description = shapes.Invitation(
             number=saved.number,
             invitation=saved.text,
@@ -405,6 +406,7 @@ class InvitationService:
             onion=onion_name(content.onion) if content.onion else None,
             server=server,
             needs_this_computer=is_for_guest and await self._env.store.read(self.servers.has_server),
+            helpers=tuple(map(self._people.view.label, helpers)),
         )
         if content.is_for_server:
             return replace(

@@ -32,8 +32,6 @@ def explain_unleft(
     """Explain records for named or trusted people that the rules keep out of parcels."""
     names = view.join_names(helpers)
     readers = view.readers(audience) - view.blocked
-    if audience == TRUSTED and not view.trusted.isdisjoint(helpers):
-        return None  # Such a helper fetches them itself.
     if audience == TRUSTED and not any(
         _share_team(view, helper, reader) for helper in helpers for reader in readers
     ):

@@ -53,12 +53,14 @@ class CircleCommands:
         ingest_unread: Callable[[str, Sequence[AuthorId]], Awaitable[None]],
         # Returns warnings about these people's devices that refuse a change because of its date.
         clock_warnings: Callable[[Collection[AuthorId]], list[str]] = lambda people: [],
+        connected_people: Callable[[], Collection[AuthorId]] = frozenset,
     ) -> None:
         self._sync_members = sync_members
         self._notify_admins = notify_admins
         self._ask_for_copies = ask_for_copies
         self._ingest_unread = ingest_unread
         self._clock_warnings = clock_warnings
+        self._connected_people = connected_people
         self._env = env
         self._people = people
 

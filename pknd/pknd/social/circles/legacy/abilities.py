@@ -25,6 +25,8 @@ class Ability(IntEnum):
     `DEVICES_OF_ANY_DATE` is accepting future-dated records that add or remove a device. `CORRECTED_ROSTERS`
     is letting a member list with a corrected date replace its misdated original.
     """
+    PARCELS = 13
+    """Keeping parcels as a helper."""
     HASHED_READERS = 14
     """Listing, as a helper, a parcel for the person whose key has its reader as a hash."""
 
