@@ -42,11 +42,6 @@ def knock_key(secret: bytes, guest: AuthorId) -> Ed25519Key:
     return Ed25519Key.from_seed(seed)
 
 
-def address_of(key_hash: bytes) -> AuthorId:
-    """Return the reader of a knock for an inviter of whom the guest knows only the invitation's hash."""
-    return AuthorId(key_hash.ljust(KEY_BYTES, b"\0"))
-
-
 def seal_knock(
     knock: Knock, key: Ed25519Key, *, author: AuthorId, signer: FileSigner, now: int, seed: bytes
 ) -> bytes:

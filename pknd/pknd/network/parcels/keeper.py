@@ -14,7 +14,7 @@ from pathlib import Path
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import hash_key
-from pkn_protocol.parcels.knocks import address_of
+from pkn_protocol.parcels.addresses import address_of
 from pkn_protocol.parcels.room import LIFETIME_MS, UNFINISHED_LIFETIME_MS, Usage, has_room, total_room
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import dataclass

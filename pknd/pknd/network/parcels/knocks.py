@@ -11,7 +11,8 @@ from typing import NamedTuple
 from pkn_protocol.channel import messages as m
 from pkn_protocol.invitations.invitation import Kind
 from pkn_protocol.mailbox.files import BadFile
-from pkn_protocol.parcels.knocks import Knock, address_of, knock_key, open_knock
+from pkn_protocol.parcels.addresses import address_of
+from pkn_protocol.parcels.knocks import Knock, knock_key, open_knock
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.network.parcels.dependencies import ParcelDependencies

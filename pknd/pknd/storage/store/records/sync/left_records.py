@@ -121,6 +121,9 @@ def helpers_by_audience(
     db: sqlite3.Connection, only: Collection[Cid] | None = None
 ) -> dict[str, set[AuthorId]]:
     """Map each audience to the helpers who have some of its undelivered records."""
+    # Each view asks, and a home without a helper may have many undelivered records.
+    if db.execute("SELECT 1 FROM left_record").fetchone() is None:
+        return {}
     rows = _select_undelivered(db, f"SELECT DISTINCT record.audience, helper FROM {{}} {_JOIN_LEFT}", only)  # noqa: S608
     helpers = defaultdict(set)
     for audience, helper in rows:
