@@ -18,7 +18,7 @@ def describe_removal(person: Person, name: str) -> list[str]:
             f"{name} is now out of {join_with_and(list(person.removed_from))}, also after an unblock"
         )
     if person.deleted_team_items:
-        items = count(person.deleted_team_items, "item")
+        items = count(person.deleted_team_items, "page or file", "pages and files")
         clauses.append(f"this computer no longer has {items} in your teams that only {name} wrote")
     return clauses
 

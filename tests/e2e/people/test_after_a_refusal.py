@@ -78,7 +78,7 @@ def test_his_edits_of_common_pages_stay_and_his_own_words_go(triangle, tmp_path)
     settle()
     assert reads(anna, "nettle") and "dial.png" in whole_files(anna)
 
-    assert "no longer has 1 item in your teams that only Sam wrote" in said(anna, "block", "Sam", "--yes")
+    assert "has 1 page or file in your teams that only Sam wrote" in said(anna, "block", "Sam", "--yes")
     sam.pkn("edit", page, "--append", "Later quince.")
     settle(60)
     Background.current().run(anna.inside.daemon.network.maintain())

@@ -14,7 +14,10 @@ import ifaddr
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from zeroconf._dns import DNSPointer
+from zeroconf._protocol.outgoing import DNSOutgoing
 from zeroconf.asyncio import AsyncServiceInfo
+from zeroconf.const import _CLASS_IN, _FLAGS_QR_RESPONSE, _TYPE_PTR
 
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.records.ids import DeviceId
@@ -83,6 +86,20 @@ async def test_two_find_each_other_on_loopback_and_not_themselves(make: Callable
     assert (found.addresses, found.port) == ((LOOPBACK,), 4321)
     assert not ada.of(ada.device) and not bruno.of(bruno.device)
     assert ada.discovery.announcement_state is Announcement.SEEN
+
+
+@pytest.mark.parametrize("name", ["line\nbreak", "bell\a"])
+async def test_an_odd_name_of_a_neighbour_is_no_error(make, caplog, name):
+    ada, bruno = make(), make()
+    await ada.discovery.start(LOOPBACK, 1234)
+    reply = DNSOutgoing(_FLAGS_QR_RESPONSE)
+    reply.add_answer_at_time(DNSPointer(SERVICE_TYPE, _TYPE_PTR, _CLASS_IN, 120, f"{name}.{SERVICE_TYPE}"), 0)
+    with socket.socket(type=socket.SOCK_DGRAM) as sender:
+        sender.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton(LOOPBACK))
+        sender.sendto(reply.packets()[0], ("224.0.0.251", 5353))
+    await bruno.discovery.start(LOOPBACK, 4321)
+    await ada.until(lambda: bool(ada.of(bruno.device)))
+    assert [record.message for record in caplog.records if record.levelname == "ERROR"] == []
 
 
 async def test_an_unplugged_adapter_does_not_end_discovery(make, monkeypatch):
