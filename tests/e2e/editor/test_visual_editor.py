@@ -159,6 +159,8 @@ def test_an_edit_changes_only_what_was_touched(chromium: Browser, tmp_path: Path
             assert Axe().run(page).response["violations"] == []
             expect(markdown(page)).to_have_value(OLD)
             page.get_by_text("Visual", exact=True).click()
+            # The switch takes a moment, and only the visual editor lets the heading follow the title.
+            expect(text).to_be_visible()
 
             page.get_by_label("Title").fill("Big oven")
             caret_behind(page, "Slow")
