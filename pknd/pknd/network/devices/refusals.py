@@ -14,7 +14,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.sync.marks import met_devices
 from pknd.storage.store.social.device_names import device_names
-from pknd.storage.store.social.peers import peers
+from pknd.storage.store.social.peers import known_helpers
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.refusals import Refusal, last_refusals
 
@@ -67,7 +67,7 @@ class RefusalDelivery:
 
         def read(db: sqlite3.Connection) -> dict[Refusal, list[DeviceId]]:
             own_devices = [device for device in devices_of(db, view.me) if device != self.env.keys.device]
-            helpers = connected_helpers | {row.device for row in peers(db) if row.is_helper}
+            helpers = connected_helpers | known_helpers(db).keys()
             marked = [(peer.device, peer.author, peer.mark.serial) for peer in met_devices(db) if peer.mark]
             undelivered = {}
             for refusal in last_refusals(db):

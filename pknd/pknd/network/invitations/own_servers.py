@@ -27,7 +27,7 @@ from pknd.storage.store.social.invitations import (
     remove_invitation,
     saved_invitations,
 )
-from pknd.storage.store.social.peers import peers
+from pknd.storage.store.social.peers import known_helpers
 from pknd.storage.store.social.people import devices_of
 
 _REPLY_TIMEOUT_SECONDS = 15.0
@@ -83,7 +83,7 @@ class OwnServers:
     def has_server(self, db: sqlite3.Connection) -> bool:
         devices = devices_of(db, self._env.keys.author)
         connected = (connection for connection in self._own_connections() if connection.is_helper)
-        return any(connected) or any(row.is_helper and row.device in devices for row in peers(db))
+        return any(connected) or any(device in devices for device in known_helpers(db))
 
     def _own_connections(self) -> list[Connection]:
         connections = self._network.connections.values()

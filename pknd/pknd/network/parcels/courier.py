@@ -30,7 +30,7 @@ from pknd.storage.store.records.sync.left_records import (
     has_left_parcels,
     has_left_records,
 )
-from pknd.storage.store.social.peers import peers
+from pknd.storage.store.social.peers import known_helpers
 
 if TYPE_CHECKING:
     from pknd.network.parcels.visit import Visit
@@ -73,7 +73,7 @@ class Courier:
         if not self._deps.consent:
             return []
         connected = self._deps.network.connected_authors()
-        absent = {row.author for row in await self._store.read(peers) if row.is_helper} - connected
+        absent = set((await self._store.read(known_helpers)).values()) - connected
         return [*sorted(self._helpers()), *sorted(chosen_helpers(self._deps.people.view) & absent)]
 
     def has_helpers(self) -> bool:

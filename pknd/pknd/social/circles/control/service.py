@@ -45,7 +45,7 @@ from pknd.storage.store.records.deleting.waiting_titles import has_erased_text
 from pknd.storage.store.social.circles import opt_into_circle, rostered_circles, set_circle_choice
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.mailboxes import saved_mailboxes
-from pknd.storage.store.social.peers import peers
+from pknd.storage.store.social.peers import known_helpers
 from pknd.storage.store.social.people import devices_of, holder_of_petname
 from pknd.storage.store.social.refusals import note_refusal
 from pknd.storage.store.social.teams import known_circle
@@ -96,8 +96,8 @@ class CircleService(SectionCommands, ParticipationCommands):
         """Warn a user who has helpers that none of them tells absent newcomers of a team."""
         view = self._people.view
         absent = newcomers.difference(self._connected_people())
-        rows = await self._env.store.read(peers) if absent else []
-        helpers = view.friends_and_colleagues.intersection(row.author for row in rows if row.is_helper)
+        owners = await self._env.store.read(known_helpers) if absent else {}
+        helpers = view.friends_and_colleagues.intersection(owners.values())
         if not helpers or view.me in helpers or not helpers.isdisjoint(view.readers(circle)):
             return []
         cause = f"{view.join_names(helpers)} is not in this team"

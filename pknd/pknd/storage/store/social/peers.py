@@ -53,6 +53,12 @@ def peers(db: sqlite3.Connection) -> list[PeerRow]:
     return [_peer_from_row(row) for row in rows]
 
 
+def known_helpers(db: sqlite3.Connection) -> dict[DeviceId, AuthorId | None]:
+    """Map the devices that last called themselves helpers to their owners."""
+    query = "SELECT device, author FROM peer WHERE is_helper ORDER BY last_seen DESC LIMIT ?"
+    return dict(db.execute(query, (MAX_PEERS,)))
+
+
 def get_peer(db: sqlite3.Connection, device: DeviceId) -> PeerRow | None:
     row = db.execute(f"SELECT {_COLUMNS} FROM peer WHERE device = ?", (device,)).fetchone()  # noqa: S608
     return None if row is None else _peer_from_row(row)
