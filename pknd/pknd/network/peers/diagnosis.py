@@ -26,6 +26,7 @@ STALLED_PROBLEM = "the connection breaks again and again, before anything is in 
 class ComputerFacts:
     """What this computer has observed of its own way into the network."""
 
+    listen: tuple[str, ...] = ()
     address: str = ""
     """The first address, with its port, at which other computers can dial this one, if there is any."""
     awaited_address: str = ""

@@ -157,12 +157,14 @@ class Dialer:
         """
         log.event("peer.gone", LogLevel.DEBUG, instance=_instance_label(instance))
         blinded = self._blinded_ids.pop(instance, b"")
-        for key, target in self.unreached_targets().items() if is_silent else ():
-            if target.instance == instance:
-                self._silent_targets[key] = (replace(target), blinded)
-        for key, (target, _) in () if is_silent else list(self._silent_targets.items()):
-            if target.instance == instance:
-                del self._silent_targets[key]
+        if is_silent:
+            for key, target in self.unreached_targets().items():
+                if target.instance == instance:
+                    self._silent_targets[key] = (replace(target), blinded)
+        else:
+            for key, (target, _) in list(self._silent_targets.items()):
+                if target.instance == instance:
+                    del self._silent_targets[key]
         self._plan.forget_instance(instance)
 
     def discovery_method(self, device: DeviceId) -> str | None:

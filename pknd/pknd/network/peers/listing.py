@@ -121,7 +121,7 @@ class PeerList:
         own_trouble = find_own_trouble(computer)
         return Peers(
             tuple(known_peers),
-            self.directory.listen_addresses(),
+            computer.listen,
             computer.announcement,
             hint=_as_hint(solitude),
             reach=reach,

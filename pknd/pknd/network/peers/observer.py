@@ -83,6 +83,7 @@ class NetworkObserver:
         pending_address = self._network.pending_address
         denied_hosts = discovery.find_denied_hosts()
         return ComputerFacts(
+            listen=addresses,
             address=next(
                 (address for address in addresses if not is_loopback(parse_address(address)[0])), ""
             ),
