@@ -41,6 +41,15 @@ def join_helper(helper: AnyNode, *people: InsideNode) -> None:
             trust_each_other(person, helper)
 
 
+def join_as_readers(helper: AnyNode, *people: InsideNode) -> None:
+    """Let each person join the team "meet" of a helper that reads nothing, while the others sleep."""
+    helper.pkn("team", "new", "meet")
+    link = helper.pkn("invite", "--team", "meet", "--reader")["invitation"]
+    for person in people:
+        with awake(person):
+            person.pkn("join", link)
+
+
 def befriend_apart(*people: InsideNode) -> None:
     """Let people trust each other by their ids, without meeting. The second pass fetches the last keys."""
     for person in people:

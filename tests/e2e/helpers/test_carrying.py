@@ -7,7 +7,16 @@ import os
 import pytest
 
 from tests.support.harness import running, trust_each_other
-from tests.support.helpers import awake, befriend_apart, id_of, join_helper, marks, new_helper, parcels_at
+from tests.support.helpers import (
+    awake,
+    befriend_apart,
+    id_of,
+    join_as_readers,
+    join_helper,
+    marks,
+    new_helper,
+    parcels_at,
+)
 from tests.support.inside_node import InsideNode, settle
 from tests.support.named_readers import TO_BOTH, reads, save_picture, whole_files
 from tests.support.page import read_view
@@ -114,11 +123,7 @@ def test_a_server_that_reads_nothing_carries_a_question_and_its_answer(tmp_path)
     server = new_helper(tmp_path)
     anna, ben, carla = people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben", "Carla")]
     with running(server):
-        server.pkn("team", "new", "meet")
-        link = server.pkn("invite", "--team", "meet", "--reader")["invitation"]
-        for person in people:
-            with awake(person):
-                person.pkn("join", link)
+        join_as_readers(server, *people)
         befriend_apart(anna, ben)
         with awake(anna):
             question = anna.pkn("publish", "--kind", "question", "-m", "When do I prune a walnut?")["item"]

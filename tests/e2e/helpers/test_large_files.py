@@ -11,7 +11,17 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.parcels.room import UNFINISHED_LIFETIME_MS
 from pknd.network.parcels.link import HelperLink
 from tests.support.harness import running
-from tests.support.helpers import awake, befriend_apart, id_of, key_of, marks, new_helper, parcels_at, replies
+from tests.support.helpers import (
+    awake,
+    befriend_apart,
+    id_of,
+    join_as_readers,
+    key_of,
+    marks,
+    new_helper,
+    parcels_at,
+    replies,
+)
 from tests.support.inside_node import InsideNode, settle
 from tests.support.named_readers import reads, save_picture, whole_files
 from tests.support.steps import counted_work
@@ -114,11 +124,7 @@ def readers(tmp_path):
     server = new_helper(tmp_path)
     anna, ben = people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben")]
     with running(server):
-        server.pkn("team", "new", "meet")
-        link = server.pkn("invite", "--team", "meet", "--reader")["invitation"]
-        for person in people:
-            with awake(person):
-                person.pkn("join", link)
+        join_as_readers(server, *people)
         befriend_apart(anna, ben)
         yield server, anna, ben
 
