@@ -149,6 +149,8 @@ def show(app: App, name: str) -> None:
         f"{_member_name(member)} {ago(member.last_heard)}" for member in people if member.last_heard
     ]:
         app.note(f"last heard: {', '.join(last_heard_texts)}")
+    if circle.untold:
+        app.note(sanitized(circle.untold))
     if circle.mailbox and circle.joined:
         app.note(f"its mailbox: {circle.mailbox}")
         print_guest_requests(app, mailbox_state := app.client.call(MAILBOX.of(name)))

@@ -387,7 +387,6 @@ class NetworkWing:
             ask_for_copies=self.receipts.retry_now,
             ingest_unread=self.mailboxes.ingest_unread,
             clock_warnings=self.clocks.refusal_warnings,
-            connected_people=self.channel.connected_authors,
         )
         # Upward: the list of devices shows which are connected, and a removal is sent to peers.
         self.devices = Devices(env, self.channel.is_connected)

@@ -174,9 +174,15 @@ def test_adding_an_absent_friend_says_that_the_helper_does_not_tell_him(readers)
         assert anna.pkn("team", "new", "works", "Ben")["warnings"] == [warning]
         assert anna.pkn("team", "new", "choir")["warnings"] == []
         assert warning in anna.pkn("team", "add", "choir", "Ben")["warnings"]
+    with awake(anna):
+        for team in ("works", "choir"):
+            assert warning in " ".join(anna.run("team", "show", team).stderr.split())
         with awake(ben):
             ben.connect(anna)
             assert anna.pkn("team", "new", "garden", "Ben")["warnings"] == []
+        settle()
+        for team in ("works", "choir", "garden"):
+            assert anna.pkn("team", "show", team)["untold"] is None
 
 
 def test_a_new_note_does_not_judge_the_backlog_again(readers, tmp_path):

@@ -41,6 +41,9 @@ async def team_notices(
     if circle.waiting:
         kind = AlertKind.CIRCLE_WAITING
         notices.append(PageNotice(kind.code, kind.urgency, as_sentence(circle.waiting), always_shown=True))
+    if circle.untold:
+        text = f"{circle.untold}."
+        notices.append(PageNotice("members-untold", Urgency.INFORMATION, text))
     # These name paths, or lead to views that a phone cannot open.
     if ON_PHONE not in request.app:
         if not is_start_page and face.services.status.stale_readers_warning():

@@ -16,8 +16,9 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
 from pknd.social.circles.control.arguments import find_any_circle, resolve_people
-from pknd.social.circles.control.description import describe_circle, with_presence
+from pknd.social.circles.control.description import describe_circle, with_presence, with_warnings
 from pknd.social.circles.control.section_checks import sort_sections_after_teams
+from pknd.social.circles.control.untold import explain_untold
 from pknd.social.circles.control.work_report import build_work_report
 from pknd.social.circles.legacy.abilities import Ability, people_without_ability
 from pknd.social.circles.membership import Membership, membership
@@ -53,14 +54,12 @@ class CircleCommands:
         ingest_unread: Callable[[str, Sequence[AuthorId]], Awaitable[None]],
         # Returns warnings about these people's devices that refuse a change because of its date.
         clock_warnings: Callable[[Collection[AuthorId]], list[str]] = lambda people: [],
-        connected_people: Callable[[], Collection[AuthorId]] = frozenset,
     ) -> None:
         self._sync_members = sync_members
         self._notify_admins = notify_admins
         self._ask_for_copies = ask_for_copies
         self._ingest_unread = ingest_unread
         self._clock_warnings = clock_warnings
-        self._connected_people = connected_people
         self._env = env
         self._people = people
 
@@ -112,9 +111,15 @@ class CircleCommands:
             )
             invitations = membership(circle).invitations(db, view.me, self._env.now())
             description = with_presence(db, describe_circle(db, view, circle), online)
-            return replace(description, work=report, links=len(invitations))
+            untold = explain_untold(db, view, circle, online) if circle.id in view.circles else None
+            return replace(description, work=report, links=len(invitations), untold=untold)
 
         return await self._env.store.read(describe)
+
+    async def circle_after_adding(self, ref: str, *warnings: str) -> Circle:
+        """Describe a circle with new members, and warn if no helper tells them."""
+        circle = await self.circle(ref)
+        return with_warnings(circle, *warnings, *filter(None, [circle.untold]))
 
     async def requested_people(
         self, request: CircleRequest, *, allow_blocked: bool = False

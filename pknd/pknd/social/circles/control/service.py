@@ -45,7 +45,6 @@ from pknd.storage.store.records.deleting.waiting_titles import has_erased_text
 from pknd.storage.store.social.circles import opt_into_circle, rostered_circles, set_circle_choice
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.mailboxes import saved_mailboxes
-from pknd.storage.store.social.peers import known_helpers
 from pknd.storage.store.social.people import devices_of, holder_of_petname
 from pknd.storage.store.social.refusals import note_refusal
 from pknd.storage.store.social.teams import known_circle
@@ -89,19 +88,7 @@ class CircleService(SectionCommands, ParticipationCommands):
         await self.announce_change(audience, await self._env.store.write(write_first_roster))
         if len(people) > MAX_MEMBERS:
             await self.add(name, replace(request, past=True, name=None, yes=True))
-        warnings = await self._warn_of_uncarried_news(audience, set(people))
-        return with_warnings(await self.circle(name), *warnings)
-
-    async def _warn_of_uncarried_news(self, circle: str, newcomers: set[AuthorId]) -> list[str]:
-        """Warn a user who has helpers that none of them tells absent newcomers of a team."""
-        view = self._people.view
-        absent = newcomers.difference(self._connected_people())
-        owners = await self._env.store.read(known_helpers) if absent else {}
-        helpers = view.friends_and_colleagues.intersection(owners.values())
-        if not helpers or view.me in helpers or not helpers.isdisjoint(view.readers(circle)):
-            return []
-        cause = f"{view.join_names(helpers)} is not in this team"
-        return [f"{cause}, so the news reaches {view.join_names(absent)} only at a meeting with a member"]
+        return await self.circle_after_adding(name)
 
     async def promote(self, ref: str, request: CircleRequest) -> Circle:
         """Promote the members named in the request to admins of the circle `ref`."""
@@ -196,8 +183,7 @@ class CircleService(SectionCommands, ParticipationCommands):
             warnings.append(
                 f"as a former admin, {former_admins} could still remove people with an altered pkn"
             )
-        warnings += await self._warn_of_uncarried_news(circle.id, set(people) - circle.people)
-        return with_warnings(await self.circle(ref), *warnings, *await self.roster_date_warnings(circle.id))
+        return await self.circle_after_adding(ref, *warnings, *await self.roster_date_warnings(circle.id))
 
     async def remove(self, ref: str, request: CircleRequest) -> Circle:
         """Remove people from a circle, so that they cannot read new items."""
