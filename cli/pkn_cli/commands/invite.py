@@ -9,10 +9,10 @@ import click
 from pkn_cli import options
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import DefaultGroup
+from pkn_cli.consents import settle_consents
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.invitation_file import write_invitation_file
-from pkn_cli.leads import show_leads_notice
 from pkn_cli.output.amounts import ago, format_age, format_time
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.invitations import print_invitation
@@ -106,7 +106,7 @@ def new(
     """
     if circle is None:
         offer_to_make_private(app)
-    show_leads_notice(app)
+    settle_consents(app)
     request = InviteRequest(minutes, name, addresses, circle, reader)
     with StatusLine("asking your router for a port", enabled=not app.json):
         reply = app.client.json(INVITE, request)

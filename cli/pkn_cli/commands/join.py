@@ -12,11 +12,11 @@ from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import PknCommand, command
 from pkn_cli.confirmation import send_with_confirmation
+from pkn_cli.consents import settle_consents
 from pkn_cli.context import App
 from pkn_cli.descriptors import is_descriptor
 from pkn_cli.failures import ReportedFailure
 from pkn_cli.invitation_file import read_invitation_file
-from pkn_cli.leads import show_leads_notice
 from pkn_cli.mailboxes import ask_for_mailbox_place, offer_mailbox, parse_mailbox_place
 from pkn_cli.output.amounts import count, format_age, format_time
 from pkn_cli.output.command_hints import shell_command, typed
@@ -148,7 +148,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         app.note("you trust each other now: each can read what the other publishes to trusted people")
         app.note(old_versions_note())
         app.note(f"to undo it: {typed('untrust {}', person_argument(person.id, person.petname))}")
-        show_leads_notice(app)
+        settle_consents(app)
     else:
         _print_problems(join_status)
         _note_range(app, join_status)

@@ -8,8 +8,8 @@ import click
 
 from pkn_cli import options
 from pkn_cli.command import command
+from pkn_cli.consents import settle_consents
 from pkn_cli.context import App
-from pkn_cli.leads import leads_line, show_leads_notice
 from pkn_cli.output.alerts import note_defaults, note_old_daemon, print_alert
 from pkn_cli.output.amounts import (
     ago,
@@ -33,7 +33,6 @@ from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.safety import safety_fields
 from pkn_cli.output.tables import print_fields
 from pkn_cli.output.terminal import is_piped
-from pkn_cli.parcels import ask_to_leave_parcels, kept_parcels_line
 from pkn_cli.service.manager import installed_service, system_unit_of
 from pkn_protocol.alerts import urgency_of, without_problems
 from pkn_protocol.control.backups import WORDS_CONFIRMED, WORDS_SHOWN
@@ -84,9 +83,7 @@ def status(app: App, review: bool, yes: bool) -> None:
     note_old_daemon(app, state)
     if sys.stderr.isatty():
         note_defaults(app, state)
-        if state.leads and state.leads.gives is None:
-            show_leads_notice(app, state, may_ask=not yes)
-        ask_to_leave_parcels(app, state.parcels, may_ask=not yes)
+        settle_consents(app, state, may_ask=not yes)
     _print_alerts(app, [alert for alert in alerts if alert not in dangers])
     if (diagnosis := state.diagnosis) and all(alert.code != diagnosis.code for alert in alerts):
         app.note(f"{diagnosis.text}; {diagnosis.next or diagnosis.hint}")
@@ -126,7 +123,7 @@ def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:
         *reach_fields(state.reach),
         ("downloading", format_fetch_progress(state.fetching)),
         ("stores", f"{count(state.items, 'item')} (notes, bookmarks, files), yours and others' together"),
-        ("", leads_line(state.leads)),
+        ("", _describe_leads(state)),
         ("news", f"{count(state.news, 'new or changed item')}; {see_news}" if state.news else ""),
         ("to read", f"{count(state.to_read, 'page')}, as a team asks; {see_news}" if state.to_read else ""),
         ("data folder", sanitized(state.home)),
@@ -137,7 +134,7 @@ def _terminal_fields(app: App, state: Status) -> list[tuple[str, str]]:
             f"{size(state.held_bytes)} for others' items and the search index "
             f"(limit {size(state.max_disk_bytes)})",
         ),
-        ("keeps", kept_parcels_line(state.parcels)),
+        ("keeps", _describe_kept_parcels(state)),
         ("search model", meaning_state_line(state.meaning)),
         ("scans, speech", recognition_line(state.recognition)),
         ("backup", _describe_backup(state.backup)),
@@ -176,7 +173,7 @@ def _piped_fields(app: App, state: Status) -> list[tuple[str, str]]:
             f"{count(state.items, 'item')} in {count(state.records, 'record')} "
             f"by {count(state.authors, 'person', 'people')}",
         ),
-        ("leads", leads_line(state.leads)),
+        ("leads", _describe_leads(state)),
         ("news", f"{count(state.news, 'item')}: {typed('news')}" if state.news else ""),
         ("to read", f"{count(state.to_read, 'request')}: {typed('news')}" if state.to_read else ""),
         (
@@ -267,3 +264,21 @@ def _missing_name_hint(state: Status) -> str:
     After a recovery of the identity there is no advice, because friends' computers send the name back.
     """
     return "" if state.recovered else f"no name is set yet; choose one with {typed('up --name NAME')}"
+
+
+def _describe_leads(state: Status) -> str:
+    if state.leads is None or not state.leads.summaries:
+        return ""
+    return wording(
+        "searches also find {items} by {people}",
+        items=count(state.leads.summaries, "public item"),
+        summaries=count(state.leads.summaries, "summary", "summaries"),
+        people=count(state.leads.people, wording("friend's friend"), wording("friends' friends")),
+    )
+
+
+def _describe_kept_parcels(state: Status) -> str:
+    if state.parcels is None or not state.parcels.kept:
+        return ""
+    kept = count(state.parcels.kept, "encrypted parcel")
+    return f"{kept} for others, {size(state.parcels.kept_bytes)} (limit {size(state.parcels.max_bytes)})"

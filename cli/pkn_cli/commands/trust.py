@@ -12,9 +12,9 @@ import click
 from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.confirmation import confirm
+from pkn_cli.consents import settle_consents
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.leads import show_leads_notice
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.people import describe_last_seen, print_person
 from pkn_cli.output.references import claimed_name, key_ref, person_argument, worded
@@ -89,7 +89,7 @@ def trust(app: App, person: str, petname: str | None, old_friend: str | None, ye
         plan = plan._replace(replaced=_offer_replacement(plan.offered), offered=None)
     # The full ids: the user confirmed these people, and no others.
     request = TrustRequest(petname, plan.replaced.id if plan.replaced else None)
-    show_leads_notice(app, may_ask=not yes)
+    settle_consents(app, may_ask=not yes)
     friend = app.call_for_result(TRUST.of(target.id), request)
     _print_outcome(app, target, friend, was_confirmed=should_ask)
     if access and not should_ask:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from pkn_cli.consents import settle_consents
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.leads import show_leads_notice
 from pkn_cli.output.amounts import format_time
 from pkn_cli.output.command_hints import typed
 from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle
@@ -50,4 +50,4 @@ def note_team_searches(app: App, team: Circle) -> None:
     if team.searches and team.team is None:
         app.note(f"your searches go to this team. {COLLEAGUES_SEE}")
         app.note(f"to keep them from it: {typed('team searches {} off', team.name)}")
-        show_leads_notice(app)
+        settle_consents(app)

@@ -10,6 +10,7 @@ from hashlib import blake2b
 
 from pkn_protocol.alerts import AlertKind
 from pkn_protocol.amounts import summarise_names
+from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import InvitationState, JoinState
 from pkn_protocol.control.review import Review, ReviewEntry
@@ -31,15 +32,7 @@ _TEXT_BY_PAUSE_CAUSE = {
     RECOVERY: "your identity was recovered",
     COPY: "an earlier copy of the database came back",
 }
-_PRIVACY_SETTINGS = (
-    "default_audience",
-    "keep_metadata",
-    "mdns",
-    "open_port",
-    "reach",
-    "helper",
-    "leave_parcels",
-)
+_PRIVACY_SETTINGS = ("default_audience", "keep_metadata", "mdns", "open_port", "reach", "helper", *CONSENTS)
 """The settings that decide what other people learn about the user."""
 _MAX_NAMED_PEOPLE = 12
 _MAX_WARNING_CHARS = 600

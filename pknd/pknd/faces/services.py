@@ -9,13 +9,13 @@ status 500. When the client disconnects, a service's iterator is closed (`aclose
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Protocol
 
 from pkn_protocol.control.assistants import WebAddress
 from pkn_protocol.control.phones import Pairing, Phone, Phones
 from pkn_protocol.control.review import Review
-from pkn_protocol.control.status import Alert, LeadsState, OpenDefault, Status
+from pkn_protocol.control.status import Alert, OpenConsent, OpenDefault, Status
 from pkn_protocol.values import value_class
 from pknd.faces.mailboxes import MailboxApi
 from pknd.faces.notifications.service import Notifications
@@ -41,19 +41,19 @@ class ReviewService(Protocol):
 
 
 class StatusService(Protocol):
-    """The daemon's status, its alerts, and the notices that the user can dismiss."""
+    """The daemon's status, its alerts, and the user's open choices on privacy."""
 
     async def status(self) -> Status: ...
 
     async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]: ...
 
-    async def undismissed_defaults(self) -> tuple[OpenDefault, ...]: ...
+    async def exposing_defaults(self) -> tuple[OpenDefault, ...]: ...
 
-    async def dismiss_defaults(self) -> None: ...
+    def open_consents(self) -> Iterator[OpenConsent]: ...
 
-    async def undismissed_leads(self) -> LeadsState | None: ...
+    async def is_dismissed(self, code: str) -> bool: ...
 
-    async def dismiss_leads(self) -> None: ...
+    async def dismiss(self, code: str) -> None: ...
 
     def stale_readers_warning(self) -> str | None:
         """Return a warning that names who can read the user's items, or None if sharing is not paused.

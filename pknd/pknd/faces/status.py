@@ -4,10 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import os
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 
-from pkn_protocol.control.status import Alert, LeadsState, OpenDefault, ParcelsState, SettingSource, Status
+from pkn_protocol.amounts import join_with_and
+from pkn_protocol.consents import CONSENTS, LEADS, PARCELS
+from pkn_protocol.control.status import (
+    Alert,
+    LeadsState,
+    OpenConsent,
+    OpenDefault,
+    ParcelsState,
+    SettingSource,
+    Status,
+)
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import did_key
 from pkn_system import system
@@ -21,13 +32,12 @@ from pknd.library.wiring import LibraryWing
 from pknd.network.peers.listing import fetching_status
 from pknd.network.wiring import NetworkWing
 from pknd.social.circles.teams.disputes import dispute_alerts
-from pknd.social.trust.leads import gives_leads
 from pknd.social.wiring import SocialWing
 from pknd.storage.home_size import measure_home
 from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.records.lookup import lead_counts, store_counts
 from pknd.storage.store.records.quotas.retention import block_file_bytes, disk_usage, index_bytes
-from pknd.storage.store.settings import DEFAULTS_NOTICE_READ, LEADS_NOTICE_READ
+from pknd.storage.store.settings import NOTICE_READ
 from pknd.storage.wiring import StorageWing
 
 _NAME_VISIBLE_DEFAULT_NOTICE = OpenDefault(
@@ -82,43 +92,27 @@ class StatusReport(AlertList):
         sources = {default: (await self._config.setting(default.setting)).source for default in candidates}
         return tuple(default for default in candidates if sources[default] is SettingSource.DEFAULT)
 
-    async def undismissed_defaults(self) -> tuple[OpenDefault, ...]:
-        """Return `exposing_defaults`, or nothing if the user has dismissed the notice about them."""
-        defaults = () if self._env.store.is_damaged else await self.exposing_defaults()
-        return () if not defaults or await self._env.store.read(DEFAULTS_NOTICE_READ.exists) else defaults
+    def open_consents(self) -> Iterator[OpenConsent]:
+        parcels = self._network.courier.state()
+        for setting, consent in CONSENTS.items():
+            is_chosen = getattr(self._config.config, setting) is not None
+            if is_chosen or (consent is PARCELS and not parcels.needs_answer):
+                continue
+            is_on = consent in self._people.view.default_consents
+            question = consent.question.format(helpers=join_with_and(parcels.helpers))
+            yield OpenConsent(setting, is_on, consent.notice if is_on else question, consent.details)
 
-    async def dismiss_defaults(self) -> None:
-        await self._env.store.write(lambda db: DEFAULTS_NOTICE_READ.put(db, b""))
+    async def is_dismissed(self, code: str) -> bool:
+        return self._env.store.is_damaged or await self._env.store.read(NOTICE_READ[code].exists)
 
-    async def leads(self) -> LeadsState:
-        """Report on leads (friends of the user's contacts, whose public summaries are kept for searches).
+    async def dismiss(self, code: str) -> None:
+        await self._env.store.write(lambda db: NOTICE_READ[code].put(db, b""))
 
-        The report counts the stored items and their authors. It also says whether the user names their own
-        friends to others as leads.
-        """
-        setting = self._config.config.give_leads
-        lead_totals = await self._env.store.read(lead_counts)
-        return LeadsState(
-            lead_totals.items, lead_totals.authors, gives_leads(self._people.view, setting), setting is None
-        )
-
-    async def undismissed_leads(self) -> LeadsState | None:
-        """Return the report on leads (friends of friends) if the browser should show a notice, else None.
-
-        The notice is shown if the user has a friend, has not chosen the setting `give_leads`, and has not
-        dismissed the notice.
-        """
-        needs_notice = self._config.config.give_leads is None and bool(self._people.view.trusted)
-        if (
-            not needs_notice
-            or self._env.store.is_damaged
-            or await self._env.store.read(LEADS_NOTICE_READ.exists)
-        ):
-            return None
-        return await self.leads()
-
-    async def dismiss_leads(self) -> None:
-        await self._env.store.write(lambda db: LEADS_NOTICE_READ.put(db, b""))
+    async def _report_leads(self) -> LeadsState:
+        choice = self._config.config.give_leads
+        totals = await self._env.store.read(lead_counts)
+        gives = self._people.view.has_consented(LEADS, choice)
+        return LeadsState(totals.items, totals.authors, gives, choice is None)
 
     async def _report_parcels(self) -> ParcelsState:
         state = self._network.courier.state()
@@ -185,7 +179,8 @@ class StatusReport(AlertList):
             removed=self._people.is_this_device_removed,
             alerts=alerts,
             defaults=await self.exposing_defaults(),
-            leads=await self.leads(),
+            leads=await self._report_leads(),
+            consents=tuple(self.open_consents()),
             parcels=await self._report_parcels(),
             old_trust=self.stale_readers_warning(),
             meaning=await self._finding.meaning.state(),

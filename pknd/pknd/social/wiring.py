@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from contextlib import suppress
 
+from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.base.errors import ComputerRemoved
@@ -87,10 +88,8 @@ class SocialWing:
     def _computed_default(self, key: str) -> str | None:
         """Return the computed default of a setting that the user has not set, or None if it has none."""
         view = self.people.view
-        if key == "give_leads":
-            return "true" if view.leads_by_default else "false"
-        if key == "leave_parcels":
-            return "true" if view.parcels_by_default else "false"
+        if key in CONSENTS:
+            return "true" if CONSENTS[key] in view.default_consents else "false"
         if key == "name":
             return view.names.get(view.me)
         return None

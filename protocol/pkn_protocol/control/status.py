@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import field
 from enum import StrEnum
 
+from pkn_protocol.consents import LEADS, PARCELS
 from pkn_protocol.control.backups import Safety
 from pkn_protocol.control.deliveries import LastHeard, Undelivered
 from pkn_protocol.control.meaning import MeaningState
@@ -99,13 +100,20 @@ class OpenDefault:
     text: str
 
 
-GIVE_LEADS = "give_leads"
-"""Key of the setting that lets the user's friends and colleagues learn who the user's friends are."""
-GIVE_LEADS_WARNING = (
-    "Your friends, and your colleagues in small teams, then learn which of your friends publish. "
-    "They keep those people's public summaries, and so find them while you are offline."
-)
-"""The privacy notice on what other people learn if the setting `give_leads` is on."""
+@dataclass(frozen=True, slots=True)
+class OpenConsent:
+    """A setting on privacy that the user has not chosen. `text` is a notice if it is on, else a question."""
+
+    setting: str
+    is_on: bool
+    text: str
+    details: str
+
+
+GIVE_LEADS = LEADS.setting
+GIVE_LEADS_WARNING = LEADS.details
+LEAVE_PARCELS = PARCELS.setting
+LEAVE_PARCELS_WARNING = PARCELS.details
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,15 +131,6 @@ class LeadsState:
     people: int
     gives: bool | None
     is_default: bool
-
-
-LEAVE_PARCELS = "leave_parcels"
-"""Key of the setting that lets helpers keep what the user writes for people who are offline."""
-LEAVE_PARCELS_WARNING = (
-    "A helper that you trust, or that is an admin of your team, then keeps it in parcels that it cannot "
-    "open. It learns for whom you leave something, its size and its time."
-)
-"""The privacy notice on what a helper learns if the setting `leave_parcels` is on."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -254,6 +253,7 @@ class Status:
     defaults: tuple[OpenDefault, ...] = ()
     leads: LeadsState | None = None
     parcels: ParcelsState | None = field(default=None, kw_only=True)
+    consents: tuple[OpenConsent, ...] = field(default=(), kw_only=True)
     holders: Holders | None = None
     """The readers who have not confirmed the deletions of the last 30 days."""
     memory_bytes: int | None = None

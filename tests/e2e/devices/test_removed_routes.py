@@ -52,7 +52,7 @@ FORM_EXCEPTIONS = {
         /machine /machine/defaults /machine/leads /machine/login /machine/nightly /machine/skip-release
         /machine/words /meaning /meaning/offer /notifications /phones /phones/address /phones/{number}/remove
         /recognition /restore/cancel /restore/file /restore/state /restore/{way} /review /tor
-        /backup/copied /backup/later /backup/words""",
+        /backup/copied /backup/later /backup/words /machine/parcels""",
     "it changes a list, a mark or a draft that no other person sees": """
         /circles/searches /drafts/discard /drafts/save /entries /items/{item}/favourite /items/{item}/unsent
         /looking /looking/{number}/remove /news/seen /searches /searches/{name}/remove /watched

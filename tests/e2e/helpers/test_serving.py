@@ -7,9 +7,10 @@ import os
 import pytest
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.consents import PARCELS
 from pkn_protocol.parcels.room import LIFETIME_MS
 from pkn_protocol.records.ids import AuthorId, did_key
-from pknd.storage.store.settings import PARCELS_BY_DEFAULT
+from pknd.storage.store.settings import ON_BY_DEFAULT
 from tests.support.chain import on_terminal
 from tests.support.harness import running
 from tests.support.helpers import awake, join_helper, key_of, marks, new_helper, parcels_at, replies
@@ -101,7 +102,7 @@ def test_nothing_is_left_with_a_helper_that_is_only_a_colleague(tmp_path):
 def test_an_upgraded_home_asks_first_and_the_setting_withdraws(friends):
     server, anna, _ = friends
     with awake(anna):
-        Background.current().run(anna.inside.env.store.write(PARCELS_BY_DEFAULT.remove))
+        Background.current().run(anna.inside.env.store.write(ON_BY_DEFAULT[PARCELS].remove))
     with awake(anna):
         anna.publish(NOTE, "--to", "Ben")
         settle()

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from playwright.sync_api import expect
 
 from pkn_protocol.channel import messages as m
+from pkn_protocol.consents import LEADS
 from pkn_protocol.records.ids import did_key, parse_cid, raw_cid
 from pkn_protocol.records.model import Comment, Item, Profile
 from pknd.storage.store.contents.missing import missing_content_rows
@@ -19,7 +20,7 @@ from pknd.storage.store.index.embeddings import choose_model
 from pknd.storage.store.index.index import language_totals
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.folders.trees import lists_in_use
-from pknd.storage.store.settings import LEADS_BY_DEFAULT
+from pknd.storage.store.settings import ON_BY_DEFAULT
 from tests.support.chain import (
     MONTH_MS,
     chain,  # noqa: F401
@@ -342,7 +343,7 @@ def test_a_new_home_is_told_once_and_an_upgraded_one_gives_nothing_until_it_is_a
     notices = [anna.run("trust", dora.id, "--yes").stderr for _ in range(2)]
     assert ["config set give_leads false" in notice for notice in notices] == [True, False]
     anna.pkn("untrust", dora.id)
-    run(carla.inside.env.store.write(LEADS_BY_DEFAULT.remove))
+    run(carla.inside.env.store.write(ON_BY_DEFAULT[LEADS].remove))
     run(carla.inside.daemon.social.people.on_circles_changed(()))
     publish(bea)
     publish(dora, KILN)
@@ -359,9 +360,9 @@ def test_a_new_home_is_told_once_and_an_upgraded_one_gives_nothing_until_it_is_a
 @pytest.mark.needs("posix")
 @pytest.mark.parametrize(("typed", "gives"), [("y", True), ("", False)])
 def test_a_terminal_asks_an_upgraded_home_once_but_stops_no_script(tmp_path, typed, gives):
-    question = "Name your friends? [y/N]"
+    question = "Allow that? [y/N]"
     with running(carla := InsideNode("Carla", tmp_path)):
-        run(carla.inside.env.store.write(LEADS_BY_DEFAULT.remove))
+        run(carla.inside.env.store.write(ON_BY_DEFAULT[LEADS].remove))
         run(carla.inside.daemon.social.people.on_circles_changed(()))
         assert question not in on_terminal(carla, "status", typed="y", is_piped=True)
         assert question not in on_terminal(carla, "trust", did_key(Person("Bea").author), "--yes", typed="y")
@@ -380,7 +381,7 @@ def test_the_browser_tells_or_asks_once_and_the_choice_holds_on_all_computers(
     laptop = InsideNode("Carla", tmp_path / "laptop")
     with running(carla, bea):
         if is_upgraded:
-            run(carla.inside.env.store.write(LEADS_BY_DEFAULT.remove))
+            run(carla.inside.env.store.write(ON_BY_DEFAULT[LEADS].remove))
         link(carla, bea)
         run(join(laptop.inside, carla.inside))
         with running(laptop):
@@ -390,9 +391,7 @@ def test_the_browser_tells_or_asks_once_and_the_choice_holds_on_all_computers(
             page = (visit := Visit(chromium, carla)).page
             page.get_by_role("link", name="Read and decide").click()
             expect(page.locator("#leads")).to_contain_text("learn which of your friends publish")
-            page.get_by_role(
-                "button", name="Name my friends" if is_upgraded else "That’s fine", exact=True
-            ).click()
+            page.get_by_role("button", name="Yes" if is_upgraded else "That’s fine", exact=True).click()
             expect(page.locator("[data-alert=leads]")).to_have_count(0)
             settle()
             assert laptop.pkn("status")["leads"]["gives"] is True

@@ -17,6 +17,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, select_autoescap
 from multidict import MultiMapping
 
 from pkn_protocol import amounts
+from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control.backups import Safety, describe_backup, describe_only_here, describe_words
 from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle, CircleMember
 from pkn_protocol.control.deliveries import stage_mark, undelivered_words
@@ -378,6 +379,7 @@ class Face:
             "step_words": lambda computers: describe_step(computers, self.now()),
             "admin_could_hide": ADMIN_COULD_HIDE,
             "colleagues_see": COLLEAGUES_SEE,
+            "consents": CONSENTS,
             "rating_words": RATING_WORDS,
             "safety_words": describe_words,
             "safety_backup": lambda safety: describe_backup(safety, self._templates.filters["when"]),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable, Mapping, Sequence
 
+from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.settings import (
@@ -43,8 +44,7 @@ from pknd.storage.store.social.teams import (
 
 _SAFE_FALLBACK_SETTINGS = {
     "default_audience": b"private",
-    "give_leads": b"false",
-    "leave_parcels": b"false",
+    **dict.fromkeys(CONSENTS, b"false"),
     "search_scope": b"local",
 }
 """Safe values for settings whose last value came from a removed, perhaps stolen, device.

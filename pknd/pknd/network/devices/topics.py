@@ -36,9 +36,8 @@ from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch
 from pknd.storage.store.records.lookup import ItemFilter
 from pknd.storage.store.settings import (
     CIRCLE_CHOICE,
-    LEADS_BY_DEFAULT,
     MEMBER_ELSEWHERE,
-    PARCELS_BY_DEFAULT,
+    ON_BY_DEFAULT,
     SENDS_QUERIES_TO_TEAM,
     SKIPPED_QUESTION,
     TEAM_OF_TWO,
@@ -465,8 +464,7 @@ TOPICS: Mapping[str, Topic] = {
     "searches": Topic(_read_team_search_flags, _write_team_search_flag),
     "pair": Topic(_read_teams_of_two, _write_team_of_two),
     "skipped": Topic(_read_skipped_questions, _write_skipped_question, can_unset=True),
-    "leads": _default_topic(LEADS_BY_DEFAULT),
-    "helpers": _default_topic(PARCELS_BY_DEFAULT),
+    **{consent.device_topic: _default_topic(flag) for consent, flag in ON_BY_DEFAULT.items()},
     "words": Topic(_read_words_facts, _write_words_fact),
     "continued": Topic(_read_chosen_log_roots, _write_chosen_log_root, can_unset=True),
     "forgotten": Topic(_read_forgotten_changes, _write_forgotten_change),

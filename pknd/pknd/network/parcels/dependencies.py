@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pkn_protocol.consents import PARCELS
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.payload import MAX_CARRIED_BYTES
 from pkn_protocol.values import value_class
@@ -34,8 +35,7 @@ class ParcelDependencies:
     @property
     def consent(self) -> bool | None:
         """Whether the user leaves parcels. It is None until the user of an upgraded home has answered."""
-        setting = self.config.config.leave_parcels
-        return True if setting is None and self.people.view.parcels_by_default else setting
+        return self.people.view.has_consented(PARCELS, self.config.config.leave_parcels)
 
     def may_leave_with(self, helper: AuthorId) -> bool:
         """Tell whether the user's parcels may lie with a helper. A pause of sharing only stops new ones."""

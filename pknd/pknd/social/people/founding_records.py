@@ -16,7 +16,7 @@ from pknd.storage.keys.secrets import is_recovering
 from pknd.storage.own_records import OwnRecords, sign_own
 from pknd.storage.store.pause import RECOVERY, Rollback, save_rollback
 from pknd.storage.store.records.lookup import current_record
-from pknd.storage.store.settings import LEADS_BY_DEFAULT, OWN_STATE, PARCELS_BY_DEFAULT, STARTED_WITHOUT_NAME
+from pknd.storage.store.settings import ON_BY_DEFAULT, OWN_STATE, STARTED_WITHOUT_NAME
 from pknd.storage.store.social.people import device_block, device_record_id
 from pknd.storage.store.social.recovery import begin_recovery, own_recovery_records, recovery_progress
 
@@ -44,8 +44,8 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
             save_rollback(db, Rollback(RECOVERY, time=now))
         else:
             # An earlier identity may have been promised that its friends stay unknown to each other.
-            LEADS_BY_DEFAULT.put(db, b"")
-            PARCELS_BY_DEFAULT.put(db, b"")
+            for flag in ON_BY_DEFAULT.values():
+                flag.put(db, b"")
         own_records.store(record or _sign_device_record(env, now))
     if OWN_STATE.get(db) is None and own_recovery_records(db, keys.author):
         # The recovery records are older than this database, which was rebuilt from parts of another one.

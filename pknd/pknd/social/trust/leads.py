@@ -9,6 +9,7 @@ from __future__ import annotations
 import sqlite3
 from dataclasses import replace
 
+from pkn_protocol.consents import LEADS
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import readers_of
@@ -34,24 +35,14 @@ def partners_of(view: PeopleView) -> frozenset[AuthorId]:
     return frozenset(people - view.blocked - {view.me})
 
 
-def gives_leads(view: PeopleView, give_leads: bool | None) -> bool | None:
-    """Tell whether the user lets partners (friends and close colleagues) know who the user's friends are.
-
-    None means that the user has not been asked yet.
-    """
-    if give_leads is None and view.leads_by_default:
-        return True
-    return give_leads
-
-
 def friends_given_as_leads(
     db: sqlite3.Connection, view: PeopleView, give_leads: bool | None
 ) -> tuple[AuthorId, ...]:
     """List the friends whom the user names to partners (friends and close colleagues).
 
-    These are the friends who have a public item. The list is empty unless `gives_leads` is true.
+    These are the friends who have a public item. The list is empty unless the user has consented.
     """
-    return people_with_public_items(db, view.trusted) if gives_leads(view, give_leads) else ()
+    return people_with_public_items(db, view.trusted) if view.has_consented(LEADS, give_leads) else ()
 
 
 def readers_to_name(
@@ -59,9 +50,9 @@ def readers_to_name(
 ) -> dict[AuthorId, tuple[AuthorId, ...]]:
     """Map each partner to the other partners whose comments ask to be named to her.
 
-    A mere lead is never named, so names cannot circle. The map is empty unless `gives_leads` is true.
+    A mere lead is never named, so names cannot circle. The map is empty unless the user has consented.
     """
-    partners = partners_of(view) if gives_leads(view, give_leads) else frozenset()
+    partners = partners_of(view) if view.has_consented(LEADS, give_leads) else frozenset()
     readers: dict[AuthorId, tuple[AuthorId, ...]] = {}
     for reader in sorted(partners):
         for owner in owners_told_by(db, reader) & partners:

@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import Protocol
 
 from pkn_protocol.channel.messages import REMOVAL_BYTES
+from pkn_protocol.consents import Consent
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import Scope
 from pkn_protocol.control.summaries import Contributor
@@ -34,8 +35,7 @@ from pknd.social.trust.own_circles import TRUSTED
 from pknd.storage.store.index.doubted_authors import all_doubted_authors
 from pknd.storage.store.records.admission.removed_devices import removals_by_device
 from pknd.storage.store.settings import (
-    LEADS_BY_DEFAULT,
-    PARCELS_BY_DEFAULT,
+    ON_BY_DEFAULT,
     SENDS_QUERIES_TO_TEAM,
     TEAM_OF_TWO,
 )
@@ -138,10 +138,8 @@ class PeopleView:
     """The strangers whom `partners` have named as their friends. Each maps to the partners who did so."""
     refused_leads: Mapping[AuthorId, frozenset[AuthorId]] = field(default_factory=dict)
     """For each blocked or untrusted person, the `partners` who have named that person as their friend."""
-    leads_by_default: bool = False
-    """Whether an unset `give_leads` setting means yes, so that `partners` are told the user's friends."""
-    parcels_by_default: bool = False
-    """Whether an unset `leave_parcels` setting means yes, so that helpers learn whom the user writes to."""
+    default_consents: frozenset[Consent] = frozenset()
+    """The consents that are on while their settings are unset."""
     reader_sets: Mapping[str, ReaderSet] = field(default_factory=dict)
     """By audience, the stored sets of named readers: the user's own, and those that name the user."""
     typed_sets: dict[str, ReaderSet] = field(default_factory=dict, compare=False)
@@ -149,6 +147,10 @@ class PeopleView:
 
     All views share this memo, since an audience is a hash and can never mean other people.
     """
+
+    def has_consented(self, consent: Consent, choice: bool | None) -> bool | None:
+        """Apply the default to the user's choice of a setting. None means that she has yet to be asked."""
+        return True if choice is None and consent in self.default_consents else choice
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -489,8 +491,7 @@ def read_view(
         stale_members=stale_members,
         left_circles=left_circles,
         queried_teams=SENDS_QUERIES_TO_TEAM.members(db),
-        leads_by_default=LEADS_BY_DEFAULT.exists(db),
-        parcels_by_default=PARCELS_BY_DEFAULT.exists(db),
+        default_consents=frozenset(consent for consent, flag in ON_BY_DEFAULT.items() if flag.exists(db)),
         introduction_teams=frozenset(TEAM_OF_TWO.members(db)),
         past_shared_circles=_past_shared_circles(db, me, left_circles.values()),
         new_section_members=frozenset[AuthorId]().union(

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control import recognition
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF
@@ -384,16 +385,17 @@ SETTINGS: dict[str, SettingRule] = {
         "colleagues in teams that get your searches. With horizon, also your friends and those whom they "
         "vouch for, who forward the words without your name.",
     ),
-    "give_leads": SettingRule(
-        _parse_bool,
-        "true; after an upgrade false, until you are asked",
-        "true or false",
-        "give_leads = false",
-        "Name your friends who have public items to your friends, and to colleagues in small teams. "
-        "They then keep those people's short public notes, and find them offline. "
-        "Also name a reader to an author, if you know both and the reader has asked for it.",
-        has_computed_default=True,
-    ),
+    **{
+        setting: SettingRule(
+            _parse_bool,
+            "true; after an upgrade false, until you are asked",
+            "true or false",
+            f"{setting} = false",
+            f"{consent.label}. {consent.details}",
+            has_computed_default=True,
+        )
+        for setting, consent in CONSENTS.items()
+    },
     "lead_texts": SettingRule(
         _parse_bool,
         "true",
@@ -409,15 +411,6 @@ SETTINGS: dict[str, SettingRule] = {
         "helper = true",
         "This computer is always on. It relays more for the people you trust, and holds their files and "
         "sealed parcels for the time when they are offline.",
-    ),
-    "leave_parcels": SettingRule(
-        _parse_bool,
-        "true; after an upgrade false, until you are asked",
-        "true or false",
-        "leave_parcels = false",
-        "Leave answers, comments, notes for named people and new keys with a helper that you trust, or that "
-        "is an admin of your team. It cannot open them, but learns their readers, sizes and times.",
-        has_computed_default=True,
     ),
     "relay_per_second": SettingRule(
         _size_parser(_MIN_RELAY_BYTES_PER_SECOND),
@@ -614,8 +607,7 @@ PERSONAL_SETTINGS = (
     "default_audience",
     "search_scope",
     "keep_metadata",
-    "give_leads",
-    "leave_parcels",
+    *CONSENTS,
     "lang",
     "feed_hours",
     "feed_days",

@@ -13,6 +13,8 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 import cbor2
 
+from pkn_protocol.consents import CONSENTS
+
 T = TypeVar("T")
 _FAMILY_MEMBERS_SQL = "FROM setting WHERE key >= ?1 AND key < ?1 || char(0x10ffff)"
 
@@ -96,10 +98,10 @@ FEED_FAILING_SINCE = Setting("feed-failing:", DIGITS)  # by followed feed: a tim
 # The web interface
 WEB_PORT = Setting("web:port", Codec[int](lambda port: port.to_bytes(2), int.from_bytes))
 WEB_RESTORE_REPORT = Setting("web:restored", BYTES)
-DEFAULTS_NOTICE_READ = Setting("web:defaults-told", BYTES)  # empty: the user has read what strangers see
-LEADS_NOTICE_READ = Setting(
-    "web:leads-told", BYTES
-)  # empty: the user has read that partners learn of friends
+NOTICE_READ = {
+    code: Setting(f"web:{code}-told", BYTES)  # empty: the user has dismissed this notice on privacy
+    for code in ("defaults", *(consent.code for consent in CONSENTS.values()))
+}
 SAFETY_NOTICE_PUT_OFF = Setting("web:safety-put-off", DIGITS)  # when the user put the notice off
 WEB_SECRET = Setting("web:secret", BYTES)
 STARTED_WITHOUT_NAME = Setting(
@@ -123,8 +125,9 @@ LOST_BY_BLOCK = Setting("lost-by-block:", BYTES)  # by author, empty: a block ha
 ANNOUNCED_ROLLBACK = Setting("announced-rollback", DIGITS)  # the time of the last one that led to a reset
 HEARD_RESET = Setting("reset:", DIGITS)  # by author: the `reset` for which their receipts were forgotten
 PUBLIC_TRACKED = Setting("public-tracked", DIGITS)  # up to this serial, public contents got a delivery mark
-LEADS_BY_DEFAULT = Setting("leads-by-default", BYTES)  # empty: the identity began when pkn had leads
-PARCELS_BY_DEFAULT = Setting("parcels-by-default", BYTES)  # empty: it began when helpers kept parcels
+ON_BY_DEFAULT = {  # empty: the identity began when pkn had this setting
+    consent: Setting(f"{consent.code}-by-default", BYTES) for consent in CONSENTS.values()
+}
 
 # Circles
 CIRCLE_CHOICE = Setting("circle:", _flag_codec(b"in"))  # by circle: whether the user wants to be in it

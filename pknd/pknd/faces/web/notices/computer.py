@@ -7,22 +7,14 @@ from collections.abc import Iterable, Sequence
 from aiohttp import web
 
 from pkn_protocol.alerts import AlertKind, Urgency, urgency_of, without_problems
-from pkn_protocol.amounts import join_with_and
+from pkn_protocol.consents import CONSENTS, LEADS
 from pkn_protocol.control.deliveries import Undelivered, undelivered_words
-from pkn_protocol.control.status import (
-    GIVE_LEADS_WARNING,
-    LEAVE_PARCELS_WARNING,
-    NEWER_RELEASE,
-    Alert,
-    LeadsState,
-    OpenDefault,
-    ParcelsState,
-)
+from pkn_protocol.control.status import NEWER_RELEASE, Alert, OpenConsent, OpenDefault
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pknd.base.advice import with_advice
 from pknd.faces.web.common.advice import StepLink, link_for_hint
 from pknd.faces.web.common.words import as_sentence
-from pknd.faces.web.face import FACE, ON_PHONE
+from pknd.faces.web.face import FACE, ON_PHONE, Face
 from pknd.faces.web.notices.board import Answer, PageNotice
 from pknd.faces.web.notices.safety import safety_notices
 
@@ -43,12 +35,7 @@ async def start_page_notices(request: web.Request) -> list[PageNotice]:
     ]
     is_removed = face.social.people.is_this_device_removed
     notices = fault_notices(services.problems(), alerts, back="/", is_removed=is_removed)
-    if defaults := await services.status.undismissed_defaults():
-        notices.append(_defaults_notice(defaults))
-    if leads := await services.status.undismissed_leads():
-        notices.append(_leads_notice(leads))
-    if (parcels := face.network.courier.state()).needs_answer:
-        notices.append(_parcels_notice(parcels))
+    notices += await _privacy_notices(face)
     # It comes last, since it may stand for weeks, and would hide the questions above.
     notices += await safety_notices(request, {alert.code for alert in alerts})
     return notices
@@ -103,6 +90,16 @@ def _removal_notice() -> PageNotice:
     )
 
 
+async def _privacy_notices(face: Face) -> list[PageNotice]:
+    status = face.services.status
+    defaults = await status.exposing_defaults()
+    notices = [_defaults_notice(defaults)] if defaults else []
+    notices += map(_consent_notice, status.open_consents())
+    if not face.social.people.view.trusted:
+        notices = [notice for notice in notices if notice.code != LEADS.code]  # She has nobody to name.
+    return [notice for notice in notices if not await status.is_dismissed(notice.code)]
+
+
 def _defaults_notice(defaults: Sequence[OpenDefault]) -> PageNotice:
     sentences = (
         f"{as_sentence(default.text)} The setting is “{_SETTING_LABELS[default.setting]}”."
@@ -118,30 +115,17 @@ def _defaults_notice(defaults: Sequence[OpenDefault]) -> PageNotice:
     )
 
 
-def _parcels_notice(parcels: ParcelsState) -> PageNotice:
-    return PageNotice(
-        "parcels",
-        Urgency.DECISION,
-        f"May {join_with_and(parcels.helpers)} pass on what you write to people who are offline?",
-        explanation=LEAVE_PARCELS_WARNING,
-        answers=(Answer("Leave parcels", "leave", "true"), Answer("Don’t leave any", "leave", "false")),
-        answer_address="/machine/parcels",
-    )
-
-
-def _leads_notice(leads: LeadsState) -> PageNotice:
-    refusal = Answer("Don’t name my friends", "give", "false")
-    if leads.gives:
-        text = "pkn names your friends to others."
-        answers = (refusal, Answer("That’s fine"))
+def _consent_notice(open_consent: OpenConsent) -> PageNotice:
+    consent = CONSENTS[open_consent.setting]
+    if open_consent.is_on:
+        answers = (Answer("That’s fine"), Answer("Turn it off", consent.form_field, "false"))
     else:
-        text = "May pkn name your friends to others?"
-        answers = (Answer("Name my friends", "give", "true"), refusal)
+        answers = (Answer("Yes", consent.form_field, "true"), Answer("No", consent.form_field, "false"))
     return PageNotice(
-        "leads",
-        Urgency.DISCLOSURE if leads.gives else Urgency.DECISION,
-        text,
-        explanation=GIVE_LEADS_WARNING,
+        consent.code,
+        Urgency.DISCLOSURE if open_consent.is_on else Urgency.DECISION,
+        open_consent.text,
+        explanation=consent.details,
         answers=answers,
-        answer_address="/machine/leads",
+        answer_address=f"/machine/{consent.code}",
     )

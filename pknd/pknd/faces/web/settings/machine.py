@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
@@ -10,17 +11,11 @@ from urllib.parse import urlencode
 from aiohttp import web
 
 from pkn_protocol.alerts import Urgency
+from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control import recognition
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.references import PAGE_PORT
-from pkn_protocol.control.status import (
-    GIVE_LEADS,
-    GIVE_LEADS_WARNING,
-    LEAVE_PARCELS,
-    LEAVE_PARCELS_WARNING,
-    SettingSource,
-    Status,
-)
+from pkn_protocol.control.status import SettingSource, Status
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_system import system
 from pkn_system.firewall import firewall_instructions
@@ -33,11 +28,9 @@ from pknd.faces.web.notices.board import NoticeBoard, PageNotice
 from pknd.faces.web.notices.computer import fault_notices
 from pknd.faces.web.routing import WebRoute, get, post
 from pknd.faces.web.settings.login import run_service_command
+from pknd.storage.store.settings import NOTICE_READ
 
-_NON_CHECKBOX_SETTINGS = (
-    *("name", "default_audience", "max_disk", "lang"),
-    *("reach", "open_port", GIVE_LEADS, "lead_texts", LEAVE_PARCELS),
-)
+_NON_CHECKBOX_SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach", "open_port", "lead_texts")
 _CHECKBOX_SETTINGS = ("mdns", "hidden")
 _SETTINGS_BLANK_IF_DEFAULT = ("max_disk",)
 # The limits keep the address within the 8 KiB of a request line.
@@ -55,9 +48,7 @@ def routes() -> list[WebRoute]:
         post("/machine", _save_settings, when_removed=True),
         post("/machine/login", _set_start_at_login, when_removed=True),
         post("/machine/skip-release", _skip_release, when_removed=True),
-        post("/machine/defaults", _dismiss_defaults_notice, when_removed=True),
-        post("/machine/leads", _answer_leads_notice, when_removed=True),
-        post("/machine/parcels", _answer_parcels_notice),
+        *(post(f"/machine/{code}", partial(_answer_notice, code), when_removed=True) for code in NOTICE_READ),
         get("/meaning", _show_semantic_search),
         post("/meaning", _set_semantic_search, when_removed=True),
         get("/recognition", _show_transcription_and_ocr),
@@ -88,8 +79,6 @@ async def _show_settings(
         state=status,
         values=values,
         circles=sorted(circles - {"private", "trusted", "public"}),
-        partners_learn=GIVE_LEADS_WARNING,
-        helpers_learn=LEAVE_PARCELS_WARNING,
         firewall=firewall,
         notices=await _gather_notices(face, status, firewall),
         undelivered=await services.network.deliveries.undelivered(),
@@ -146,7 +135,8 @@ async def _save_settings(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.read_form(request)
     current = {setting.key: setting.value for setting in (await face.social.settings.settings()).settings}
-    submitted = {key: form_field(fields, key).strip() for key in _NON_CHECKBOX_SETTINGS if key in fields}
+    keys = (*_NON_CHECKBOX_SETTINGS, *CONSENTS)
+    submitted = {key: form_field(fields, key).strip() for key in keys if key in fields}
     submitted |= {key: "true" if key in fields else "false" for key in _CHECKBOX_SETTINGS}
     try:
         for key, value in submitted.items():
@@ -174,31 +164,16 @@ async def _skip_release(request: web.Request) -> web.StreamResponse:
     return redirect_to("/" if form_field(fields, "back") in ("/", "/circle") else "/machine")
 
 
-async def _dismiss_defaults_notice(request: web.Request) -> web.StreamResponse:
+async def _answer_notice(code: str, request: web.Request) -> web.StreamResponse:
+    """Save the user's answer to a notice on privacy. Without an answer, the notice is only dismissed."""
     face = request.app[FACE]
     fields = await face.read_form(request)
-    await face.services.status.dismiss_defaults()
-    return redirect_to("/machine?advanced=1#usual" if "change" in fields else "/")
-
-
-async def _answer_leads_notice(request: web.Request) -> web.StreamResponse:
-    """Handle the user's response to the notice about leads (friends of friends, whose items are searched).
-
-    The user can choose whether their own friends are named to others as leads. If the user makes no choice,
-    the notice is only dismissed.
-    """
-    face = request.app[FACE]
-    if choice := form_field(await face.read_form(request), "give"):
-        await face.social.settings.set(GIVE_LEADS, choice)
+    consent = next((consent for consent in CONSENTS.values() if consent.form_field in fields), None)
+    if consent is None:
+        await face.services.status.dismiss(code)
     else:
-        await face.services.status.dismiss_leads()
-    return redirect_to("/")
-
-
-async def _answer_parcels_notice(request: web.Request) -> web.StreamResponse:
-    face = request.app[FACE]
-    await face.social.settings.set(LEAVE_PARCELS, form_field(await face.read_form(request), "leave"))
-    return redirect_to("/")
+        await face.social.settings.set(consent.setting, form_field(fields, consent.form_field))
+    return redirect_to("/machine?advanced=1#usual" if "change" in fields else "/")
 
 
 async def _show_semantic_search(request: web.Request) -> web.StreamResponse:

@@ -1,0 +1,46 @@
+"""The settings that tell other people something about the user. Every face loops over `CONSENTS`.
+
+Each is on for an identity that began with it. After an upgrade it is off until the user has answered.
+"""
+
+from typing import NamedTuple
+
+
+class Consent(NamedTuple):
+    setting: str
+    code: str
+    """The name in stored keys and in the browser's addresses. Like the next two, it never changes."""
+    form_field: str
+    device_topic: str
+    label: str
+    question: str
+    notice: str
+    """The sentence that tells the user that the setting is on."""
+    details: str
+
+
+LEADS = Consent(
+    setting="give_leads",
+    code="leads",
+    form_field="give",
+    device_topic="leads",
+    label="Name my friends to friends and colleagues",
+    question="May pkn name your friends to others?",
+    notice="pkn tells your friends and small teams which of your friends publish.",
+    details="Your friends, and your colleagues in small teams, then learn which of your friends publish. "
+    "They keep those people's short public notes, and so find them while you are offline. "
+    "pkn also names a reader to an author, if you know both and the reader has asked for it.",
+)
+PARCELS = Consent(
+    setting="leave_parcels",
+    code="parcels",
+    form_field="leave",
+    device_topic="helpers",
+    label="Leave what I write with a helper, for people who are offline",
+    question="May {helpers} pass on what you write to people who are offline?",
+    notice="pkn leaves parcels with helpers, who learn whom you write to.",
+    details="A helper that you trust, or that is an admin of your team, then keeps your answers, comments, "
+    "notes for named people and new keys in parcels that it cannot open. "
+    "It learns for whom you leave something, its size and its time.",
+)
+CONSENTS = {consent.setting: consent for consent in (LEADS, PARCELS)}
