@@ -127,46 +127,8 @@ ALIASES: dict[str, str] = {
     "whoami": "id",
 }
 
-# Names that people type from habit. They work, and a hint names the command.
+# Released names that people type from habit. They work, and a hint names the command. `guesses` has others.
 HABITUAL_NAMES: dict[str, str] = {"search": "query", "rm": "retract", "cat": "get", "logs": "log"}
-
-# Hints for words that are not commands. Each names the command that does the job.
-COMMAND_HINTS = {
-    **dict.fromkeys(("note", "jot"), "pkn publish -m TEXT writes a note in one line"),
-    **dict.fromkeys(("keep", "copy", "fork"), "pkn cut ITEM makes your own copy of an item"),
-    "bookmark": "pkn publish URL adds a bookmark, pkn bookmarks lists them, and pkn cut ITEM copies an item",
-    "save": "pkn cut ITEM makes your own copy of an item, and pkn get ITEM saves it as a file",
-    **dict.fromkeys(
-        ("pin", "star"), "pkn cut ITEM keeps your own copy of an item, and pkn web has favourites and pins"
-    ),
-    "append": "pkn edit ITEM --append TEXT adds a line to a note",
-    "sign": "pkn signoff sign ITEM signs that you have read an item",
-    "approve": "pkn signoff approve ITEM approves a version",
-    "remind": "pkn signoff remind ITEM reminds those who have not signed",
-    "delete": "pkn retract ITEM deletes your own item, and pkn trash add ITEM puts away a team's page",
-    "name": "pkn config set name NAME changes your name, and pkn trust PERSON NAME a friend's",
-    "rename": "pkn edit ITEM --title TITLE renames an item, pkn move FOLDER/ PATH a folder, "
-    "pkn trust PERSON NAME a friend, and pkn config set name NAME yourself",
-    "readers": "pkn show ITEM names the readers of your item, and who has it",
-    "info": "pkn show ITEM describes an item, pkn people PERSON a person, and pkn status your daemon",
-    "unshare": "pkn move ITEM --to private takes your item back from its readers",
-    "undo": "pkn edit ITEM@N returns to version N, and pkn trash restore ITEM brings back a trashed item",
-    "sync": "your daemon syncs by itself, and pkn status shows what has not been delivered",
-    "ping": "pkn peers shows who is connected, and pkn connect HOST:PORT tries an address",
-    "drafts": "pkn list --drafts lists your drafts",
-    "tree": "pkn list --tree shows the folders",
-    "new": "pkn publish writes a new item, and pkn team new NAME makes a team",
-    "init": "pkn up makes your home at its first start",
-    "searches": "pkn watch list shows your saved searches, and those that keep looking",
-    "grep": "pkn query WORDS searches all texts",
-    "friends": "pkn people lists the people whom you know",
-}
-
-# Hints for a word too many, by command: what the user may want, and the command that takes the word.
-EXTRA_WORD_HINTS = {
-    "status": {"to see who has an item": "show {}"},
-    "share": {"to give them your item": "move ITEM --to {}", "to recommend another's": "share ITEM --to {}"},
-}
 
 NEVER_SUGGESTED = {name for name, entry in COMMANDS.items() if entry.section in ("Write", "Discuss")}
 """Commands that delete or share, and so are never suggested as the correction of a typo.
@@ -174,7 +136,6 @@ NEVER_SUGGESTED = {name for name, entry in COMMANDS.items() if entry.section in 
 The user may have meant the opposite of the suggestion.
 """
 NEVER_SUGGESTED |= {"invite", "join", "trust", "untrust", "block", "vouch", "mcp", "restore", "repair"}
-"""Commands that delete or share. A similar spelling may mean the opposite, so it never suggests them."""
 
 
 def resolve_command_name(name: str) -> str | None:

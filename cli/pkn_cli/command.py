@@ -12,12 +12,11 @@ from typing import Any
 
 import click
 
-from pkn_cli.catalogue import EXTRA_WORD_HINTS
+from pkn_cli import guesses
 from pkn_cli.completing import COMPLETED_TYPES
 from pkn_cli.context import EDITOR_FILES_KEY, WRITTEN_TEXT_KEY, App, JsonPrinted
-from pkn_cli.failures import Exit, Failure, NotRunning
+from pkn_cli.failures import Failure, NotRunning
 from pkn_cli.line_numbers import TYPED_LINE_NUMBER, is_line_number, item_at_line, person_at_line
-from pkn_cli.output.command_hints import typed as typed_command
 from pkn_protocol.control.references import without_address
 from pkn_system import system
 
@@ -138,6 +137,9 @@ class PknCommand(click.Command):
                 parameter.callback = parameter.callback or _expand_paths
             if parameter.type is click.STRING:
                 parameter.type = COMPLETED_TYPES.get(parameter.name or "", parameter.type)
+        if any(parameter.opts == ["text"] for parameter in self.params):
+            help_text = "The same as the argument TEXT."
+            self.params.append(click.Option(["-m", "--text", "whole_text"], metavar="TEXT", help=help_text))
         if self.name in _CHECKED_COMMANDS:
             help_text = "Share keys, passwords and hidden content without asking."
             self.params.append(_consent_option("--allow-secrets", help_text))
@@ -149,12 +151,11 @@ class PknCommand(click.Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         # click drops the `--`, which tells a word from an unknown option.
         ctx.meta["behind_dashes"] = args[args.index("--") + 1 :] if "--" in args else []
-        if self.name not in EXTRA_WORD_HINTS:
-            return super().parse_args(ctx, args)
-        ctx.allow_extra_args = True
         extra_words = super().parse_args(ctx, args)
-        if extra_words and not ctx.resilient_parsing:
-            raise _extra_word_failure(self.name, " ".join(extra_words))
+        if (text := ctx.params.pop("whole_text", None)) is not None:
+            if ctx.params["text"] and not ctx.resilient_parsing:
+                raise click.UsageError("-m takes the whole text, so put all of it in quotes", ctx)
+            ctx.params["text"] = (text,)
         return extra_words
 
     def invoke(self, ctx: click.Context) -> Any:
@@ -203,6 +204,9 @@ class DefaultGroup(click.Group):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         if (args[0].startswith("-") and args[0] != "--help") if args else not ctx.resilient_parsing:
             args = [self.default, *args]
+        elif args and args[0] not in self.commands:
+            group, *meant_args = guesses.find_runnable([self.name or "", *args]) or [""]
+            args = meant_args if group == self.name else args
         return super().parse_args(ctx, args)
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[Any]:
@@ -232,12 +236,6 @@ def command(
     command's help: one imperative line, then what the user has to know.
     """
     return click.command(name, cls=cls, prints=prints, examples=examples, **options)
-
-
-def _extra_word_failure(command_name: str, words: str) -> Failure:
-    commands = EXTRA_WORD_HINTS[command_name]
-    hint = "; ".join(f"{purpose}: {typed_command(pattern, words)}" for purpose, pattern in commands.items())
-    return Failure("usage", f"got unexpected extra argument ({words})", hint, status=Exit.WRONG_USAGE)
 
 
 def _confirm_if_readers_outdated(ctx: click.Context) -> None:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 import click
 
+from pkn_cli import guesses
 from pkn_cli.failures import Exit, Failure, Interrupted, ReportedFailure
 from pkn_cli.output.command_hints import mark_unbreakable
 from pkn_cli.output.safe_text import sanitized
@@ -44,7 +46,7 @@ def run_and_report_errors(run: Callable[[], object], *, as_json: bool) -> int:
         print_failure(failure, as_json=as_json)
         return failure.status
     except click.UsageError as error:
-        print_failure(_usage_failure(error), as_json=as_json)
+        print_failure(usage_failure(error), as_json=as_json)
         return Exit.WRONG_USAGE
     except click.ClickException as error:
         print_failure(Failure("failed", error.format_message()), as_json=as_json)
@@ -65,7 +67,8 @@ def run_and_report_errors(run: Callable[[], object], *, as_json: bool) -> int:
     return Exit.DONE
 
 
-def _usage_failure(error: click.UsageError) -> Failure:
+def usage_failure(error: click.UsageError, line: list[str] | None = None) -> Failure:
+    """Word click's error. `line` has the command's name and its arguments, which may be a known guess."""
     if isinstance(error, click.NoSuchOption) and error.ctx is not None:
         hidden_flags = {
             flag
@@ -81,21 +84,25 @@ def _usage_failure(error: click.UsageError) -> Failure:
     if isinstance(error, click.NoSuchCommand) and error.ctx and isinstance(error.ctx.command, click.Group):
         # click would answer `rename` with `remove`.
         message = error.message.rstrip(".")
-        hint = f"{path} takes one of: {', '.join(error.ctx.command.list_commands(error.ctx))}"
-    if (
-        isinstance(error, click.NoSuchOption)
-        and error.ctx is not None
-        and _command_takes_free_text(error.ctx.command)
-    ):
-        hint = f"a text that begins with a hyphen goes after --, as in: {path} … -- {error.option_name}"
+        subcommands = error.ctx.command.list_commands(error.ctx)
+        hint = f"{path} takes one of: {', '.join(subcommands)}"
+        answer = guesses.answer(line, error.command_name, subcommands) if line else ""
+        hint = answer if answer.endswith("?") else "; ".join(filter(None, (answer, hint)))
+    elif isinstance(error, click.NoSuchOption) and error.ctx is not None:
+        hint = _advise_on_option(error.ctx, error.option_name) or hint
+    elif line:
+        extra_words = re.fullmatch(r"Got unexpected extra arguments? \((.*)\)", message)
+        hint = guesses.answer(line, extra_words[1] if extra_words else "") or hint
     return Failure("usage", message[:1].lower() + message[1:], hint, status=Exit.WRONG_USAGE)
 
 
-def _command_takes_free_text(command: click.Command) -> bool:
-    return any(
-        isinstance(parameter, click.Argument) and parameter.name in ("text", "value", "petname")
-        for parameter in command.params
-    )
+def _advise_on_option(context: click.Context, option: str) -> str:
+    names = {name for parameter in context.command.params for name in parameter.opts}
+    if meant_options := sorted(names.intersection(guesses.look_up("--", option).split())):
+        return f"did you mean {' or '.join(meant_options)}?"
+    if names.isdisjoint(("text", "value", "petname")):
+        return ""
+    return f"a text that begins with a hyphen goes after --, as in: {context.command_path} … -- {option}"
 
 
 def _internal_failure(error: Exception) -> Failure:

@@ -5,10 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import pairwise
 
 import click
 
 from pkn_cli.context import App
+from pkn_cli.guesses import look_up
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.safe_text import sanitized
 from pkn_protocol.control.filters import Filters
@@ -101,7 +103,9 @@ def _long_options(context: click.Context) -> list[str]:
 def _find_option_lookalike(words: Sequence[str]) -> tuple[str, str] | None:
     """Return a word such as -l, and the long option that the user may have meant."""
     known_options = _long_options(click.get_current_context())
-    for word in words:
+    for word, next_word in pairwise([*words, ""]):
+        if next_word.isdecimal() and look_up("--", word) == "--limit" and "--limit" in known_options:
+            return word, f"--limit {next_word}"
         if len(word) == 2 and word[0] == "-":
             option = next((name for name in known_options if name[2] == word[1].lower()), None)
             if option is not None:

@@ -11,25 +11,26 @@ from typing import Any, NoReturn
 import click
 from click.exceptions import Exit
 
+from pkn_cli import guesses
 from pkn_cli.catalogue import (
     ALIASES,
-    COMMAND_HINTS,
     COMMANDS,
     EVERYDAY_COMMANDS,
     HABITUAL_NAMES,
-    NEVER_SUGGESTED,
     TOUR_COMMANDS,
     resolve_command_name,
 )
 from pkn_cli.command import write_examples
 from pkn_cli.context import App
-from pkn_cli.error_reporting import run_and_report_errors, wants_json
+from pkn_cli.error_reporting import run_and_report_errors, usage_failure, wants_json
 from pkn_cli.failures import Exit as Status
-from pkn_cli.failures import Failure
+from pkn_cli.failures import Failure, NotRunning
 from pkn_cli.flags import find_flags
 
 _LISTS_ALL_KEY = "pkn.lists_all"
 """Key in click's `Context.meta` that makes the help list all commands."""
+_LINE_KEY = "pkn.line"
+"""Key in click's `Context.meta` of the command's name and its arguments."""
 CONVENTIONS = (
     "ITEM is a title, or the beginning of an id, 4 characters or more. PERSON is the name that you gave "
     "somebody, or the beginning of their id. On a terminal you can also type a line number of the last "
@@ -77,16 +78,29 @@ class RootGroup(click.Group):
             _print_version(as_json=wants_json(args))
             ctx.exit()
         if resolve_command_name(typed) is None and not typed.startswith("-"):
-            raise Failure(
-                "usage",
-                f"there is no command {typed!r}",
-                _unknown_command_hint(typed),
-                status=Status.WRONG_USAGE,
-            )
+            if meant_line := guesses.find_runnable(args):
+                return self.resolve_command(ctx, meant_line)
+            hint = guesses.answer(args) or "pkn help --all lists all commands"
+            raise Failure("usage", f"there is no command {typed!r}", hint, status=Status.WRONG_USAGE)
+        ctx.meta[_LINE_KEY] = args
         if typed in HABITUAL_NAMES and not wants_json(args):
             click.echo(f"pkn: {typed} is called {HABITUAL_NAMES[typed]} here", err=True)
         # Usage lines show the command's own name, even if the user typed another one.
         return super().resolve_command(ctx, [resolve_command_name(typed) or typed, *args[1:]])
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Run the command. If it fails on a known guess, name the command that was meant."""
+        try:
+            return super().invoke(ctx)
+        except click.UsageError as error:
+            raise usage_failure(error, ctx.meta.get(_LINE_KEY)) from None
+        except Failure as failure:
+            line = ctx.meta.get(_LINE_KEY)
+            # The guess was taken as an argument, as in `pkn peers list`. A real subcommand is no guess.
+            is_plain_command = line and not isinstance(self.get_command(ctx, line[0]), click.Group)
+            if is_plain_command and not isinstance(failure, NotRunning):
+                failure.hint = guesses.answer(ctx.meta[_LINE_KEY]) or failure.hint
+            raise
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         self.format_commands(ctx, formatter)
@@ -158,19 +172,6 @@ def _answer_shell_completion(root: click.Group, variable: str) -> None:
                 click.echo(line)
         else:
             click.Group.main(root, [], "pkn", variable, standalone_mode=False)
-
-
-def _unknown_command_hint(typed: str) -> str:
-    import difflib
-
-    if typed in COMMAND_HINTS:
-        return COMMAND_HINTS[typed]
-    for close_match in difflib.get_close_matches(
-        typed, [*COMMANDS, *ALIASES, *HABITUAL_NAMES], n=1, cutoff=0.7
-    ):
-        if resolve_command_name(close_match) not in NEVER_SUGGESTED:
-            return f"did you mean pkn {resolve_command_name(close_match)}?"
-    return "pkn help --all lists all commands"
 
 
 def _on_version_option(context: click.Context, _: click.Parameter, value: bool) -> None:

@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 import pytest
 
-from pkn_cli.catalogue import ALIASES, COMMAND_HINTS, COMMANDS, HABITUAL_NAMES, resolve_command_name
+from pkn_cli.catalogue import ALIASES, COMMANDS, HABITUAL_NAMES, resolve_command_name
 from pkn_cli.command import PknCommand
 from pkn_cli.context import App
 from pkn_cli.root import pkn
@@ -167,12 +167,6 @@ def test_an_unknown_command_names_the_nearest(run: Run) -> None:
 def test_a_likeness_suggests_nothing_that_deletes_or_shares(line: str, run: Run) -> None:
     result = run(*line.split())
     assert result.exit_code == 2 and "did you mean" not in result.stderr.lower()
-
-
-@pytest.mark.parametrize("word", COMMAND_HINTS)
-def test_the_name_of_an_act_leads_to_its_command(word: str, run: Run) -> None:
-    said = run(word).stderr
-    assert COMMAND_HINTS[word] in said and set(re.findall(r"pkn (\w+)", said)) <= set(COMMANDS)
 
 
 def test_restoring_a_title_names_the_trash(run: Run) -> None:

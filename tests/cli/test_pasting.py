@@ -44,7 +44,7 @@ PRINTS_WORDS = {
     "other": r"""pkn() { printf '%s\0' "$@"; printf '\1'; }""",
 }
 # These files hold help texts, examples and scripts.
-WITHOUT_ADVICE = ("catalogue.py", "root.py", "shells.py", "command_hints.py")
+WITHOUT_ADVICE = ("guesses.py", "root.py", "shells.py", "command_hints.py")
 
 
 @cache

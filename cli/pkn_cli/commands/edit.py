@@ -64,7 +64,9 @@ from pkn_protocol.control.references import split_version
     "--kind", type=click.Choice(options.KINDS), help="New kind; --kind file replaces a text with any file."
 )
 @click.option("--suggest", is_flag=True, help="Send the change to the author, who accepts or declines it.")
-@click.option("--message", default="", metavar="TEXT", help="With --suggest: the reason for the change.")
+@click.option(
+    "-m", "--message", default="", metavar="TEXT", help="With --suggest: the reason for the change."
+)
 @tell_author_option
 @click.option("--onward", is_flag=True, help=f"For your question: let its readers {ONWARD_CONSENT}.")
 @click.option("--discard-draft", is_flag=True, help="Discard a draft. ITEM is its id in pkn list --drafts.")
@@ -136,7 +138,7 @@ def edit(
         move_item(app, item, folder=folder, title=title, kind=kind, **move_values)
         return
     if message and not suggest:
-        raise click.UsageError("--message needs --suggest")
+        raise click.UsageError("--message needs --suggest; to add a line to the text, use --append TEXT")
     if tags and no_tags:
         raise click.UsageError("--tag and --no-tags cannot be used together")
     path, text = resolve_source(source)

@@ -27,7 +27,7 @@ from pkn_protocol.control.remarks import SHARE, ShareRequest
     default="trusted",
     help="Who sees it: trusted (the default), public, a team or a person.",
 )
-@click.option("--note", metavar="TEXT", default="", help="Add a note, such as why it is worth reading.")
+@click.option("-m", "--note", metavar="TEXT", default="", help="Add a note, such as why it is worth reading.")
 @click.option("--onward", is_flag=True, help="Pass a question on, and bring the answers back.")
 def share(app: App, item: str, audience: str, note: str, onward: bool) -> None:
     """Share a public item with your readers.

@@ -1,0 +1,178 @@
+"""Table of the commands that people guess from other programs, with the command that each one means.
+
+The table is read only after a command line has failed, so no guess changes a line that works.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from pkn_cli.catalogue import ALIASES, COMMANDS, HABITUAL_NAMES, NEVER_SUGGESTED, resolve_command_name
+from pkn_cli.output.command_hints import mark_unbreakable, program_prefix
+from pkn_system import system
+
+ANY_WORD = "*"
+_LISTS = "bookmarks follow join list log news peers people status tags"
+
+GUESSES = (
+    # The commands after which the words are typed ("pkn" for the first word), the words, and what they mean.
+    # That is a command, or a sentence that names "pkn …". In both, {command} is the command before the word.
+    # Singular and plural need no rows. The first row that fits is taken.
+    ("pkn", "note jot write post", "pkn publish -m TEXT writes a note in one line"),
+    ("pkn", "new create make", "pkn publish writes a new item, and pkn team new NAME makes a team"),
+    ("pkn", "keep copy cp fork", "pkn cut ITEM makes your own copy of an item"),
+    ("pkn", "bookmark", "pkn publish URL adds a bookmark, and pkn bookmarks lists them"),
+    ("pkn", "save", "pkn cut ITEM makes your own copy of an item, and pkn get ITEM saves it as a file"),
+    ("pkn", "pin star", "pkn cut ITEM keeps your own copy of an item, and pkn web has favourites and pins"),
+    ("pkn", "append", "pkn edit ITEM --append TEXT adds a line to a note"),
+    ("pkn", "update change modify", "edit"),
+    ("pkn", "reply respond", "pkn comment ITEM TEXT replies, and pkn answer answers a question"),
+    ("pkn", "send message dm", "pkn publish -m TEXT --to PERSON writes to one person"),
+    ("pkn", "sign", "signoff sign"),
+    ("pkn", "approve", "signoff approve"),
+    ("pkn", "remind", "signoff remind"),
+    ("pkn", "delete del remove", "pkn retract ITEM deletes your item, and pkn trash add ITEM a team's page"),
+    ("pkn", "unshare unpublish", "pkn move ITEM --to private takes your item back from its readers"),
+    ("pkn", "undo revert", "pkn edit ITEM@N returns to version N, and pkn trash restore ITEM undeletes"),
+    ("pkn", "name nick", "pkn config set name NAME changes your name, and pkn trust PERSON NAME a friend's"),
+    (
+        "pkn",
+        "rename",
+        "pkn edit ITEM --title TITLE renames an item, pkn move FOLDER/ PATH a folder, "
+        "pkn trust PERSON NAME a friend, and pkn config set name NAME yourself",
+    ),
+    ("pkn", "readers", "pkn show ITEM names the readers of your item, and who has it"),
+    ("pkn", "info", "pkn show describes an item, pkn people a person, and pkn status your daemon"),
+    ("pkn", "read print display comments", "show"),
+    ("pkn", "download", "get"),
+    ("pkn", "versions revisions blame", "history"),
+    ("pkn", "grep lookup", "query"),
+    ("pkn", "question", "ask"),
+    ("pkn", "searches", "watch list"),
+    ("pkn", "notes pages items files dir", "list"),
+    ("pkn", "drafts", "list --drafts"),
+    ("pkn", "tree folders", "list --tree"),
+    ("pkn", "recent updates notifications", "news"),
+    ("pkn", "friends contacts users person", "people"),
+    ("pkn", "friend befriend", "pkn invite NAME invites a friend, and pkn trust PERSON trusts one"),
+    ("pkn", "unfriend", "untrust"),
+    ("pkn", "accept", "join"),
+    ("pkn", "invites invitations", "invite list"),
+    ("pkn", "group wiki workspace", "team"),
+    ("pkn", "members", "team show"),
+    ("pkn", "settings preferences", "config"),
+    ("pkn", "init setup login run serve", "up"),
+    ("pkn", "quit exit logout shutdown", "down"),
+    ("pkn", "ui gui browse browser", "web"),
+    ("pkn", "sync push pull", "your daemon syncs by itself, and pkn status shows what still waits"),
+    ("pkn", "ping online", "pkn peers shows who is connected, and pkn connect HOST:PORT tries an address"),
+    (" ".join(COMMANDS), "help", "{command} --help"),
+    (_LISTS, "list ls all show info", "{command}"),
+    ("list show", "teams", "team list"),
+    ("list show", "people friends", "people"),
+    ("tag", "list ls", "tags"),
+    ("trust block", "list ls", "people"),
+    ("follow join tag trust", "add", "{command}"),
+    ("peers people", "add new invite", "invite"),
+    ("peers people trust", "remove rm", "untrust"),
+    ("config device feed invite questions signoff team trash", "ls all", "{command} list"),
+    ("identity service", "list ls", "{command} show"),
+    ("identity invite service team", "info view get status details", "{command} show"),
+    ("config device feed questions signoff trash", "show info view status", "{command} list"),
+    ("device feed invite service", "rm del delete revoke cancel unsubscribe uninstall", "{command} remove"),
+    ("invite team", "create make", "{command} new"),
+    ("invite", "add send generate link", "invite new"),
+    ("invite", "accept join use open", "join"),
+    ("invite", "team group", "invite --team"),
+    ("team", "members people users who", "team show"),
+    ("team", "invite link", "pkn invite --team TEAM makes a link, and pkn team add adds a friend"),
+    ("team", "accept", "pkn team join TEAM joins a team, and pkn team accept takes late changes"),
+    ("team", "rm del kick", "pkn team remove takes a member out, and pkn team delete ends the team"),
+    ("team", "quit exit decline", "team leave"),
+    ("team", "pages notes", "list --team"),
+    ("device", "add new link pair", "device invite"),
+    ("feed", "subscribe follow new import", "feed add"),
+    ("feed", "update fetch sync", "feed refresh"),
+    ("config", "reset rm delete remove", "config unset"),
+    ("questions", "new add ask", "ask"),
+    ("service", "enable add start", "service install"),
+    ("service", "disable stop", "pkn down stops your daemon, and pkn service remove ends its start at login"),
+    ("trash", "undo undelete recover", "trash restore"),
+    ("export", "html", "export site"),
+    # Options that a command does not have, with those that it may have instead.
+    ("--", "-n --count --max --number", "--limit"),
+    ("--", "--message --body --comment", "--text --note"),
+    ("--", "-t", "--tag --title"),
+    # Any other word that the command has no place for. {word} is that word.
+    ("config", ANY_WORD, "pkn config get {word} shows a setting, and pkn config set {word} VALUE changes it"),
+    ("export", ANY_WORD, "pkn export markdown {word} exports your items as files"),
+    ("feed", ANY_WORD, "pkn feed add {word} follows a feed, and pkn feed read {word} lists its entries"),
+    ("share", ANY_WORD, "pkn move ITEM --to {word} gives your item, and pkn share --to another's"),
+    ("signoff", ANY_WORD, "pkn signoff sign {word} signs a page, and pkn signoff list {word} lists who has"),
+    ("status", ANY_WORD, "pkn show {word} shows who has an item"),
+    ("team", ANY_WORD, "pkn team show TEAM shows a team"),
+    ("trash", ANY_WORD, "pkn trash add {word} puts away a team's page, and pkn retract deletes yours"),
+)
+
+_READING_COMMANDS = ("list", "show", "bookmarks", "doctor", "id", "log", "peers", "people", "tags", "--help")
+"""Commands and subcommands that change and share nothing, whatever their options."""
+
+
+def look_up(command: str, word: str) -> str:
+    """Return the meaning of a word that was typed after a command, or "" if it is no known guess."""
+    for spelling in (word, word.lower(), word.removesuffix("s"), f"{word}s"):
+        for commands, words, meaning in GUESSES:
+            if spelling in words.split() and command in commands.split():
+                return meaning.replace("{command}", command)
+        if command == "pkn" and (name := resolve_command_name(spelling)):
+            return name
+    return ""
+
+
+def find_misspelt(word: str, names: Collection[str], min_likeness: float = 0.7) -> str:
+    """Return the name that a word is a misspelling of, or ""."""
+    import difflib
+
+    anagrams = [name for name in names if sorted(name) == sorted(word.lower())]
+    return next(iter(anagrams + difflib.get_close_matches(word, names, cutoff=min_likeness)), "")
+
+
+def find_runnable(line: list[str]) -> list[str]:
+    """Return the line that a refused guess means, if that changes and shares nothing."""
+    command, word, rest = _split(line)
+    meant_words = look_up(command, word).split()
+    is_reading = meant_words and meant_words[-1] in _READING_COMMANDS and "pkn" not in meant_words
+    # These groups list their things if no subcommand follows.
+    is_reading = is_reading or (meant_words in (["config"], ["device"], ["feed"], ["team"]) and not rest)
+    return [*meant_words, *rest] if is_reading else []
+
+
+def answer(line: list[str], refused_word: str = "", subcommands: Collection[str] = ()) -> str:
+    """Name the command that a failed line may have meant, or return "".
+
+    `refused_word` is a word for which the command had no place.
+    """
+    command, word, rest = _split(line)
+    meaning = look_up(command, word) or _correct_spelling(command, word, subcommands)
+    if meaning and "pkn " not in meaning:
+        words = " ".join([program_prefix(), meaning, *map(system.shell_quote, rest)])
+        return f"did you mean {mark_unbreakable(words)}?"
+    if refused_word and not meaning:
+        return look_up(command, ANY_WORD).replace("{word}", system.shell_quote(refused_word))
+    return meaning
+
+
+def _split(line: list[str]) -> tuple[str, str, list[str]]:
+    """Split a line into the command that exists, the word that may be a guess, and the rest."""
+    if command := resolve_command_name(line[0]):
+        return command, "".join(line[1:2]), line[2:]
+    return "pkn", line[0], line[1:]
+
+
+def _correct_spelling(command: str, word: str, subcommands: Collection[str]) -> str:
+    """Return the command that a word is like. A likeness never leads to one that deletes or shares."""
+    if command == "pkn":
+        name = resolve_command_name(find_misspelt(word, [*COMMANDS, *ALIASES, *HABITUAL_NAMES]))
+        return name if name and name not in NEVER_SUGGESTED else ""
+    subcommand = find_misspelt(word, subcommands)
+    return f"{command} {subcommand}" if subcommand in _READING_COMMANDS else ""
