@@ -315,6 +315,7 @@ def valid_records() -> list[tuple[str, Record]]:
         ("a share", signed("share", Share(first.id), item=first.id)),
         ("a retraction", signed("retraction", Retraction(), item=first.id)),
         ("a profile", signed("profile", Profile("Vera Vector", "a fixture"))),
+        ("a profile without a name, after a loss", signed("profile", Profile("", reset=1_700_000_000_000))),
         ("a vouch", signed("vouch", Vouch(AuthorId(MEMBER.public)))),
         ("a device", device),
         (

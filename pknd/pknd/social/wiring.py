@@ -17,9 +17,8 @@ from pknd.social.people.recovery import Recovery
 from pknd.social.people.service import People
 from pknd.storage.config.file import ReadOnlySettings
 from pknd.storage.store.records.admission.void_records import resume_removals
-from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.settings import DEVICE, OWNER
-from pknd.storage.store.social.people import devices_of
+from pknd.storage.store.social.people import claimed_names, devices_of
 from pknd.storage.wiring import StorageWing
 
 
@@ -62,7 +61,7 @@ async def _keep_shared_name(storage: StorageWing) -> None:
 
     def has_shared_name(db: sqlite3.Connection) -> bool:
         has_other_devices = any(device != storage.env.keys.device for device in devices_of(db, me))
-        return has_other_devices and current_record(db, me, "profile") is not None
+        return has_other_devices and me in claimed_names(db, me)
 
     if await storage.env.store.read(has_shared_name):
         storage.config.ignore_imposed_name()

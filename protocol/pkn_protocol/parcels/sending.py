@@ -94,6 +94,8 @@ class DueRecord(NamedTuple):
     has_payload: bool = False
     is_large: bool = False
     """Whether the payload travels, and has several blocks."""
+    is_returned: bool = False
+    """Whether the reader has written it herself, before a loss. She then has its key too."""
 
 
 @value_class

@@ -56,6 +56,8 @@ _STATUS_FIELD = "!status"
 The `!` makes older programs disregard the whole record. If they ignored only the field, they would show the
 report as an answer.
 """
+_NO_NAME = "(no name)"
+"""The name in a profile with `unnamed`, since older programs refuse a profile without one."""
 _FORMER_NAMES_FIELD_SIZES = range(HANDLE_BYTES, HANDLE_BYTES * limits.MAX_FORMER_NAMES + 1, HANDLE_BYTES)
 _MAX_EARLIER_KEYS_BYTES = NONCE_BYTES + 32 * limits.EARLIER_KEYS + 16
 
@@ -258,6 +260,23 @@ def _write_comment(body: Comment) -> dict[str, Value]:
     )
 
 
+def _read_profile(fields: Fields) -> Profile:
+    name = fields.text("name", limits.NAME_BYTES)
+    description = fields.optional_text("description", limits.DESCRIPTION_BYTES) or ""
+    reset = fields.added("reset", lambda fields, key, most: fields.integer(key, 1, most), limits.TIME_MOST)
+    is_unnamed = name == _NO_NAME and fields.added("unnamed", lambda fields, key, _: fields.flag(key), 0)
+    return Profile("" if is_unnamed else name, description, reset or 0)
+
+
+def _write_profile(body: Profile) -> dict[str, Value]:
+    return _omit_empty_fields(
+        name=body.name or _NO_NAME,
+        description=body.description,
+        reset=body.reset or None,
+        unnamed=not body.name or None,
+    )
+
+
 def _read_retraction(fields: Fields) -> Retraction | DeviceRetraction:
     device = fields.optional_bytes("device", KEY_BYTES, KEY_BYTES)
     if device is None:
@@ -391,12 +410,7 @@ _BODY_READER_BY_KIND: dict[str, Callable[[Fields], Body]] = {
         fields.record("about"), fields.optional_text("note", limits.TEXT_BYTES) or ""
     ),
     "retraction": _read_retraction,
-    "profile": lambda fields: Profile(
-        fields.text("name", limits.NAME_BYTES),
-        fields.optional_text("description", limits.DESCRIPTION_BYTES) or "",
-        fields.added("reset", lambda fields, name, most: fields.integer(name, 1, most), limits.TIME_MOST)
-        or 0,
-    ),
+    "profile": _read_profile,
     "vouch": lambda fields: Vouch(AuthorId(fields.bytes("person", KEY_BYTES)), fields.flag("vouched")),
     "device": lambda fields: Device(
         DeviceId(fields.bytes("device", KEY_BYTES)),
@@ -425,9 +439,7 @@ _BODY_WRITER_BY_TYPE: dict[type, Callable[..., dict[str, Value]]] = {
     DeviceRetraction: lambda body: _omit_empty_fields(
         device=body.device, payload=None if body.remaining is None else write_payload(body.remaining)
     ),
-    Profile: lambda body: _omit_empty_fields(
-        name=body.name, description=body.description, reset=body.reset or None
-    ),
+    Profile: _write_profile,
     Vouch: lambda body: {"person": body.person, "vouched": body.vouched},
     Device: lambda body: {"device": body.device, "name": body.name, "countersig": body.countersignature},
     Setting: lambda body: {"key": body.key, "value": body.value},

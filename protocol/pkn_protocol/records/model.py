@@ -241,6 +241,7 @@ class Profile:
     """The body of a record in which an author states their name and describes themselves."""
 
     name: str
+    """Empty if the author has no name, and has written the profile only for its `reset`."""
     description: str = ""
     reset: int = 0
     """A number that grows when the author has lost records, so that her earlier receipts no longer hold."""

@@ -88,7 +88,8 @@ def _read_claimed_name(remark: Record, others: Sequence[Record]) -> str | None:
         record.author != remark.author or not record.understood for record in others
     ):
         raise BadField("records: the devices that signed, and those alone, go with the remark")
-    return next((profile.body.name for profile in profiles if isinstance(profile.body, Profile)), None)
+    names = (profile.body.name for profile in profiles if isinstance(profile.body, Profile))
+    return next(filter(None, names), None)
 
 
 def _may_relay_remark(record: Record, remark: Record) -> bool:

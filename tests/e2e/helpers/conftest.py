@@ -3,8 +3,19 @@ from __future__ import annotations
 import pytest
 
 from tests.support.harness import running, trust_each_other
-from tests.support.helpers import awake, new_helper
+from tests.support.helpers import awake, befriend_apart, join_as_readers, new_helper
 from tests.support.inside_node import InsideNode
+
+
+@pytest.fixture
+def readers(tmp_path):
+    """A helper that reads nothing, and two friends in its team."""
+    server = new_helper(tmp_path)
+    anna, ben = people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben")]
+    with running(server):
+        join_as_readers(server, *people)
+        befriend_apart(anna, ben)
+        yield server, anna, ben
 
 
 @pytest.fixture

@@ -10,19 +10,15 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.parcels.room import UNFINISHED_LIFETIME_MS
 from pknd.network.parcels.link import HelperLink
-from tests.support.harness import running
 from tests.support.helpers import (
     awake,
-    befriend_apart,
     id_of,
-    join_as_readers,
     key_of,
     marks,
-    new_helper,
     parcels_at,
     replies,
 )
-from tests.support.inside_node import InsideNode, settle
+from tests.support.inside_node import settle
 from tests.support.named_readers import reads, save_picture, whole_files
 from tests.support.steps import counted_work
 
@@ -116,17 +112,6 @@ def test_an_unfinished_parcel_takes_room_until_it_ends(friends, film, monkeypatc
     server.start()
     settle()
     assert not server.asked_of_disk("SELECT 1 FROM parcel WHERE name = ?", name) and parcels_at(server) <= 1
-
-
-@pytest.fixture
-def readers(tmp_path):
-    """A helper that reads nothing, and two friends in its team."""
-    server = new_helper(tmp_path)
-    anna, ben = people = [InsideNode(name, tmp_path) for name in ("Anna", "Ben")]
-    with running(server):
-        join_as_readers(server, *people)
-        befriend_apart(anna, ben)
-        yield server, anna, ben
 
 
 def test_a_file_that_is_too_large_arrives_by_its_title(readers, film, monkeypatch):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import random
 import shutil
 
 import pytest
@@ -10,7 +11,18 @@ import pytest
 from pknd.storage.home import Home, open_home
 from pknd.storage.keys.secrets import read_author_seed, recover_keys
 from pknd.storage.repair import repair
-from tests.support.helpers import awake, befriend_apart, id_of, join_helper, marks, parcels_at
+from pknd.storage.store.records.lookup import current_record
+from tests.support.harness import running, trust_each_other
+from tests.support.helpers import (
+    awake,
+    befriend_apart,
+    id_of,
+    join_helper,
+    key_of,
+    marks,
+    new_helper,
+    parcels_at,
+)
 from tests.support.homes import back_up, damage, go_back
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.named_readers import reads
@@ -69,6 +81,105 @@ def test_a_reader_gets_again_what_she_has_lost(friends, loss):
         assert reads(ben, "sorrel") and reads(ben, "medlar") and not reads(ben, "lovage")
     with awake(anna):
         assert "Ben has it" in shown(anna, letter) and marks(anna) == []
+
+
+@pytest.mark.parametrize("loss", ["restore", "recovery"])
+def test_a_writer_gets_back_her_own_notes_with_their_comments(readers, loss, tmp_path):
+    server, anna, ben = readers
+    Background.current().run(back_up(ben.inside))
+    film = tmp_path / "film.bin"
+    film.write_bytes(random.Random(1).randbytes(1_500_000))
+    with awake(ben):
+        letter = ben.publish("# Key\n\nUnder the sorrel pot.", "--to", "Anna")
+        ben.publish("# Medlar\n\nAfter the frost.")
+        retracted = ben.publish("# Tea\n\nBring lovage.")
+        film_item = ben.pkn("publish", str(film), "--to", "Anna")["item"]
+    with awake(anna):
+        anna.pkn("comment", letter, "Found it by the quince.")
+    with awake(ben):
+        ben.pkn("retract", retracted, "--yes")
+    with awake(anna):
+        assert not reads(anna, "lovage")
+    if loss == "restore":
+        go_back(ben.inside)
+    else:
+        replace_disk(ben)
+    with awake(ben):
+        ben.connect(server)
+        settle(10)
+        if loss == "recovery":
+            ben.pkn("team", "join", "meet")
+            ben.pkn("config", "set", "leave_parcels", "true")
+        ben.pkn("status", "--review", "--yes")
+        assert not reads(ben, "sorrel")
+    with awake(anna):
+        assert marks(anna) == ["1 comment for Ben: left with Server"]
+    with awake(ben):
+        assert reads(ben, "sorrel") and reads(ben, "medlar") and not reads(ben, "lovage")
+        assert "quince" in shown(ben, letter)
+        ben.pkn("get", film_item, "-o", str(tmp_path / "saved.bin"))
+        assert (tmp_path / "saved.bin").read_bytes() == film.read_bytes()
+    for person in (anna, ben):
+        with awake(person):
+            assert marks(person) == []
+
+
+@pytest.mark.parametrize("loss", ["restore", "recovery"])
+def test_a_reader_without_a_name_announces_her_loss(tmp_path, loss):
+    server = new_helper(tmp_path)
+    anna, ben = (InsideNode(name, tmp_path) for name in ("Anna", "Ben"))
+    del ben.inside.settings["name"]
+    with running(server):
+        with awake(anna, ben):
+            for person in (anna, ben):
+                person.connect(server)
+                person.pkn("trust", id_of(server), "Server", "--yes")
+                server.pkn("trust", id_of(person), person.name, "--yes")
+        befriend_apart(anna, ben)
+        Background.current().run(back_up(ben.inside))
+        with awake(anna):
+            anna.publish("# Key\n\nUnder the sorrel pot.", "--to", "Ben")
+        for person in (ben, anna):
+            with awake(person):
+                assert reads(person, "sorrel")
+        if loss == "restore":
+            go_back(ben.inside)
+        else:
+            replace_disk(ben)
+        with awake(ben):
+            ben.connect(server)
+            settle(10)
+            ben.pkn("status", "--review", "--yes")
+        with awake(anna):
+            assert marks(anna) == ["1 page for Ben: left with Server"]
+            assert key_of(ben) not in anna.inside.daemon.social.people.view.names
+        with awake(ben):
+            assert reads(ben, "sorrel") and not ben.pkn("identity")["name"]
+            ben.pkn("config", "set", "name", "Benjamin")
+        with awake(anna):
+            assert anna.inside.daemon.social.people.view.names[key_of(ben)] == "Benjamin"
+            assert marks(anna) == []
+
+
+def test_a_name_that_returns_after_the_loss_was_announced_stays(friends):
+    _, anna, ben = friends
+    replace_disk(ben)
+    del ben.inside.settings["name"]
+    stranger = InsideNode("Carla", anna.home.parent)
+    with awake(ben):
+        with awake(stranger):
+            ben.connect(stranger)
+            trust_each_other(ben, stranger)
+            ben.pkn("status", "--review", "--yes")
+            settle(10)
+        query = f"SELECT count(*) FROM record WHERE kind = 'profile' AND author = x'{key_of(ben).hex()}'"
+        assert ben.asked_of_disk(query) == [(1,)] and not ben.pkn("identity")["name"]
+        with awake(anna):
+            ben.connect(anna)
+            settle(10)
+            for person in (ben, anna):
+                profile = person.inside.env.store.read(lambda db: current_record(db, key_of(ben), "profile"))
+                assert Background.current().run(profile).record.body.name == "Ben"
 
 
 def test_a_receipt_from_before_a_loss_does_not_count(friends):

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import random
 import shutil
-from collections import Counter, defaultdict
+from collections import Counter
 from contextlib import suppress
 from itertools import combinations
 from pathlib import Path
@@ -56,8 +56,6 @@ class ApartWorld(World):
         self.network.drive.rmdir()
         self.network: ApartNetwork = ApartNetwork(folder, self.computers.values())
         self.teams = set()
-        self.lost_steps: defaultdict[str, list[range]] = defaultdict(list)
-        """By person, the steps whose work a restore or a recovery has undone."""
         self.helper = self.computers[HELPER]
         self.sleepers = [computer for computer in self.computers.values() if computer is not self.helper]
 
@@ -114,7 +112,6 @@ def _replace_disk(at: Computer) -> None:
 def restore(life: Life, at: Computer) -> None:
     need(at.backed_up_at)
     life.story.tell(f"{at} restores the backup of step {at.backed_up_at}")
-    _world(life).lost_steps[at.person].append(range(at.backed_up_at or 0, life.story.step))
     at.stop()
     go_back(at.inside)
     for earlier_home in at.home.glob("before-restore-*"):
@@ -125,7 +122,6 @@ def restore(life: Life, at: Computer) -> None:
 @act(1)
 def recover(life: Life, at: Computer) -> None:
     life.story.tell(f"{at} comes back with the words alone")
-    _world(life).lost_steps[at.person].append(range(life.story.step))
     _replace_disk(at)
     _world(life).wake(at).ask("POST", "peers/connect", address=_world(life).helper.listen)
     settle(10)
@@ -232,9 +228,7 @@ class _Ending:
             for word in after.reachable.keys() ^ before.reachable.keys():
                 view = after if word in after.reachable else before
                 items = [view.items[place] for place in view.reachable[word] if place in view.items]
-                if not any(
-                    self._is_own_loss(word, item) or self._is_marked(word, item, reader) for item in items
-                ):
+                if not any(self._is_marked(word, item, reader) for item in items):
                     verb = "brings" if view is after else "takes away"
                     finding = f"loss: only a meeting {verb} {word.text} for {reader}"
                     self._life.story.report(finding, view.reachable[word])
@@ -276,14 +270,6 @@ class _Ending:
             world.network.connect(computer)
         settle(10)
         self._after = {computer.person: View(computer, self._life.ledger) for computer in world.sleepers}
-
-    def _is_own_loss(self, word: Word, item: Any) -> bool:
-        """No parcel returns a person's own lost work, so she cannot send it, or see the remarks on it."""
-        owner = self._life.owner_of(item)
-        has_word = [word in views[word.writer].reachable for views in (self._before, self._after)]
-        has_item = [item["item"] in views[owner].items for views in (self._before, self._after)]
-        is_undone = any(word.changed_at in steps for steps in self._world.lost_steps[word.writer])
-        return is_undone or has_word[0] != has_word[1] or has_item[0] != has_item[1]
 
     def _is_marked(self, word: Word, item: Any, reader: str) -> bool:
         owner = self._life.owner_of(item)

@@ -23,6 +23,5 @@ class HitSource:
 
     @property
     def claimed_name(self) -> str | None:
-        return next(
-            (record.body.name for record in self.author_records if isinstance(record.body, Profile)), None
-        )
+        names = (record.body.name for record in self.author_records if isinstance(record.body, Profile))
+        return next(filter(None, names), None)

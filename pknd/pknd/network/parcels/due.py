@@ -15,7 +15,7 @@ from pkn_protocol.parcels.sending import Decisions, Due, DueRecord, StoredFacts,
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES
-from pkn_protocol.records.reader_sets import is_reader_set
+from pkn_protocol.records.reader_sets import is_addressed_to, is_reader_set
 from pkn_protocol.sync.marks import OwnRecord
 from pknd.network.parcels.dependencies import max_carried_bytes
 from pknd.social.trust.own_circles import TRUSTED, grantable_epochs
@@ -55,8 +55,16 @@ class Dues(NamedTuple):
     backlog: Backlog
 
 
+class _Circle(NamedTuple):
+    """A circle whose records go into parcels: the user's, or one whose owner has had a loss."""
+
+    owner: AuthorId
+    audience: str
+    readers: frozenset[AuthorId]
+
+
 class _Candidate(NamedTuple):
-    """One of the user's sealed records, with all that decides for whom it is due."""
+    """A sealed record, with all that decides for whom it is due."""
 
     due: DueRecord
     own: OwnRecord
@@ -124,6 +132,9 @@ class _Judge:
             return False
         if not candidate.confirmed_by.isdisjoint(self.devices[reader]):
             return False
+        if candidate.due.is_returned:
+            # Any mark is from a meeting since her loss, which has given her back her records.
+            return candidate.own.time <= self._resets[reader] and not self._marks[reader]
         if not is_open and any(mark.covers(candidate.own) for mark in self._marks[reader]):
             return False
         return not is_held_back(candidate.facts, self._untrusted_at.get(reader))
@@ -131,7 +142,9 @@ class _Judge:
 
 def read_decisions(db: sqlite3.Connection, me: AuthorId, labels: Collection[Label]) -> Decisions:
     """Read the user's decisions from the store, since the view of people may be a moment older."""
-    ids = {cid for label in labels for cid in label.records}
+    known_tags = {tag for (tag,) in db.execute("SELECT tag FROM epoch WHERE author = ?", (me,))}
+    # The user's decisions are not about the records that she returns to their author.
+    ids = {cid for label in labels for cid, tag in label.records.items() if tag in known_tags}
     rows = select_from_values(
         db,
         "SELECT sealed.id, sealed.time, record.kind FROM found CROSS JOIN record AS sealed"
@@ -143,7 +156,7 @@ def read_decisions(db: sqlite3.Connection, me: AuthorId, labels: Collection[Labe
         blocked={author for (author,) in db.execute("SELECT author FROM person WHERE trust = 'blocked'")},
         untrusted_at=untrust_times(db),
         removed_devices=removed_devices(db),
-        known_tags={tag for (tag,) in db.execute("SELECT tag FROM epoch WHERE author = ?", (me,))},
+        known_tags=known_tags,
         stored={cid: StoredFacts(time, kind in DELETION_KINDS) for cid, time, kind in rows},
         resets=heard_resets(db),
     )
@@ -161,23 +174,24 @@ def read_due(
 
     `backlog` is that of the previous round, if there was one. `stamp` changes with the user's decisions.
     """
-    circles = dict(_carried_circles(db, view, helper))
-    people = (view.trusted - {helper}).union(*circles.values())
+    circles = [*_carried_circles(db, view, helper), *_returned_circles(db, view, helper)]
+    people = (view.trusted - {helper}).union(*(circle.readers for circle in circles))
     judge = _Judge(db, people)
     records: dict[AuthorId, dict[Cid, DueRecord]] = {reader: {} for reader in people}
     is_fresh = backlog is not None and backlog.evidence == (stamp, judge.evidence(db, backlog.last_serial))
-    new_serials = _new_serials(db, view.me, backlog.last_serial) if backlog else {}
+    new_serials = _new_serials(db, backlog.last_serial) if backlog else {}
     unsettled = {}
     judged_count = 0
-    for circle, readers in circles.items():
+    for circle in circles:
+        owner, audience, readers = circle
         conditions = judge.conditions(readers)
-        for tag in _carried_tags(db, view.me, circle) if readers else ():
+        for tag in _carried_tags(db, owner, audience) if readers else ():
             known = backlog.by_tag.get(tag) if backlog else None
             if known is None or known.conditions != conditions:
                 known = _Unsettled(conditions, [], [], {})
-                serials = _all_serials(db, view.me, tag)
+                serials = _all_serials(db, owner, tag)
             else:
-                serials = [*known.unready_serials, *new_serials.get(tag, ())]
+                serials = [*known.unready_serials, *new_serials.get((owner, tag), ())]
             if not is_fresh:
                 serials += known.serials
                 known = _Unsettled(conditions, [], [], {})
@@ -210,45 +224,54 @@ def slot_devices(db: sqlite3.Connection, person: AuthorId) -> list[DeviceId]:
     return devices_of(db, person)[:MAX_DEVICES]
 
 
-def _carried_circles(
-    db: sqlite3.Connection, view: PeopleView, helper: AuthorId
-) -> Iterator[tuple[str, frozenset[AuthorId]]]:
-    """List the user's circles whose records go into parcels, each with its readers."""
+def _carried_circles(db: sqlite3.Connection, view: PeopleView, helper: AuthorId) -> Iterator[_Circle]:
+    """List the user's circles whose records go into parcels."""
     for circle in circles_of(db, view.me):
         if only_member(circle) or is_reader_set(circle):
-            yield circle, view.readers(circle) - view.blocked - {helper}
+            yield _Circle(view.me, circle, view.readers(circle) - view.blocked - {helper})
     if helper not in view.trusted:
         # A trusted helper reads these records, and passes them on itself. Any other would need a copy for
         # each friend, so only those get one whom it is known to serve.
         teams = (people for people in view.colleagues.values() if helper in people)
-        yield TRUSTED, view.trusted & frozenset[AuthorId]().union(*teams)
+        yield _Circle(view.me, TRUSTED, view.trusted & frozenset[AuthorId]().union(*teams))
 
 
-def _carried_tags(db: sqlite3.Connection, me: AuthorId, circle: str) -> list[bytes]:
+def _returned_circles(db: sqlite3.Connection, view: PeopleView, helper: AuthorId) -> Iterator[_Circle]:
+    """List the circles of friends and colleagues who have had a loss, and may lack their own records."""
+    for person in view.friends_and_colleagues.intersection(heard_resets(db)) - view.blocked - {helper}:
+        for circle in circles_of(db, person):
+            if circle == TRUSTED or is_addressed_to(circle, view.me):
+                yield _Circle(person, circle, frozenset([person]))
+
+
+def _carried_tags(db: sqlite3.Connection, owner: AuthorId, circle: str) -> list[bytes]:
     """List the keys that a grant can give, even if a new key comes first."""
-    return [epoch.key.tag for epoch in grantable_epochs(db, me, circle)][: MAX_KEYS - 1]
+    return [epoch.key.tag for epoch in grantable_epochs(db, owner, circle)][: MAX_KEYS - 1]
 
 
-def _all_serials(db: sqlite3.Connection, me: AuthorId, tag: bytes) -> list[int]:
+def _all_serials(db: sqlite3.Connection, owner: AuthorId, tag: bytes) -> list[int]:
     query = "SELECT rowid FROM record WHERE wire AND scope = ? AND author = ? AND +kind = 'sealed'"
-    return [serial for (serial,) in db.execute(query, (tag, me))]
+    return [serial for (serial,) in db.execute(query, (tag, owner))]
 
 
-def _new_serials(db: sqlite3.Connection, me: AuthorId, after: int) -> dict[bytes, list[int]]:
-    """Group the user's sealed records above a serial by the tags of their keys."""
-    query = "SELECT scope, rowid FROM record NOT INDEXED WHERE rowid > ? AND author = ? AND kind = 'sealed'"
+def _new_serials(db: sqlite3.Connection, after: int) -> dict[tuple[AuthorId, bytes], list[int]]:
+    """Group the sealed records above a serial by their authors and the tags of their keys."""
+    query = "SELECT author, scope, rowid FROM record NOT INDEXED WHERE rowid > ? AND kind = 'sealed'"
     serials = defaultdict(list)
-    for tag, serial in db.execute(query, (after, me)):
-        serials[tag].append(serial)
+    for author, tag, serial in db.execute(query, (after,)):
+        serials[author, tag].append(serial)
     return serials
 
 
 def _read_candidates(
-    db: sqlite3.Connection, env: Environment, circle: str, tag: bytes, serials: Sequence[int]
+    db: sqlite3.Connection, env: Environment, circle: _Circle, tag: bytes, serials: Sequence[int]
 ) -> tuple[list[_Candidate], list[int]]:
     """Read the records that may go into parcels, and the serials of those that are not ready for it yet."""
     now = env.now()
-    max_bytes = max_carried_bytes(circle)
+    audience = circle.audience
+    is_returned = circle.owner != env.keys.author
+    is_named = audience != TRUSTED and not is_returned
+    max_bytes = max_carried_bytes(audience)
     rows = db.execute(
         "SELECT sealed.rowid, sealed.id, sealed.time, sealed.expires, length(sealed.block),"
         " sealed.signer = ?2, record.kind, record.head, size, complete, stage NOT NULL,"
@@ -258,7 +281,7 @@ def _read_candidates(
         " LEFT JOIN undelivered ON undelivered.record = record.rowid"
         " WHERE (record.rowid IS NULL OR record.audience = ?3)"
         " AND (sealed.expires IS NULL OR sealed.expires > ?4)",
-        (json.dumps(serials), env.keys.device, circle, now),
+        (json.dumps(serials), env.keys.device, audience, now),
     )
     candidates = []
     unready_serials = []
@@ -267,15 +290,18 @@ def _read_candidates(
         size, is_complete, is_undelivered, confirmed_by = row[8:]
         is_recent = time > now - LIFETIME_MS
         is_unopened = kind is None
-        if is_unopened or (is_head and is_complete == 0 and size <= max_bytes):
+        awaits_content = is_head and is_complete == 0 and size <= max_bytes and not is_returned
+        if is_unopened or awaits_content:
             unready_serials.append(serial)
             continue
         has_payload = bool(is_complete) and size <= (max_bytes if is_head else SEALED_CHUNK_BYTES)
         payload_bytes = size if has_payload else 0
         is_large = payload_bytes > SEALED_CHUNK_BYTES
-        lacks_content = bool(is_undelivered or (is_reader_set(circle) and kind == "file" and is_recent))
+        lacks_content = bool(is_undelivered or (is_reader_set(audience) and kind == "file" and is_recent))
         candidate = _Candidate(
-            DueRecord(cid, tag, circle, length + payload_bytes, circle != TRUSTED, has_payload, is_large),
+            DueRecord(
+                cid, tag, audience, length + payload_bytes, is_named, has_payload, is_large, is_returned
+            ),
             OwnRecord(serial, cid, tag, time, expires, is_standing=False),
             StoredFacts(time, kind in DELETION_KINDS),
             frozenset(DeviceId(bytes.fromhex(key)) for key in (confirmed_by or "").split(",") if key),

@@ -22,7 +22,7 @@ from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.records.sync.left_records import forget_left_with, forget_receipts, reopen_deliveries
 from pknd.storage.store.settings import ANNOUNCED_ROLLBACK, HEARD_RESET, LOST_BY_BLOCK
 from pknd.storage.store.social.circles import circles_of
-from pknd.storage.store.social.people import devices_of
+from pknd.storage.store.social.people import claimed_names, devices_of
 
 
 class Losses:
@@ -74,7 +74,12 @@ class Losses:
     def _has_unannounced_loss(self, db: sqlite3.Connection) -> bool:
         rollback = self._store.pause.rollback
         is_rolled_back = rollback is not None and ANNOUNCED_ROLLBACK.get(db) != rollback.time
-        return is_rolled_back or bool(self._list_undone_blocks(db))
+        return is_rolled_back or bool(self._list_undone_blocks(db)) or self._has_hidden_name(db)
+
+    def _has_hidden_name(self, db: sqlite3.Connection) -> bool:
+        """Tell whether the user's name has come back only after a profile without one announced her loss."""
+        me = self._deps.env.keys.author
+        return me in self._deps.people.view.names and not _read_profile(db, me).name
 
     def _list_undone_blocks(self, db: sqlite3.Connection) -> set[str]:
         # The view may not have a new block yet.
@@ -84,12 +89,13 @@ class Losses:
     def _write_reset(self, db: sqlite3.Connection) -> list[Record]:
         env = self._deps.env
         stored = current_record(db, env.keys.author, "profile")
-        if stored is None or not isinstance(profile := stored.record.body, Profile):
-            return []  # After a recovery, the profile has yet to come back.
+        profile = _read_profile(db, env.keys.author)
+        name = claimed_names(db, env.keys.author).get(env.keys.author, "")
         # The number grows even if the clock has gone back, and it tells nothing of the cause.
-        body = replace(profile, reset=min(max(env.now(), profile.reset + 1), TIME_MOST))
+        body = replace(profile, name=name, reset=min(max(env.now(), profile.reset + 1), TIME_MOST))
+        replaces = (stored.record.id,) if stored else ()
         own_records = OwnRecords(db, env)
-        own_records.store(sign_own(env, "profile", body, time=env.now(), replaces=(stored.record.id,)))
+        own_records.store(sign_own(env, "profile", body, time=env.now(), replaces=replaces))
         if rollback := self._store.pause.rollback:
             ANNOUNCED_ROLLBACK.put(db, rollback.time)
         for person in self._list_undone_blocks(db):
@@ -97,11 +103,15 @@ class Losses:
         return own_records.to_announce
 
 
+def _read_profile(db: sqlite3.Connection, person: AuthorId) -> Profile:
+    stored = current_record(db, person, "profile")
+    return stored.record.body if stored and isinstance(stored.record.body, Profile) else Profile("")
+
+
 def _read_new_resets(db: sqlite3.Connection, people: Collection[AuthorId]) -> dict[AuthorId, int]:
     resets = {}
     for person in people:
-        stored = current_record(db, person, "profile")
-        reset = stored.record.body.reset if stored and isinstance(stored.record.body, Profile) else 0
+        reset = _read_profile(db, person).reset
         # An earlier release drops the field when it renames her, which is no loss.
         if reset and reset != HEARD_RESET.of(person).get(db):
             resets[person] = reset

@@ -72,10 +72,11 @@ async def pack(
     A record whose payload cannot be read is left out, and added to `unreadable`.
     """
     keys = {}
-    for circle in sorted({record.circle for record in records} or {TRUSTED}):
-        tags = {record.tag for record in records if record.circle == circle} or due.keys
+    written = [record for record in records if not record.is_returned]
+    for circle in sorted({record.circle for record in written}) if records else [TRUSTED]:
+        tags = {record.tag for record in written if record.circle == circle} or due.keys
         keys[circle] = await _prepare_keys(deps, circle, due, tags)
-    records = [record for record in records if record.tag in keys[record.circle].tags]
+    records = [record for record in records if record.is_returned or record.tag in keys[record.circle].tags]
     is_useful = records or (TRUSTED in keys and keys[TRUSTED].tags & due.keys)
     if not is_useful:
         return None

@@ -197,13 +197,14 @@ class Sync:
         """Store the keys and records that `writer` has sealed for `reader` by name, and nothing else."""
         if await self._grants.receive_personal(grants, writer, reader):
             await self._people.refresh()
-        await self._ingest_sealed(blocks, writer, lambda circle: is_addressed_to(circle, reader))
+        await self._ingest_sealed(blocks, {writer}, lambda epoch: is_addressed_to(epoch.circle, reader))
 
     async def ingest_helper_parcel(
         self, identity: Sequence[bytes], grants: Sequence[bytes], blocks: Sequence[bytes], sender: AuthorId
     ) -> None:
         """Store a parcel from a helper: who its sender is, her keys for the user, and the records under them.
 
+        It may also return the user's own records after a loss.
         The user's own parcel gives no key. This device would grant it on, without knowing whom it shuts out.
         """
         me = self._env.keys.author
@@ -215,30 +216,30 @@ class Sync:
         def is_identity(record: Record, inner: Record | None) -> bool:
             return isinstance(record.body, Device | DeviceRetraction | Profile)
 
-        def is_carried(circle: str) -> bool:
-            is_own_personal = sender == me and only_member(circle) is not None
-            return circle == TRUSTED or is_own_personal or is_addressed_to(circle, me)
+        def is_carried(epoch: Epoch) -> bool:
+            is_own_personal = epoch.author == me and only_member(epoch.circle) is not None
+            return epoch.circle == TRUSTED or is_own_personal or is_addressed_to(epoch.circle, me)
 
         await self.ingest_filtered(identity, {sender}, is_identity)
         if sender != me and await self._grants.receive_personal(grants, sender, me, with_trusted=True):
             await self._people.refresh()
-        await self._ingest_sealed(blocks, sender, is_carried)
+        await self._ingest_sealed(blocks, {sender, me}, is_carried)
 
     async def _ingest_sealed(
-        self, blocks: Sequence[bytes], writer: AuthorId, is_carried: Callable[[str], bool]
+        self, blocks: Sequence[bytes], writers: Collection[AuthorId], is_carried: Callable[[Epoch], bool]
     ) -> None:
-        """Store the records that `writer` has sealed for those of her circles that a parcel may carry."""
+        """Store the records that `writers` have sealed for those of their circles that a parcel may carry."""
         await self._refresh()
-        circles_by_tag = {
-            tag: epoch.circle
+        circles = {
+            (epoch.author, tag): epoch.circle
             for tag, epoch in self._epochs.items()
-            if epoch.author == writer and is_carried(epoch.circle)
+            if epoch.author in writers and is_carried(epoch)
         }
 
         def belongs_in_parcel(outer: Record, inner: Record | None) -> bool:
-            return inner is not None and inner.audience == circles_by_tag.get(scope_of(outer))
+            return inner is not None and inner.audience == circles.get((outer.author, scope_of(outer)))
 
-        await self.ingest_filtered(blocks, {writer}, belongs_in_parcel)
+        await self.ingest_filtered(blocks, writers, belongs_in_parcel)
 
     async def ingest_own_removal(self, block: bytes) -> None:
         """Store a record if it is the user's signed removal of this device, and ignore anything else."""

@@ -17,7 +17,7 @@ from pknd.storage.own_records import OwnRecords, sign_own
 from pknd.storage.store.pause import RECOVERY, Rollback, save_rollback
 from pknd.storage.store.records.lookup import current_record
 from pknd.storage.store.settings import ON_BY_DEFAULT, OWN_STATE, STARTED_WITHOUT_NAME
-from pknd.storage.store.social.people import device_block, device_record_id
+from pknd.storage.store.social.people import claimed_names, device_block, device_record_id
 from pknd.storage.store.social.recovery import begin_recovery, own_recovery_records, recovery_progress
 
 
@@ -51,9 +51,7 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
         # The recovery records are older than this database, which was rebuilt from parts of another one.
         begin_recovery(db, now)
     profile = current_record(db, keys.author, "profile")
-    stored_name = (
-        profile.record.body.name if profile is not None and isinstance(profile.record.body, Profile) else None
-    )
+    stored_name = claimed_names(db, keys.author).get(keys.author)
     if name is None and stored_name is None and recovery_progress(db) is None:
         STARTED_WITHOUT_NAME.put(db, True)
     if name is not None and name != stored_name:

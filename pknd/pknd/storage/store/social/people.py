@@ -149,7 +149,8 @@ def claimed_names(db: sqlite3.Connection, author: AuthorId | None = None) -> dic
     return {
         record.author: record.body.name
         for record in profiles
-        if isinstance(record.body, Profile) and (record.author, record.id) not in replaced
+        if isinstance(record.body, Profile) and record.body.name
+        if (record.author, record.id) not in replaced
     }
 
 
