@@ -17,6 +17,7 @@ from typing import Any, Protocol
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import MoveRequest
 from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import NewsLine
 from pkn_protocol.control.pages import MergeRequest
 from pkn_protocol.control.remarks import CommentRequest
@@ -26,7 +27,7 @@ from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Record
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.payloads import plan_payload
 from pknd.library.publishing.gate import Gate, UnsignedRecord, sign_draft
 from pknd.library.publishing.storing import store_versions
@@ -309,7 +310,7 @@ def _circle(person: Inside) -> str:
 
 
 def _page(text: str) -> ParsedContent:
-    return replace(capture_markdown(text, fallback_title=""), kind=ItemKind.PAGE)
+    return replace(capture_markdown(text, fallback_title=""), kind=Kind.PAGE)
 
 
 def _write_files(folder: Path, texts: dict[str, str]) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.media_types import suffix_for
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import ATTACHED_FIELD
@@ -28,7 +29,7 @@ from pknd.base.memo import Memo, Slot
 from pknd.finding.questions.public_names import public_name
 from pknd.finding.questions.rescue import needs_rescue
 from pknd.finding.questions.snapshots import find_local_links, rewrite_local_links
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.headings import leading_heading
 from pknd.formats.capture.syntax.links import links_of
@@ -232,7 +233,7 @@ class Enclosures:
             media_type, data = await self.read_content(original)
             # The file's own name may tell more than the picture does.
             name = f"picture-{number}{suffix_for(media_type)}"
-            picture = ParsedContent(ItemKind.FILE, name, media_type, data=data, size=len(data), name=name)
+            picture = ParsedContent(Kind.FILE, name, media_type, data=data, size=len(data), name=name)
             attachment = UnsignedVersion(picture, audience, origin=origin, is_attached=True)
             [files[link]] = await self._publisher.sign([attachment])
         draft = await asyncio.to_thread(_draft_note, text, files, audience, fields)
@@ -295,7 +296,7 @@ def _draft_note(text: str, files: Mapping[str, SignedDraft], audience: str, fiel
     title = leading_heading(markdown)[1] or "A note"
     data = markdown.encode()
     note = ParsedContent(
-        ItemKind.NOTE, title, MARKDOWN, markdown, data=data, size=len(data), links=links_of(markdown)
+        Kind.NOTE, title, MARKDOWN, markdown, data=data, size=len(data), links=links_of(markdown)
     )
     return UnsignedVersion(note, audience, fields=fields, is_by_others=True).with_fields(onward=True)
 

@@ -20,6 +20,7 @@ from pkn_protocol.amounts import size
 from pkn_protocol.control.enclosures import EnclosedPicture, EncloseRequest, EnclosurePreview, PreviewRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import TextState
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
@@ -40,7 +41,7 @@ from pknd.finding.questions.snapshots import (
     snapshot_markdown,
     without_file_names,
 )
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.formats.capture.syntax.org import text_syntax
 from pknd.formats.capture.traces.removal import is_cleanable
@@ -362,7 +363,7 @@ class NoteAnswers:
             media_type, data = await self._enclosures.read_content(picture)
         except DomainError as error:
             return error.message
-        if await asyncio.to_thread(retains_location, ParsedContent(ItemKind.FILE, "", media_type, data=data)):
+        if await asyncio.to_thread(retains_location, ParsedContent(Kind.FILE, "", media_type, data=data)):
             return "it tells where it was taken, and pkn cannot remove that"
         return EnclosedPicture(
             cid_text(file.id),

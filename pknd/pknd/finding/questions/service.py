@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.referrals import MatchingNote, Passing
 from pkn_protocol.control.remarks import Remark, ShareRequest
 from pkn_protocol.control.steps import NextStep, Step
@@ -38,7 +39,6 @@ from pknd.finding.questions.public_names import public_name
 from pknd.finding.questions.statuses import report_draft
 from pknd.finding.search.expert_search import ExpertSearch, KnowingPerson
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.mentions import without_petnames
 from pknd.library.publishing.mails import quote_mails
@@ -241,7 +241,7 @@ class Referrals:
         asker = public_name(self._publisher.people, record.author)
         markdown = f"{referral_opening(asker)}\n\n{quoted_question}\n{note}".strip()
         parsed = capture_markdown(markdown, fallback_title="")
-        content = replace(parsed, kind=ItemKind.QUESTION, title=item.title, lang=item.lang)
+        content = replace(parsed, kind=Kind.QUESTION, title=item.title, lang=item.lang)
         return UnsignedVersion(
             content, audience, origin=ContentOrigin.RELAYED, is_by_others=True
         ).with_fields(

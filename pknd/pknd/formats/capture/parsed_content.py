@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import field, replace
-from enum import StrEnum
 from hashlib import blake2b
 from pathlib import Path
 from sys import getsizeof
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.mails import Sender
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -38,14 +38,6 @@ class CaptureError(DomainError):
     """Error for a file or text that cannot be read as an item."""
 
 
-class ItemKind(StrEnum):
-    NOTE = "note"
-    PAGE = "page"
-    BOOKMARK = "bookmark"
-    QUESTION = "question"
-    FILE = "file"
-
-
 def fingerprint_of(value: str | bytes) -> str:
     data = value.encode("utf-8", "replace") if isinstance(value, str) else value
     return blake2b(data, digest_size=8).hexdigest()
@@ -68,7 +60,7 @@ class Credential:
 class ParsedContent:
     """Parsed content and metadata of one file or text, ready to be published."""
 
-    kind: ItemKind
+    kind: Kind
     title: str
     media_type: str
     text: str | None = None  # The words to index for search.

@@ -9,14 +9,14 @@ from functools import partial
 
 from pkn_protocol.control.assistants import NoteRequest, SavedNote
 from pkn_protocol.control.errors import Candidate, ErrorCode
-from pkn_protocol.control.kinds import PrivateItems
+from pkn_protocol.control.kinds import Kind, PrivateItems
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.authorship import SAW_PRIVATE, SAW_SHARED, is_by_assistant
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.notes.titles import normalise_title
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.hashtags import hashtags
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.editing.edit import append_text
@@ -76,7 +76,7 @@ class AssistantNotes:
             raise DomainError(ErrorCode.CONFLICT, problem, "write a new note")
         parsed = _as_note(current.title, append_text(current.text, request.text), current.tags)
         base = current.versions[0].record
-        parsed = replace(parsed, kind=ItemKind(base.kind), dated=base.dated, url=body_of(base).url)
+        parsed = replace(parsed, kind=Kind(base.kind), dated=base.dated, url=body_of(base).url)
         draft = draft_next_version(state, base, parsed, find_replaced_ids(db, current.ids))
         return replace(draft, preconditions=(*draft.preconditions, same_heads(state)))
 
@@ -125,7 +125,7 @@ def _as_note(title: str, text: str, tags: tuple[str, ...] = ()) -> ParsedContent
     """Take a text as it is. Fields at its top stay in it, since no file has a copy of them."""
     data = text.encode("utf-8", "replace")
     return ParsedContent(
-        kind=ItemKind.NOTE,
+        kind=Kind.NOTE,
         title=title,
         is_title_given=True,
         media_type="text/markdown",

@@ -7,7 +7,6 @@ from dataclasses import replace
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.records.model import Item
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.formats.media.pages.mails import MailPage, UnreadableMail, convert_mail, is_mail_file
 from pknd.library.audience_changes.plan import AudienceChangePlan, OriginalFate, ReplacedItem
 from pknd.library.editing.copies import load_mail
@@ -49,7 +48,7 @@ def convert_mails(
     return replace(
         plan,
         item=item,
-        kind=ItemKind.NOTE if request.kind is Kind.NOTE else ItemKind.PAGE,
+        kind=Kind.NOTE if request.kind is Kind.NOTE else Kind.PAGE,
         attachments=[],
         targets={},
         unreadable_links=[],

@@ -7,6 +7,7 @@ from collections.abc import Collection, Sequence
 from enum import Enum, auto
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.steps import NextStep, Step
@@ -21,7 +22,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.audience import GuessedLine
 from pknd.formats.capture.files.reading import capture_file, format_path
 from pknd.formats.capture.files.unreadable import UNREADABLE
-from pknd.formats.capture.parsed_content import CaptureError, ItemKind
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.media.pages.mails import MailPage
 from pknd.library.audience_changes.circle_folders import FolderMove
 from pknd.library.audience_changes.signatures import AnnexPlan, plan_annexes
@@ -64,7 +65,7 @@ from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, get_record, stored_versions
 
 _EMBEDDED_TYPE_PREFIXES = ("image/", "audio/", "video/")
-_TEXT_KINDS = {ItemKind.NOTE, ItemKind.PAGE}
+_TEXT_KINDS = {Kind.NOTE, Kind.PAGE}
 
 
 class OriginalFate(Enum):
@@ -108,7 +109,7 @@ class AudienceChangePlan:
 
     item: ReplacedItem
     audience: str
-    kind: ItemKind
+    kind: Kind
     path: str | None
     attachments: list[ReplacedItem]
     targets: dict[str, bytes]  # where each link in the new text leads
@@ -161,9 +162,9 @@ def plan_audience_change(
     old_audience = version.record.audience or PUBLIC
     new_audience = find_audience(people, request.audience)
     check_writer(people, new_audience)
-    kind = ItemKind(request.kind or version.record.kind)
+    kind = Kind(request.kind or version.record.kind)
     is_audience_wider = widens_audience(old_audience, new_audience, people)
-    if kind != version.record.kind and not {kind, ItemKind(version.record.kind)} <= _TEXT_KINDS:
+    if kind != version.record.kind and not {kind, Kind(version.record.kind)} <= _TEXT_KINDS:
         raise DomainError(
             ErrorCode.CONFLICT, f"a {version.record.kind} cannot become a {kind} here", "edit it"
         )
@@ -254,7 +255,7 @@ def plan_audience_change(
     return AudienceChangePlan(
         item,
         new_audience,
-        kind if copy is None else ItemKind(copy.state.kind),
+        kind if copy is None else Kind(copy.state.kind),
         path,
         attachments,
         targets,

@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 
 from pkn_protocol.amounts import count, pages_and_files, summarise_names
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.readers import ReadersChanged
 from pkn_protocol.pages.erasures import PLACEHOLDER_TITLE
@@ -15,7 +16,6 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.teams.sections import followed_team
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import format_path
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.audience_changes.circle_folders import FolderMove, count_trashed_items
 from pknd.library.audience_changes.plan import AudienceChangePlan, OriginalFate
 from pknd.library.deleting.annexes import shared_remarks, signed_texts
@@ -74,13 +74,9 @@ def describe_item_change(
         yield "it is public: strangers who use pkn can read it and keep a copy, not only people you know"
         if item.audience in people.circles and not is_copy:
             yield f"it leaves the pages of {old_readers}"
-    if plan.kind is ItemKind.PAGE and lets_readers_edit(plan.audience, people):
+    if plan.kind is Kind.PAGE and lets_readers_edit(plan.audience, people):
         yield "its readers can edit it"
-    elif (
-        plan.kind is ItemKind.PAGE
-        or plan.kind != item.version.record.kind
-        or item.fate is OriginalFate.ERASED
-    ):
+    elif plan.kind is Kind.PAGE or plan.kind != item.version.record.kind or item.fate is OriginalFate.ERASED:
         yield (
             "only you and the team's admins can edit it"
             if plan.audience in people.circles
@@ -117,7 +113,7 @@ def describe_item_change(
         yield f"its file {format_path(path)} goes on updating {'the original' if is_copy else 'it'}"
         if not is_copy and not is_published_from_file(db, item.id, item.version.record.id):
             yield "with that file's next change the readers get all its text, also what edits have taken out"
-            if plan.kind is not ItemKind.PAGE or item.fate is not OriginalFate.NOTICE:
+            if plan.kind is not Kind.PAGE or item.fate is not OriginalFate.NOTICE:
                 yield "copy those edits into the file: its next change is not merged with them"
 
 

@@ -10,6 +10,7 @@ import sqlite3
 from collections.abc import Iterable
 from dataclasses import replace
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.file_formats import document_format
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
@@ -19,7 +20,7 @@ from pkn_protocol.search.believed import document_of
 from pknd.formats.capture.fields.audience import PRIVATE, GuessedLine
 from pknd.formats.capture.files.reading import capture_stored
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.secrets.files import find_secret_in_data
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.hidden_content import Aside
@@ -55,7 +56,7 @@ def findings_of_version(
     """List what a stored version holds. `UNCHECKED` is among them if its content cannot be read here."""
     item = body_of(version.record)
     name = item.name or ""
-    fields = ParsedContent(ItemKind.FILE, item.title, "", name=name, tags=item.tags, url=item.url)
+    fields = ParsedContent(Kind.FILE, item.title, "", name=name, tags=item.tags, url=item.url)
     payload = item.payload
     if payload is None or (
         payload.type.startswith(("image/", "audio/", "video/")) and "svg" not in payload.type

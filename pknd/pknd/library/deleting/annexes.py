@@ -10,6 +10,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from hashlib import blake2b
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.sign_offs import APPROVED, READ, SIGNATURES_TYPE
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
@@ -23,7 +24,7 @@ from pkn_protocol.sign_offs.proof import PROOF_SUFFIX
 from pkn_protocol.text.passages import remove_whitespace
 from pknd.base.errors import DomainError
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.library.deleting.kept_history import comment_section
@@ -178,7 +179,7 @@ def _draft_proof_file(
         return []
     name = export_file_name(body_of(versions[0]).title, f"signatures{PROOF_SUFFIX}")
     parsed = ParsedContent(
-        ItemKind.FILE,
+        Kind.FILE,
         truncate_utf8(title, TITLE_BYTES),
         SIGNATURES_TYPE,
         data=data,
@@ -232,7 +233,7 @@ def _draft_signers_and_comments(
     text = "".join(
         (f"{_UNSIGNED_COPY_WARNING}\n" if signers else "This copy is not signed.\n", *signers, *comments)
     )
-    parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
+    parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=Kind.NOTE)
     return UnsignedVersion(parsed, PRIVATE, is_by_others=True).with_fields(
         handle=_annex_dedup_key(b"list", remarks)
     )

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from hashlib import blake2b
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import is_move_notice
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
@@ -16,7 +17,7 @@ from pkn_protocol.records.referrals import is_automatic
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import HANDLE_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.code_quotes import (
     as_markdown_comment,
     as_markdown_section,
@@ -71,7 +72,7 @@ def draft_private_copies(finder: ErasedWorkFinder, people: PeopleView) -> list[U
     if not own_title and is_taken_back(finder.deletion_of(finder.lost_records[-1]), people.me):
         own_title = f"Your words on withdrawn item {cid_text(finder.item)[-6:]}"
     title = private_copy_title(own_title, finder.item)
-    parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
+    parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=Kind.NOTE)
     # A machine that lacked the user's texts must not make a copy that passes for a complete one.
     section_presence_flags = bytes([bool(texts), bool(lines), bool(hidden)])
     dedup_key = _copy_dedup_key([section_presence_flags, *(record.id for record in finder.lost_records)])
@@ -91,7 +92,7 @@ def draft_typing_copy(item: Cid, title: str | None, passages: Sequence[str]) -> 
     quotes = (quote_as_code(passage, MARKDOWN) for passage in passages)
     text = "\n\n".join((f"{origin} This copy is private.", *quotes)) + "\n"
     title = private_copy_title(title, item)
-    parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
+    parsed = replace(capture_markdown(text, fallback_title=title), title=title, kind=Kind.NOTE)
     return UnsignedVersion(parsed, PRIVATE, is_by_others=True, is_rescued=True).with_fields(
         handle=_copy_dedup_key([item, text.encode()])
     )
@@ -125,7 +126,7 @@ def _draft_file_copy(finder: ErasedWorkFinder, version: Record) -> UnsignedVersi
     body = body_of(version)
     title = private_copy_title(finder.own_field(version, body.title), finder.item)
     kind, size = (body.payload.type, body.payload.size) if body.payload else ("", 0)
-    parsed = ParsedContent(ItemKind.FILE, title, kind, size=size, name=finder.own_field(version, body.name))
+    parsed = ParsedContent(Kind.FILE, title, kind, size=size, name=finder.own_field(version, body.name))
     draft = UnsignedVersion(parsed, PRIVATE, is_rescued=True).with_fields(
         handle=_copy_dedup_key([version.id])
     )

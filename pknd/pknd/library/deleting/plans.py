@@ -9,6 +9,7 @@ from enum import Enum, StrEnum, auto
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.pages.erasures import PLACEHOLDER_TEXT, PLACEHOLDER_TITLE
 from pkn_protocol.pages.history import VersionHistory, body_of, mergeable_type
@@ -20,7 +21,6 @@ from pkn_protocol.records.model import ABOUT_KINDS, ENDED_ERASED, Comment, Recor
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.deleting.losses import (
     SIGNED_VERSIONS_WARNING,
     all_remarks,
@@ -224,7 +224,7 @@ def plan_item_erasure(db: sqlite3.Connection, state: ItemState, view: PeopleView
     """Plan an admin's erasure of a whole item. With `view`, add a message naming the affected authors."""
     versions = _circle_versions(db, state)
     remarks = circle_remarks(db, state)
-    kind = ItemKind.PAGE if state.kind == PAGE else ItemKind.NOTE
+    kind = Kind.PAGE if state.kind == PAGE else Kind.NOTE
     parsed = replace(
         capture_markdown(PLACEHOLDER_TEXT, fallback_title=PLACEHOLDER_TITLE),
         kind=kind,

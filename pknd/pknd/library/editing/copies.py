@@ -12,6 +12,7 @@ from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MAX_COPIED_BYTES, EditRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import TITLE_BYTES
 from pkn_protocol.records.model import Item
@@ -21,7 +22,7 @@ from pkn_protocol.search.bookmarks import has_page
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import capture_file, capture_stored
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.formats.media.pages.mails import is_mail_file
 from pknd.library.editing.edit import apply_edit
@@ -70,7 +71,7 @@ def load_content(store: Store, version: StoredRecord, people: PeopleView) -> Par
     try:
         return replace(
             apply_edit(store, version, item, request, people),
-            kind=ItemKind(version.record.kind),
+            kind=Kind(version.record.kind),
             is_title_given=None,
         )
     except (LookupError, OriginalChanged, BadManifest, BadChunk, OSError) as error:
@@ -148,7 +149,7 @@ def draft_moved_notice(db: sqlite3.Connection, heads: list[StoredRecord], new_it
         + _MOVED_TITLE_SUFFIX
     )
     text = f"This has moved. [Read it in its new place](pkn:{cid_text(new_item)}).\n"
-    kind = ItemKind.PAGE if record.kind == ItemKind.PAGE else ItemKind.NOTE
+    kind = Kind.PAGE if record.kind == Kind.PAGE else Kind.NOTE
     parsed = replace(capture_markdown(text, fallback_title=title), kind=kind, title=title)
     replaced_ids = order_replaced_ids(stored_versions(db, record.item_id), [head.record.id for head in heads])
     draft = draft_next_version(state := state_of(db, record.item_id), record, parsed, replaced_ids)

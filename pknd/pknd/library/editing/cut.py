@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.pages import CutRequest
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.model import Item
@@ -14,7 +15,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.titles import derive_title
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.publishing.guessed_lines import warn_of_narrowing
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.library.versions.editors import is_own_version
@@ -30,7 +31,7 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import StoredRecord
 
-_KINDS_INHERITED_BY_EXCERPTS = (ItemKind.NOTE, ItemKind.PAGE)
+_KINDS_INHERITED_BY_EXCERPTS = (Kind.NOTE, Kind.PAGE)
 """Kinds of item whose excerpts have the same kind. An excerpt of any other item becomes a note."""
 _OLD_CLIENT_HINT = "with a pkn before 0.3, publish the text as a new note instead"
 """Hint for older clients, whose `pkn cut` has no `--yes`."""
@@ -54,10 +55,10 @@ def capture_cutting(original: StoredRecord, request: CutRequest) -> ParsedConten
         raise DomainError(ErrorCode.NOT_CAPTURED, f"{parsed.name} is not a text", "a copy is a text")
     if not parsed.text.strip():
         raise DomainError(ErrorCode.NOT_CAPTURED, "the copy is empty", "leave in it what you want to keep")
-    kind = ItemKind(original.record.kind)
+    kind = Kind(original.record.kind)
     return replace(
         parsed,
-        kind=kind if kind in _KINDS_INHERITED_BY_EXCERPTS else ItemKind.NOTE,
+        kind=kind if kind in _KINDS_INHERITED_BY_EXCERPTS else Kind.NOTE,
         title=request.title or parsed.stated_title or parsed.heading or "",
         is_title_given=bool(request.title or parsed.stated_title),
         name=None,

@@ -24,7 +24,6 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.services import Upload
 from pknd.formats.capture.files.reading import capture_file, utf8_file_name
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.formats.media.facts import Facts, covered_picture_warnings
 from pknd.formats.media.pages.converter import (
     MAX_FILE_BYTES,
@@ -234,7 +233,7 @@ class DocumentConverter:
             if (page := await asyncio.to_thread(self._convert_file, path)) is None:
                 raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
         title = page.parsed.title if item.title == item.name else item.title
-        parsed = replace(page.parsed, kind=ItemKind.PAGE, title=title, tags=item.tags)
+        parsed = replace(page.parsed, kind=Kind.PAGE, title=title, tags=item.tags)
         draft = UnsignedVersion(
             parsed,
             record.audience or PUBLIC,

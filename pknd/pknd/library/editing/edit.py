@@ -8,6 +8,7 @@ from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, ItemDetail, TextState
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import Item
@@ -21,7 +22,7 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.texts import capture_html, capture_plain
 from pknd.formats.capture.notes.titles import is_derived_title, normalise_title, update_derived_title
 from pknd.formats.capture.notes.unsaved_fields import unsaved_field_warnings
-from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import replace_title_heading
 from pknd.formats.capture.syntax.html import title_and_text
@@ -98,7 +99,7 @@ def apply_edit(
     else:
         parsed = _load_unchanged_content(store, version, item, view.me)
     # Outside circles a new title may be a suggestion, whose heading would conflict with the author's.
-    is_team_page = version.record.kind == ItemKind.PAGE and name_in(audience) is not None
+    is_team_page = version.record.kind == Kind.PAGE and name_in(audience) is not None
     if request.title and is_team_page and parsed.media_type == "text/markdown":
         # The old title would show as a heading below the new one.
         text = replace_title_heading(parsed.text or "", item.title, request.title)
@@ -260,7 +261,7 @@ def _load_unchanged_content(store: Store, version: StoredRecord, item: Item, me:
     if payload is not None and not is_text(payload):
         # It may be a large file, so do not read it. The next version reuses its blocks.
         return ParsedContent(
-            ItemKind(version.record.kind), item.title, payload.type, size=payload.size, name=item.name
+            Kind(version.record.kind), item.title, payload.type, size=payload.size, name=item.name
         )
     data = b"" if payload is None else store.read_blocking(lambda db: read_payload(db, files, payload))
     media_type = payload.type if payload is not None else "text/plain"
@@ -268,7 +269,7 @@ def _load_unchanged_content(store: Store, version: StoredRecord, item: Item, me:
     text = store.read_blocking(lambda db: restore_own_comments(db, files, version, published_text, me))
     data = data if text == published_text else text.encode()
     return ParsedContent(
-        kind=ItemKind(version.record.kind),
+        kind=Kind(version.record.kind),
         title=item.title,
         media_type=media_type,
         text=text,

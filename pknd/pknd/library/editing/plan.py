@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
@@ -16,7 +17,6 @@ from pkn_protocol.records.referrals import is_enclosure, is_kept_note, referral_
 from pkn_protocol.text.merge import merge_cleanly, merge_tags, merge_values
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.contents.hidden_comments import stays_hidden
 from pknd.library.versions.editors import check_may_edit, check_not_ended, check_not_late, controls_item
 from pknd.library.versions.item_text import ItemText, load_versions, merge_version_texts, read_merged_text
@@ -58,7 +58,7 @@ class EditPlan:
     """The item's text before the edit. The texts of concurrent versions are merged."""
     request: EditRequest
     replaces: tuple[Cid, ...]
-    kind: ItemKind
+    kind: Kind
     shared_edit: SharedEdit | None = None
 
 
@@ -107,7 +107,7 @@ def plan_edit(
         item = replace(item, title=base.title, tags=base.tags)
         if len(base.versions) > 1 and request.text is None and request.path is None:
             request = replace(request, text=base.with_hidden_comments(db, files, view.me))
-    kind = ItemKind(request.kind or kind_after_edit(state, base_version.record))
+    kind = Kind(request.kind or kind_after_edit(state, base_version.record))
     return EditPlan(
         state,
         base_version,
@@ -144,7 +144,7 @@ def _check_edit(
     ):
         problem = "the note of an answer stays a note, so that it keeps its credit and goes with the answer"
         raise DomainError(ErrorCode.CONFLICT, problem, "link to it from a page")
-    if request.onward and (state.kind != ItemKind.QUESTION or state.owner != view.me):
+    if request.onward and (state.kind != Kind.QUESTION or state.owner != view.me):
         raise DomainError(ErrorCode.CONFLICT, "only the person who asks can allow passing a question on")
     if request.onward and referral_in(target.record):
         raise DomainError(ErrorCode.CONFLICT, "a question that you passed on cannot go further")

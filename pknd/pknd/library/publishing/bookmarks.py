@@ -6,6 +6,7 @@ import sqlite3
 from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item
@@ -13,7 +14,7 @@ from pkn_protocol.records.sameness import canonical_address, host_of
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.notes.stated_fields import extract_metadata
-from pknd.formats.capture.parsed_content import CaptureError, ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.library.publishing.web_pages import WebPage
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
@@ -32,7 +33,7 @@ def make_bookmark(url: str, note: str | None, title: str | None) -> ParsedConten
     data = note.encode("utf-8") if note else None
     readers = extract_metadata(read_front_matter(note or "")).readers
     return ParsedContent(
-        kind=ItemKind.BOOKMARK,
+        kind=Kind.BOOKMARK,
         title=title or title_from_url(url),
         media_type=_NOTE_TYPE,
         text=note or "",
@@ -64,14 +65,14 @@ def find_own_bookmarks(
         "SELECT rowid, url, kind FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown"  # noqa: S608
         f" AND instr(lower(url), ?) AND {no_feed_entry_sql()} ORDER BY time DESC, rowid DESC",
         # SQLite knows the case of ASCII letters alone.
-        (me, ItemKind.BOOKMARK.value, kind, host if host.isascii() else ""),
+        (me, Kind.BOOKMARK.value, kind, host if host.isascii() else ""),
     ).fetchall()
     address = canonical_address(url)
     candidates = (
         get_by_rowid(db, row)
         for row, stored_url, stored_kind in rows
         if stored_url == url
-        or (stored_kind == kind == ItemKind.BOOKMARK and canonical_address(stored_url) == address)
+        or (stored_kind == kind == Kind.BOOKMARK and canonical_address(stored_url) == address)
     )
     bookmarks = [stored for stored in candidates if stored and _is_bookmark_of(stored, web_page)]
     return sorted(bookmarks, key=lambda stored: body_of(stored.record).url != url)
@@ -122,7 +123,7 @@ def bookmark_with_note(
     """Build a bookmark's next version: the title, tags and URL of `previous`, with the text `note`."""
     return replace(
         make_bookmark(item.url or "", note, item.title),
-        kind=ItemKind(previous.record.kind),
+        kind=Kind(previous.record.kind),
         name=item.name,
         tags=item.tags,
         # The language of a changed note is detected again, unless the bookmark has its web page.

@@ -20,6 +20,7 @@ from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from weakref import WeakValueDictionary
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.mails import MAIL_FIELD, PAGE_OPENING, SENDER_LABEL
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.authorship import OTHERS_FIELD
@@ -28,7 +29,7 @@ from pkn_protocol.records.model import Body, Item, Record
 from pkn_protocol.records.reader_sets import is_reader_set
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.html_documents import escape_inert_text
 from pknd.formats.capture.syntax.links import links_of
@@ -366,7 +367,7 @@ class Publisher:
         return [deferred.file for cid in ids if (deferred := self._deferred_files.get(cid))]
 
 
-def _unsigned_record(draft: UnsignedVersion, kind: ItemKind, body: Item) -> UnsignedRecord:
+def _unsigned_record(draft: UnsignedVersion, kind: Kind, body: Item) -> UnsignedRecord:
     extra = draft.extra
     if (sender := find_sender(draft)) is not None:
         extra[MAIL_FIELD] = list(sender)

@@ -9,12 +9,12 @@ import sqlite3
 from dataclasses import replace
 from typing import NamedTuple
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.targets import NOWHERE
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.links.file_copies import prefer_readable_copies
 from pknd.library.links.reused_titles import retarget_reused_titles
 from pknd.library.links.tables import (
@@ -97,7 +97,7 @@ class BodyCompleter:
 
     def _with_edit_accepting_device(self, body: Item, *, kind_before: str) -> Item:
         """When an item becomes a page for trusted people to edit, let this device accept their edits."""
-        becomes_page = self._draft.parsed.kind == ItemKind.PAGE and kind_before != ItemKind.PAGE
+        becomes_page = self._draft.parsed.kind == Kind.PAGE and kind_before != Kind.PAGE
         if becomes_page and self._draft.audience == TRUSTED:
             return replace(body, editors=body.editors or self._env.keys.device.hex())
         return body

@@ -9,12 +9,12 @@ from typing import NamedTuple
 
 from pkn_protocol.caches import WordDict
 from pkn_protocol.control.bookmarks import Bookmark, BookmarkFilter, Bookmarks, Keeper
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.sameness import PageKey, page_key_of
 from pknd.formats.capture.fields.tags import clean_tags
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.formats.capture.syntax.excerpts import markdown_excerpt
 from pknd.library.remarks.views import describe_tags
 from pknd.library.versions.history import identify_person
@@ -52,7 +52,7 @@ class BookmarkList:
     ) -> Bookmarks:
         """List bookmarked URLs, newest or most popular first. Strangers' bookmarks do not count."""
         author = None if request.author is None else find_person(db, view, request.author)
-        record_filter = ItemFilter(clean_tags(request.tags), author, ItemKind.BOOKMARK, now=now)
+        record_filter = ItemFilter(clean_tags(request.tags), author, Kind.BOOKMARK, now=now)
         matching_rowids = {row for row, _, _ in _select_rows(db, record_filter)}
         groups = [
             group
@@ -71,7 +71,7 @@ class BookmarkList:
         people = view.neighbours
         new_cache = WordDict[bytes, tuple[PageKey | None, int]]()
         groups: dict[PageKey, list[_BookmarkRow]] = defaultdict(list)
-        for row, cid, author in _select_rows(db, ItemFilter(kind=ItemKind.BOOKMARK, now=now, feeds=False)):
+        for row, cid, author in _select_rows(db, ItemFilter(kind=Kind.BOOKMARK, now=now, feeds=False)):
             if author in people:
                 address, time = new_cache[cid] = self._address_cache.get(cid) or _address_and_date(db, row)
                 if address is not None:

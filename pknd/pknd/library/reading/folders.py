@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.control.work import Progress
 from pkn_protocol.pages.state import ItemState
@@ -23,7 +24,7 @@ from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.paths import TOP, UNFIT, names_in
 from pkn_protocol.records.places import Placement
 from pknd.base.errors import DomainError
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.editing.filing import CLOCK_AHEAD_REASON, reason_not_movable, save_folder_settings
 from pknd.library.editing.moves import no_such_folder_error
 from pknd.library.editing.placing import draft_placement
@@ -125,7 +126,7 @@ class Folders:
             if sibling.path.casefold() == path.casefold() or sibling.label.casefold() == name.casefold():
                 message = f"the folder “{sibling.label}” has this name already"
                 raise DomainError(ErrorCode.CONFLICT, message, "choose another one")
-        kind = ItemKind.PAGE if circle else ItemKind.NOTE
+        kind = Kind.PAGE if circle else Kind.NOTE
         front_page = ParsedContent(
             kind, name, "text/markdown", text="\n", data=b"\n", size=1, name=BLANK_FRONT_NAME
         )

@@ -12,6 +12,7 @@ from dataclasses import replace
 from itertools import product
 from pathlib import Path
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.hidden import inserted
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
@@ -19,7 +20,7 @@ from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import capture_text
-from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind, ParsedContent, first_line
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ParsedContent, first_line
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.hidden_comments import insertions_of
 from pknd.library.publishing.drafts import analysed_part
@@ -70,7 +71,7 @@ def carry_over_metadata(
     has_new_own_title = parsed.media_type in _TITLED_MEDIA_TYPES and parsed.title != old_text.title
     # A wiki's page may have its title from its name.
     has_new_own_title = has_new_own_title and bool(parsed.stated_title or parsed.title != old_file.title)
-    kind = ItemKind(newest.kind)
+    kind = Kind(newest.kind)
     removed_tags = set(item.tags) - set(newest_item.tags)
     added_tags = tuple(tag for tag in newest_item.tags if tag not in old_file.tags)
     return replace(
@@ -130,7 +131,7 @@ def _guess_old_metadata(old_text: ParsedContent, file_version: Record, item: Ite
     )
     tag_guesses = [item.tags[:tag_count] for tag_count in range(len(item.tags), -1, -1)]
     for kind, dated, title, lang, tags in product(
-        dict.fromkeys((ItemKind(file_version.kind), old_text.kind)),
+        dict.fromkeys((Kind(file_version.kind), old_text.kind)),
         dict.fromkeys((file_version.dated, old_text.dated, None)),
         dict.fromkeys(titles),
         dict.fromkeys((None, item.lang)),

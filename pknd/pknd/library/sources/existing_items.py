@@ -6,13 +6,14 @@ import sqlite3
 from dataclasses import replace
 from functools import cache
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.formats.capture.notes.titles import is_generic_title
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.contents.payloads import is_content_of, possible_sizes
 from pknd.library.sources.files import merges_edits
 from pknd.storage.store.pause import last_rollback
@@ -165,7 +166,7 @@ def _has_same_metadata(record: Record, parsed: ParsedContent) -> bool:
         # An import may have given it its folder's name.
         item.title if is_generic_title(parsed.title) else " ".join(parsed.title.split()),
         parsed.tags,
-        ItemKind.PAGE if (record.kind, parsed.kind) == (ItemKind.PAGE, ItemKind.NOTE) else parsed.kind,
+        Kind.PAGE if (record.kind, parsed.kind) == (Kind.PAGE, Kind.NOTE) else parsed.kind,
         parsed.dated,
     )
 

@@ -11,11 +11,12 @@ from itertools import takewhile
 from operator import eq
 from pathlib import Path
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.file_formats import OLD_WORKBOOK, ONCE_PLAIN_TEXT
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.files.reading import format_path
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.sources.canonical_paths import (
     EXPORTS_ROOT,
     ZIPPED_FOLDERS,
@@ -161,7 +162,7 @@ def digest_of_file(path: Path, parsed: ParsedContent) -> bytes:
     digest = blake2b(digest_size=_DIGEST_BYTES)
     if parsed.media_type in ONCE_PLAIN_TEXT:
         # Hash it as earlier releases did, so that a retracted mail does not count as a changed file.
-        parsed = replace(parsed, kind=ItemKind.NOTE, media_type="text/plain")
+        parsed = replace(parsed, kind=Kind.NOTE, media_type="text/plain")
     elif parsed.media_type == OLD_WORKBOOK:
         # Likewise, so that it gets no new version for its type.
         parsed = replace(parsed, media_type="application/excel")

@@ -7,6 +7,7 @@ from dataclasses import field, replace
 from functools import partial
 from pathlib import Path
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import LeftItem
 from pkn_protocol.pages.history import body_of
@@ -15,7 +16,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import capture_file, format_path
-from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ParsedContent
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.contents.payloads import is_content_of
 from pknd.library.links.file_copies import prefer_readable_copies
@@ -340,8 +341,8 @@ def draft_file_version(
     item = source.item
     state = state_of(db, source.item)
     if plan.left is not None:
-        if state.kind == ItemKind.PAGE and parsed.kind is ItemKind.NOTE:
-            parsed = replace(parsed, kind=ItemKind.PAGE)
+        if state.kind == Kind.PAGE and parsed.kind is Kind.NOTE:
+            parsed = replace(parsed, kind=Kind.PAGE)
         warning: str | None = None
         if source.digest == MERGED_BOOKMARK_DIGEST and not widens_audience(plan.left, plan.audience, people):
             parsed, warning = merge_bookmark(db, files, current.record, parsed, title=parsed.title)
@@ -367,7 +368,7 @@ def draft_file_version(
         default_lang=default_lang,
     )
     if state.kind and (parsed.kind == newest_version.kind or not controls_item(state, people)):
-        parsed = replace(parsed, kind=ItemKind(state.kind))
+        parsed = replace(parsed, kind=Kind(state.kind))
     draft = replace(
         draft_next_version(state, current.record, parsed, ()),
         preconditions=plan.preconditions,
@@ -429,7 +430,7 @@ def plan_as_page(db: sqlite3.Connection, plan: FilePlan) -> FilePlan:
     """Change a plan so that a note becomes a wiki page, even if its file is unchanged."""
     if plan.current_id is None or plan.source is None:
         return replace(plan, as_page=True)
-    if state_of(db, plan.source.item).kind != ItemKind.NOTE or (plan.is_same and plan.is_fixed):
+    if state_of(db, plan.source.item).kind != Kind.NOTE or (plan.is_same and plan.is_fixed):
         return plan
     return replace(plan, as_page=True, is_same=False)
 
@@ -465,7 +466,7 @@ def draft_with_links(
     state = state_of(db, record.item_id)
     parsed_with_same_content = replace(
         parsed,
-        kind=ItemKind(state.kind or record.kind),
+        kind=Kind(state.kind or record.kind),
         title=item.title,
         tags=item.tags,
         lang=item.lang,

@@ -26,7 +26,7 @@ from pknd.formats.capture.files.unreadable import unreadable_error
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.titles import derive_title
 from pknd.formats.capture.notes.unsaved_fields import dropped_property_notices
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.secrets.addresses import IN_PRIVATE_NETWORK, private_url_reason
 from pknd.formats.media.pages.mails import UnreadableMail, convert_mail, is_mail_file
 from pknd.library.contents.hidden_comments import restore_hidden_comments
@@ -236,7 +236,7 @@ def prepare_publication(
             planned, draft=replace(planned.draft, copied_from=(parse_item_id(request.copied_from),))
         )
     if request.onward or request.relays:
-        if planned.draft.parsed.kind is not ItemKind.QUESTION:
+        if planned.draft.parsed.kind is not Kind.QUESTION:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "only a question can be passed on", "leave out `onward` and `relays`"
             )
@@ -259,7 +259,7 @@ def _plan_mail(
 ) -> PlannedWrite | UnchangedItem:
     """Plan again with a mail's page if the mail gets readers. `planned` is the plan for its file."""
     draft = planned.draft
-    as_file = replace(draft, parsed=replace(draft.parsed, kind=ItemKind.FILE, stays_whole=True))
+    as_file = replace(draft, parsed=replace(draft.parsed, kind=Kind.FILE, stays_whole=True))
     if not store.read_blocking(lambda db: _needs_page(db, store.files, draft, request)):
         return replace(planned, draft=as_file)
     try:
@@ -275,8 +275,8 @@ def _plan_mail(
     if isinstance(outcome, UnchangedItem):
         return outcome
     draft = with_mail_files(outcome.draft, page)
-    if draft.parsed.kind is ItemKind.FILE:  # It has inherited the kind of a mail that the item was before.
-        draft = replace(draft, parsed=replace(draft.parsed, kind=ItemKind.PAGE))
+    if draft.parsed.kind is Kind.FILE:  # It has inherited the kind of a mail that the item was before.
+        draft = replace(draft, parsed=replace(draft.parsed, kind=Kind.PAGE))
     return replace(outcome, draft=draft)
 
 
@@ -604,7 +604,7 @@ def apply_request_fields(parsed: ParsedContent, request: PublishRequest) -> Pars
         title=request.title or parsed.title,
         is_title_given=True if request.title else parsed.is_title_given,
         tags=tags,
-        kind=ItemKind(request.kind) if request.kind is not None else parsed.kind,
+        kind=Kind(request.kind) if request.kind is not None else parsed.kind,
         lang=parse_language(request.lang) or parsed.lang,
         dated=request.dated if request.dated is not None else parsed.dated,
     )

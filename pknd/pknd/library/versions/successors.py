@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Iterable, Sequence
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
@@ -13,7 +14,6 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Record
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.base.errors import DomainError
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.versions.item_text import load_versions, read_merged_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
@@ -50,12 +50,12 @@ def find_versions_by_id(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -
     return sorted(versions, key=lambda version: (version.record.time, version.record.id), reverse=True)
 
 
-def kind_after_edit(state: ItemState, edited: Record) -> ItemKind:
+def kind_after_edit(state: ItemState, edited: Record) -> Kind:
     """Decide the kind (note, page, ...) of the version that results from editing the version `edited`.
 
     Editing an old version never changes whether the item is a page.
     """
-    return ItemKind(state.kind if state.kind and PAGE in (state.kind, edited.kind) else edited.kind)
+    return Kind(state.kind if state.kind and PAGE in (state.kind, edited.kind) else edited.kind)
 
 
 def find_replaced_ids(db: sqlite3.Connection, bases: Iterable[Cid]) -> tuple[Cid, ...]:
@@ -124,7 +124,7 @@ def warn_of_kind_change(db: sqlite3.Connection, new_version: Record) -> tuple[st
     if (
         new_version.audience != PRIVATE
         and first is not None
-        and first.record.kind != new_version.kind == ItemKind.PAGE
+        and first.record.kind != new_version.kind == Kind.PAGE
     ):
         return (f"it began as a {first.record.kind}, so an older pkn shows only its first author's edits",)
     return ()

@@ -14,6 +14,7 @@ from pathlib import PurePosixPath
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.feeds import Download, DownloadRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import Progress
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import cid_text
@@ -25,7 +26,7 @@ from pknd.base.network_scopes import NetworkScope, scope_of_host
 from pknd.base.sizes import rounded_size
 from pknd.formats.capture.files.media_types import OCTET_STREAM
 from pknd.formats.capture.files.reading import capture_file
-from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES, ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES, ParsedContent
 from pknd.formats.capture.syntax.transcripts import read_transcript
 from pknd.formats.http_client.client import FetchLimits, HttpClient
 from pknd.formats.http_client.failures import FetchError
@@ -195,7 +196,7 @@ class EnclosureDownloader:
             text = await asyncio.to_thread(decode_html, response.data or b"", response.charset)
             if await asyncio.to_thread(read_transcript, text, "text/plain"):
                 data = text.encode("utf-8", "replace")
-                parsed = ParsedContent(ItemKind.FILE, title, "text/plain", text, data=data, size=len(data))
+                parsed = ParsedContent(Kind.FILE, title, "text/plain", text, data=data, size=len(data))
                 name = "transcript.vtt" if text.lstrip().startswith("WEBVTT") else "transcript.srt"
                 return await self._publish(plan, parsed, title, name)
             problem = DomainError(
@@ -204,7 +205,7 @@ class EnclosureDownloader:
         raise problem
 
     async def _publish(self, plan: _DownloadPlan, parsed: ParsedContent, title: str, name: str) -> Record:
-        parsed = replace(parsed, kind=ItemKind.FILE, title=title, name=name)
+        parsed = replace(parsed, kind=Kind.FILE, title=title, name=name)
         draft = UnsignedVersion(parsed, PRIVATE, expires=plan.entry.expires)
         [signed_draft] = await self._publisher.publish([draft.with_fields(links=(plan.entry.item_id,))])
         return signed_draft.record

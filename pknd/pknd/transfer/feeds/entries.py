@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import field, replace
 from urllib.parse import urlsplit
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records import limits
 from pkn_protocol.records.feed_entries import FeedEntryInfo, read_feed_entry
@@ -17,7 +18,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
 from pknd.base.sizes import rounded_size
 from pknd.formats.capture.fields.tags import BadTag, clean_tag
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent, first_line
+from pknd.formats.capture.parsed_content import ParsedContent, first_line
 from pknd.formats.capture.syntax.excerpts import truncate_utf8
 from pknd.formats.capture.syntax.html_markdown import escape_markdown, link_target
 from pknd.formats.capture.syntax.markdown_stripping import plain_inline
@@ -344,7 +345,7 @@ def parse_entry_content(entry: FeedEntry, feed: StoredFeed) -> ParsedContent:
     data = text.encode("utf-8", "replace")
     fallback_title = plain_inline(first_line(entry.text, strip="#>")) or entry.url or "Untitled"
     return ParsedContent(
-        kind=ItemKind.BOOKMARK,
+        kind=Kind.BOOKMARK,
         title=entry.title
         or (
             fallback_title

@@ -14,6 +14,7 @@ from dataclasses import field, replace
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import FailedFile, FileNote, Progress
 from pkn_protocol.records.batches import BATCH_BYTES as MARK_BYTES
 from pkn_protocol.records.ids import Cid
@@ -24,7 +25,7 @@ from pkn_protocol.values import dataclass
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.notes.titles import is_generic_title
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.publishing.analysis import TextAnalysis
 from pknd.library.publishing.drafts import analysis_input_of
@@ -283,10 +284,10 @@ class BatchWriter:
         scan = self._scan
         path = scan.path(number)
         is_converted = scan.converted.conversions.is_page(path)
-        is_note_as_page = self._plans[number].as_page and draft.parsed.kind is ItemKind.NOTE
-        is_file_as_page = is_converted and draft.parsed.kind is ItemKind.FILE
+        is_note_as_page = self._plans[number].as_page and draft.parsed.kind is Kind.NOTE
+        is_file_as_page = is_converted and draft.parsed.kind is Kind.FILE
         if is_note_as_page or is_file_as_page:
-            draft = replace(draft, parsed=replace(draft.parsed, kind=ItemKind.PAGE))
+            draft = replace(draft, parsed=replace(draft.parsed, kind=Kind.PAGE))
 
         is_new = draft.item is None
         team_file = scan.team_files.by_path.get(path)

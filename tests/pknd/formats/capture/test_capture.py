@@ -12,11 +12,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pkn_protocol.control.kinds import Kind
 from pknd.formats.capture.files.folder import walk
 from pknd.formats.capture.files.media_types import detect_media_type
 from pknd.formats.capture.files.reading import capture_file, extract_shortcut_url
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import CaptureError, ItemKind
+from pknd.formats.capture.parsed_content import CaptureError
 from pknd.formats.capture.syntax.excerpts import excerpt_of
 
 
@@ -65,7 +66,7 @@ def test_files_that_hold_a_web_address_are_bookmarks(ending: str, address: str, 
         form = plistlib.FMT_BINARY if "binary" in ending else plistlib.FMT_XML
         path.write_bytes(plistlib.dumps({"URL": address}, fmt=form))
     captured = capture_file(path)
-    assert (captured.kind, captured.url) == (ItemKind.BOOKMARK, address)
+    assert (captured.kind, captured.url) == (Kind.BOOKMARK, address)
     assert captured.title.startswith("On drag") and captured.data is None
 
 
@@ -90,7 +91,7 @@ def test_what_only_looks_like_a_shortcut_is_a_file_as_any_other(
 ) -> None:
     path = tmp_path / name
     path.write_bytes(data)
-    assert capture_file(path).kind is not ItemKind.BOOKMARK
+    assert capture_file(path).kind is not Kind.BOOKMARK
 
 
 @given(st.binary(max_size=400), st.sampled_from(["a.url", "b.webloc"]))
@@ -127,8 +128,8 @@ def test_the_type_comes_from_the_content_not_from_the_name(tmp_path: Path) -> No
     (tmp_path / "note.png").write_text("plain words after all")
     picture = capture_file(tmp_path / "picture.txt")
     note = capture_file(tmp_path / "note.png")
-    assert (picture.kind, picture.media_type) == (ItemKind.FILE, "image/png")
-    assert (note.kind, note.media_type) == (ItemKind.NOTE, "text/plain")
+    assert (picture.kind, picture.media_type) == (Kind.FILE, "image/png")
+    assert (note.kind, note.media_type) == (Kind.NOTE, "text/plain")
 
 
 def test_a_large_file_is_referenced_where_it_lies(tmp_path: Path) -> None:
@@ -191,7 +192,7 @@ def test_a_name_that_is_no_text_can_still_be_captured(tmp_path: Path) -> None:
 def test_a_format_that_is_all_ascii_is_no_note(begin: bytes, kind: str, tmp_path: Path) -> None:
     (tmp_path / "paper.txt").write_bytes(begin)
     captured = capture_file(tmp_path / "paper.txt")
-    assert (captured.kind, captured.media_type, captured.title) == (ItemKind.FILE, kind, "paper.txt")
+    assert (captured.kind, captured.media_type, captured.title) == (Kind.FILE, kind, "paper.txt")
     assert captured.text is None
 
 
@@ -202,7 +203,7 @@ def test_a_web_page_is_called_as_it_calls_itself(tmp_path: Path) -> None:
         "<body><script>var x;</script><p>They sleep\n on the <b>wing</b>.</p></body></html>"
     )
     captured = capture_file(page)
-    assert (captured.kind, captured.title) == (ItemKind.FILE, "Swifts & Martins")
+    assert (captured.kind, captured.title) == (Kind.FILE, "Swifts & Martins")
     assert captured.data == page.read_bytes()
     assert excerpt_of(captured.excerpt or "", captured.title) == "They sleep on the wing."
     page.write_text("<p>No title")
@@ -215,7 +216,7 @@ def test_a_large_note_is_described_by_its_beginning(tmp_path: Path) -> None:
     captured = capture_file(path)
     assert (captured.title, captured.tags, captured.audience) == ("Diary", ("a",), "private")
     assert (captured.kind, captured.dated, captured.path, captured.data) == (
-        ItemKind.NOTE,
+        Kind.NOTE,
         1709596800000,
         path,
         None,

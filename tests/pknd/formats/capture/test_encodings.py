@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.kinds import Kind
 from pknd.formats.capture.files.reading import capture_file
-from pknd.formats.capture.parsed_content import ItemKind
 
 WEST = "# Café à Genève\n\nUn café, s’il vous plaît. Le dîner était déjà prêt.\n"
 RUSSIAN = "# Огород\n\nВесной я сею морковь и редис.\n"
@@ -53,7 +53,7 @@ def test_a_note_is_read_in_its_encoding(text: str, encoding: str, tmp_path: Path
     assert captured.text.strip() == text.strip()
     assert captured.data == captured.text.encode()
     assert captured.title == text.partition("\n")[0].removeprefix("# ")
-    assert captured.kind is ItemKind.NOTE
+    assert captured.kind is Kind.NOTE
     told = " ".join(captured.warnings)
     assert "UTF-" in told and (encoding[:3] != "utf" or encoding[:6].upper() in told)
 
@@ -99,4 +99,4 @@ def test_bytes_stay_bytes(data: bytes, tmp_path: Path) -> None:
     path = tmp_path / "file"
     path.write_bytes(data)
     captured = capture_file(path)
-    assert (captured.kind, captured.text, captured.data, captured.warnings) == (ItemKind.FILE, None, data, ())
+    assert (captured.kind, captured.text, captured.data, captured.warnings) == (Kind.FILE, None, data, ())

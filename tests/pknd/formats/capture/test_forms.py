@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 import pytest
 
+from pkn_protocol.control.kinds import Kind
 from pknd.formats.capture.files.reading import capture_file
-from pknd.formats.capture.parsed_content import ItemKind
 
 
 class Form(NamedTuple):
@@ -302,4 +302,4 @@ def test_a_file_is_read_as_its_author_meant_it(form: Form, tmp_path: Path) -> No
     )
     assert (moment and moment.date().isoformat()) == form.day
     assert bool(captured.audience_reason) == (captured.audience in ("private", "trusted"))
-    assert captured.kind in (ItemKind.NOTE, ItemKind.FILE)
+    assert captured.kind in (Kind.NOTE, Kind.FILE)

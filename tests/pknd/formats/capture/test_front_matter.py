@@ -9,10 +9,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.kinds import Kind
 from pknd.formats.capture.fields.front_matter import MAX_FRONT_MATTER_CHARS
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.sources.publish import capture_input
 
 BODY = "# Diary\n\nOnly for me.\n"
@@ -224,7 +225,7 @@ def test_a_value_that_is_not_clear_costs_only_itself(fields: str, warning: str) 
 )
 def test_a_value_of_another_program_is_no_fault(fields: str) -> None:
     captured, warnings = told(fields)
-    assert (captured.kind, captured.url, warnings) == (ItemKind.NOTE, None, "")
+    assert (captured.kind, captured.url, warnings) == (Kind.NOTE, None, "")
 
 
 def test_a_language_may_be_named() -> None:

@@ -12,6 +12,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.pages import MergeRequest
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
@@ -22,7 +23,6 @@ from pkn_protocol.pages.rules import initial_state
 from pkn_protocol.records.ids import cid_text, parse_cid
 from pknd.base.errors import DomainError
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.drafts.service import DraftForm
 from pknd.library.publishing.revisions import draft_next_version
 from pknd.library.publishing.version_drafts import UnsignedVersion
@@ -261,7 +261,7 @@ async def test_a_level_that_a_writer_made_up_deletes_no_history(tmp_path: Path) 
         found = await ben.env.store.read(lambda db: get_record(db, parse_cid(item)))
         assert found
         first = found.record
-        text = replace(capture_markdown("Nonsense.\n", fallback_title="Router"), kind=ItemKind.PAGE)
+        text = replace(capture_markdown("Nonsense.\n", fallback_title="Router"), kind=Kind.PAGE)
         forged = draft_next_version(initial_state(first), first, text, (first.id,))
         await publish_unplanned(ben.daemon, [forged.with_fields(cleaned=ben.env.now())])
         await settle(20)

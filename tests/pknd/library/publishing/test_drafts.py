@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records import limits
 from pkn_protocol.records.model import Item
 from pkn_protocol.text.sketch import agrees_with_text
-from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES, ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES, ParsedContent
 from pknd.library.publishing.analysis import analyse_items
 from pknd.library.publishing.drafts import analysed_part, analysis_input_of, item_body
 
@@ -22,7 +23,7 @@ from pknd.library.publishing.drafts import analysed_part, analysis_input_of, ite
     ],
 )
 def test_a_reader_of_record_and_text_makes_the_same_sketch(title: str, text: str) -> None:
-    captured = ParsedContent(ItemKind.NOTE, title, "text/markdown", text=text, data=text.encode())
+    captured = ParsedContent(Kind.NOTE, title, "text/markdown", text=text, data=text.encode())
     body = item_body(Item(""), captured, analyse_items([analysis_input_of(captured, "en")])[0], payload=None)
     assert body.sketch is not None
     assert body.lang is not None

@@ -15,7 +15,6 @@ from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pkn_protocol.control.verdicts import STILL_TRUE
 from pkn_protocol.records.ids import parse_cid
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.social.trust.audiences import find_audience
 from tests.support.audience_changes import change_audience, write
@@ -100,7 +99,7 @@ async def test_a_verdict_outlasts_a_join_but_no_edit(tmp_path: Path) -> None:
             await ann.library.items.edit(item, EditRequest(text=TEXT.replace(*change), base=item))
         await ann.library.remarks.comment(item, CommentRequest("", mark=STILL_TRUE))
         merged = await seen(ann, item)
-        captured = replace(capture_markdown(merged.text or "", fallback_title=""), kind=ItemKind.PAGE)
+        captured = replace(capture_markdown(merged.text or "", fallback_title=""), kind=Kind.PAGE)
         team, bases = find_audience(ann.social.people.view, "team"), (*merged.shown, item)
         join = UnsignedVersion(captured, team, parse_cid(item), tuple(map(parse_cid, bases))).with_fields(
             joined=True

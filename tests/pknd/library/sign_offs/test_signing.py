@@ -12,6 +12,7 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.control.sign_offs import (
@@ -34,7 +35,6 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sign_offs.marks import MARK_TEXTS
 from pkn_protocol.sign_offs.proof import check_proof
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.publishing.version_drafts import UnsignedVersion
 from pknd.social.circles.control.roles import RoleCommands
 from pknd.storage.store.records.admission.ingest import ingest
@@ -115,9 +115,9 @@ async def test_files_confirmations_and_an_approval_without_the_right(tmp_path: P
         for words, counts in (("Two", True), ("Forged", False)):
             captured = capture_markdown(f"# Rules\n\n{words}.\n", fallback_title="")
             heads = tuple(map(parse_cid, (await seen(ben.daemon, item)).heads))
-            draft = UnsignedVersion(
-                replace(captured, kind=ItemKind.PAGE), audience, version, heads
-            ).with_fields(joined=True)
+            draft = UnsignedVersion(replace(captured, kind=Kind.PAGE), audience, version, heads).with_fields(
+                joined=True
+            )
             await publish_unplanned(ben.daemon, [draft])
             await settle()
             standing = (await seen(ann.daemon, item)).sign_offs

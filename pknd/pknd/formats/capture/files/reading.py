@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import IO
 from urllib.parse import unquote
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, MAIL, NOTEBOOK, suffix_of, text_format
 from pkn_protocol.mails import has_envelope, has_several_mails, mail_type
 from pkn_protocol.patterns import lazy_pattern
@@ -50,7 +51,6 @@ from pknd.formats.capture.parsed_content import (
     REFERENCE_ABOVE_BYTES,
     CaptureError,
     Credential,
-    ItemKind,
     ParsedContent,
 )
 from pknd.formats.capture.secrets.credentials import find_credentials
@@ -122,7 +122,7 @@ def capture_stored(name: str, media_type: str, data: bytes) -> ParsedContent:
         return _capture_bytes(path, data)
     else:
         text = data.decode("utf-8-sig", "replace")
-        parsed = _parse_text(path, text) if name else ParsedContent(ItemKind.NOTE, "", media_type)
+        parsed = _parse_text(path, text) if name else ParsedContent(Kind.NOTE, "", media_type)
         parsed = replace(parsed, text=text)
     return replace(parsed, data=data, path=None)
 
@@ -223,7 +223,7 @@ def _capture_plain_file(path: Path, file: IO[bytes], head: bytes, size: int) -> 
 def _capture_document(path: Path, file: IO[bytes], size: int, content_type: str) -> ParsedContent:
     """Capture a file such as a PDF, whose text the sandboxed reader extracts later."""
     name = utf8_file_name(path)
-    document = ParsedContent(ItemKind.FILE, name, content_type, name=name)
+    document = ParsedContent(Kind.FILE, name, content_type, name=name)
     file.seek(0)
     if content_type == NOTEBOOK:
         source = file.read(_MAX_DOCUMENT_BYTES).decode("utf-8-sig", "replace")
@@ -261,7 +261,7 @@ def _make_private_as_precaution(parsed: ParsedContent, reason: str) -> ParsedCon
 
 def _capture_bookmark(path: Path, address: str) -> ParsedContent:
     return ParsedContent(
-        kind=ItemKind.BOOKMARK,
+        kind=Kind.BOOKMARK,
         title=file_stem(path),
         media_type="text/markdown",
         text="",
@@ -368,7 +368,7 @@ def _capture_by_reference(
     """Parse a large file that is not UTF-8 text. The result has the file's path in place of its data."""
     name = utf8_file_name(path)
     parsed = ParsedContent(
-        kind=ItemKind.FILE,
+        kind=Kind.FILE,
         title=name,
         media_type=content_type or detect_media_type(head[:HEAD_BYTES], name, is_complete=len(head) >= size),
         path=path,
@@ -411,7 +411,7 @@ def _capture_bytes(path: Path, data: bytes) -> ParsedContent:
         return replace(parsed, warnings=(*parsed.warnings, warning)) if warning else parsed
     name = utf8_file_name(path)
     parsed = ParsedContent(
-        kind=ItemKind.FILE,
+        kind=Kind.FILE,
         title=name,
         media_type=detect_media_type(data[:HEAD_BYTES], name, is_complete=len(data) <= HEAD_BYTES),
         data=data,

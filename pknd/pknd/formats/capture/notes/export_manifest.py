@@ -15,9 +15,10 @@ from pathlib import Path
 
 from pkn_protocol.caches import word_cache
 from pkn_protocol.control.codec import BadShape, from_json, to_json
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.values import value_class
 from pknd.formats.capture.notes.stated_tags import validate_tags
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 
 MANIFEST_NAME = ".pkn-export.json"
 UNFINISHED_MARK = ".pkn-export.unfinished"
@@ -144,7 +145,7 @@ def with_exported_fields(parsed: ParsedContent, fields: ExportedFields) -> Parse
     """Return a copy of a parsed file with the metadata from an export manifest. The audience is unchanged."""
     return replace(
         parsed,
-        kind=ItemKind(fields.kind) if fields.kind in frozenset(ItemKind) else parsed.kind,
+        kind=Kind(fields.kind) if fields.kind in frozenset(Kind) else parsed.kind,
         title=fields.title,
         stated_title=fields.title,
         tags=validate_tags(fields.tags)[0],

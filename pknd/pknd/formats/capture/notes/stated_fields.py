@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.limits import URL_BYTES
 from pkn_protocol.values import value_class
@@ -26,7 +27,7 @@ from pknd.formats.capture.fields.front_matter import FrontMatter, ProseFields
 from pknd.formats.capture.fields.language import parse_language
 from pknd.formats.capture.fields.parsing import FIELD_KEY, Field, flatten_strings, strip_separators
 from pknd.formats.capture.notes.stated_tags import tags_in_field, validate_tags
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.headings import is_placeholder
 
 _TITLE_FIELDS = ("title", "doctitle")
@@ -48,7 +49,7 @@ class StatedMetadata:
     """Title, tags, date, audience and other metadata that a text states in its front matter and hashtags."""
 
     title: str | None
-    kind: ItemKind
+    kind: Kind
     tags: tuple[str, ...]
     lang: str | None
     dated: int | None
@@ -61,7 +62,7 @@ class StatedMetadata:
 
 _NO_METADATA = StatedMetadata(
     title=None,
-    kind=ItemKind.NOTE,
+    kind=Kind.NOTE,
     tags=(),
     lang=None,
     dated=None,
@@ -193,11 +194,11 @@ def _extract_url(fields_by_name: dict[str, list[Field]]) -> str | None:
     return None
 
 
-def _extract_kind(fields_by_name: dict[str, list[Field]], url: str | None) -> ItemKind:
+def _extract_kind(fields_by_name: dict[str, list[Field]], url: str | None) -> Kind:
     for _, text in _field_strings(fields_by_name, ("kind",)):
-        if text.lower() in frozenset(ItemKind):
-            return ItemKind(text.lower())
-    return ItemKind.NOTE if url is None else ItemKind.BOOKMARK
+        if text.lower() in frozenset(Kind):
+            return Kind(text.lower())
+    return Kind.NOTE if url is None else Kind.BOOKMARK
 
 
 def _extract_language(fields_by_name: dict[str, list[Field]], warnings: list[str]) -> str | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.file_formats import LATEX_SUFFIXES, suffix_of, text_format
 from pknd.formats.capture.fields.audience import StatedAudience, determine_audience
 from pknd.formats.capture.fields.audience_lines import check_audience_field
@@ -15,7 +16,7 @@ from pknd.formats.capture.fields.front_matter import (
 )
 from pknd.formats.capture.notes.markup import parse_markup_header
 from pknd.formats.capture.notes.stated_fields import extract_metadata, with_metadata, with_readers
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent, first_line
+from pknd.formats.capture.parsed_content import ParsedContent, first_line
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
 from pknd.formats.capture.syntax.hashtags import hashtags, possible_hashtags
 from pknd.formats.capture.syntax.headings import is_placeholder, plain_title
@@ -61,10 +62,10 @@ def capture_plain(text: str, *, name: str, stem: str) -> ParsedContent:
     if suffix_of(name) in LATEX_SUFFIXES:
         source = capture_data(text, "text/plain", name=name)
         title = latex_title(text)
-        return replace(source, kind=ItemKind.NOTE, title=title or name, heading=title or None)
+        return replace(source, kind=Kind.NOTE, title=title or name, heading=title or None)
     # The first line of code or data is no title, and # begins a comment there.
     if text.startswith(_SHEBANG) or syntax == "data" or name in _CONFIG_FILE_NAMES:
-        return replace(capture_data(text, "text/plain", name=name), kind=ItemKind.NOTE)
+        return replace(capture_data(text, "text/plain", name=name), kind=Kind.NOTE)
     return _capture_markup(text, syntax, name=name, stem=stem)
 
 
@@ -151,7 +152,7 @@ def capture_data(text: str, media_type: str, *, name: str) -> ParsedContent:
 def _text_file_content(text: str, media_type: str, name: str) -> ParsedContent:
     data = text.encode("utf-8")
     return ParsedContent(
-        kind=ItemKind.FILE,
+        kind=Kind.FILE,
         title=name,
         media_type=media_type,
         text=text,

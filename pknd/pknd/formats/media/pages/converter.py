@@ -13,13 +13,14 @@ from sys import getsizeof
 from urllib.parse import quote
 
 from pkn_protocol import amounts
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, WORD_PROCESSOR_SUFFIXES, suffix_of, text_format
 from pkn_protocol.text.encodings import decode_html
 from pkn_protocol.values import dataclass, value_class
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.parse_cache import parse_once
 from pknd.formats.capture.files.reading import file_stem, format_path, title_from_file_name, utf8_file_name
-from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, CaptureError, ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, CaptureError, ParsedContent
 from pknd.formats.capture.secrets.credentials import credentials_in_document
 from pknd.formats.capture.syntax.html_documents import (
     clear_hidden,
@@ -162,7 +163,7 @@ class PageConverter:
             raise _conversion_error(path, "its text is too long to be edited")
         parsed = replace(
             source_content,
-            kind=ItemKind.NOTE,
+            kind=Kind.NOTE,
             title=title or title_from_file_name(path),
             media_type="text/markdown",
             text=content.decode(),

@@ -10,6 +10,7 @@ from tempfile import TemporaryDirectory
 from urllib.parse import quote
 
 from pkn_protocol.amounts import count
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.file_formats import MAIL_TYPES, NOTE_SUFFIXES, suffix_of
 from pkn_protocol.mails import (
     UNKNOWN_SENDER,
@@ -23,7 +24,7 @@ from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.values import value_class
 from pknd.formats.capture.exports.archive_privacy import is_archive_or_export
 from pknd.formats.capture.files.reading import capture_stored, stem_of_name
-from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, CaptureError, ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, CaptureError, ParsedContent
 from pknd.formats.capture.secrets.credentials import credentials_in_document
 from pknd.formats.capture.secrets.files import find_secret_in_data
 from pknd.formats.capture.syntax.html_documents import escape_inert_text, markdown_of_document
@@ -91,7 +92,7 @@ def convert_mail(media: MediaReader, mail: ParsedContent, *, with_files: bool = 
     links = links_of(text)
     files = {name: file for name, file in converter.files.items() if quote(name) in links}
     page = ParsedContent(
-        ItemKind.PAGE,
+        Kind.PAGE,
         facts.title or _NO_SUBJECT,
         "text/markdown",
         text,
@@ -124,7 +125,7 @@ def capture_attachment(name: str, data: bytes) -> ParsedContent:
     """Parse one of a page's `files`. If it is a text, its fields, tags and links do nothing. Blocking."""
     parsed = capture_stored(name, "", data)
     return ParsedContent(
-        ItemKind.FILE,
+        Kind.FILE,
         name_in_mail(name),
         parsed.media_type,
         parsed.text,

@@ -10,10 +10,11 @@ import sqlite3
 from contextlib import suppress
 from dataclasses import replace
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.pages.history import body_of
 from pknd.base.errors import DomainError
 from pknd.formats.capture.omissions import OmissionKind
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.publishing.bookmarks import read_bookmark_note
 from pknd.library.sources.bookmark_versions import find_private_tags
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
@@ -46,7 +47,7 @@ def prepare_merge(
 
     Return None if the file must be left out, because its tags or note would get more readers than it allows.
     """
-    is_bookmark = parsed.kind is ItemKind.BOOKMARK and file.path.is_relative_to(EXPORTS_ROOT)
+    is_bookmark = parsed.kind is Kind.BOOKMARK and file.path.is_relative_to(EXPORTS_ROOT)
     if not is_bookmark or (current := current_version(db, source.item)) is None:
         return source
     old_audience = current.record.audience or PUBLIC

@@ -16,11 +16,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.exports.conversion import NoteSummary, make_import_key
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.formats.capture.syntax.entities import unescape
 from pknd.library.sources.files import MERGED_BOOKMARK_DIGEST
 from pknd.storage.store.records.items.states import current_version
@@ -51,7 +52,7 @@ class KnownBookmarks:
         Return a `Source` that pairs the file with that bookmark, or None. Each existing bookmark is matched
         only once. The bookmark counts as unchanged if the export adds nothing to it.
         """
-        if parsed.kind is not ItemKind.BOOKMARK or parsed.url is None:
+        if parsed.kind is not Kind.BOOKMARK or parsed.url is None:
             return None
         if self._bookmark_by_url is None:
             self._bookmark_by_url = self._load_bookmarks(db)
@@ -74,7 +75,7 @@ class KnownBookmarks:
         rows = db.execute(
             "SELECT rowid FROM record WHERE author = ? AND kind = ? AND head AND shown"  # noqa: S608
             f" AND {no_feed_entry_sql()} ORDER BY time",
-            (self._me, ItemKind.BOOKMARK.value),
+            (self._me, Kind.BOOKMARK.value),
         ).fetchall()
         bookmarks = (get_by_rowid(db, row) for (row,) in rows)
         return {

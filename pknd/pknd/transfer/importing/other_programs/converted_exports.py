@@ -14,6 +14,7 @@ from dataclasses import field, replace
 from pathlib import Path, PurePath
 from typing import TypeVar
 
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import (
     FailedFile,
     FileNote,
@@ -46,7 +47,7 @@ from pknd.formats.capture.files.reading import format_path
 from pknd.formats.capture.notes.guesses import overrule_guess, restore_guess
 from pknd.formats.capture.notes.stated_fields import with_readers
 from pknd.formats.capture.omissions import Omissions
-from pknd.formats.capture.parsed_content import ItemKind, ParsedContent
+from pknd.formats.capture.parsed_content import ParsedContent
 from pknd.library.sources.canonical_paths import EXPORTS_ROOT
 from pknd.library.sources.converted_files import may_convert
 from pknd.transfer.importing.other_programs.conversions import PageConversions
@@ -219,7 +220,7 @@ class ConvertedExports:
             parsed = replace(parsed, is_copied=True)
         if parsed.media_type != _MARKDOWN_TYPE or is_converted:
             return parsed
-        if parsed.kind is ItemKind.BOOKMARK and parsed.url is not None:
+        if parsed.kind is Kind.BOOKMARK and parsed.url is not None:
             return _as_bookmark(parsed, parsed.url)
         return _with_folder_tag(parsed, location[1].split("/")[:-1])
 

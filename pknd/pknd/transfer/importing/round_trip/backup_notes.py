@@ -13,10 +13,10 @@ from urllib.parse import unquote
 from pkn_protocol.control.backups import RestoredNote, RestoreNoteRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Published, PublishRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.mails import Sender
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.formats.capture.parsed_content import ItemKind
 from pknd.library.publishing.attachments import is_note_name
 from pknd.library.publishing.uploads import linked_file_names, replace_names_with_ids
 from pknd.library.publishing.version_drafts import UnsignedVersion
@@ -86,7 +86,7 @@ def _keep_origin(entry: dict[str, Any], draft: UnsignedVersion) -> UnsignedVersi
     """Let a copy stay the words of those who wrote them. A stranger's file is no note with tags and links."""
     parsed = replace(draft.parsed, sender=Sender(*entry["sender"]) if entry["sender"] else None)
     if entry["is_file"]:
-        parsed = replace(parsed, kind=ItemKind.FILE, tags=tuple(entry["tags"]), is_inert=True)
+        parsed = replace(parsed, kind=Kind.FILE, tags=tuple(entry["tags"]), is_inert=True)
     has_others = entry["has_others"] or parsed.sender is not None
     return replace(draft, parsed=parsed, other_writers=OtherWriters(has_unknown=True) if has_others else None)
 
