@@ -238,7 +238,7 @@ class Items:
         pictures = {}
         if is_note_name(path.name):
             text = store.read_blocking(
-                lambda db: read_text(db, store.files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+                lambda db: read_text(db, store.files, version.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
             )
             pictures = find_pictures(path, text or "")
 

@@ -147,7 +147,7 @@ class Computer(InsideNode):
         store = self.inside.env.store
         return store.read_blocking(
             lambda db: [
-                read_text(db, store.files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+                read_text(db, store.files, version.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
                 for version in stored_versions(db, parse_cid(item))
             ]
         )

@@ -49,7 +49,7 @@ def _mention_line_in_version(
     cache_slot: Slot[str] = _LINE_CACHE.slot((view.me, version.record.id), stamp=own_name)
     if cache_slot.value is not None:
         return cache_slot.value
-    text = read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+    text = read_text(db, files, version.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
     return "" if text is None else cache_slot.store(find_mention_line(view, version, text))
 
 

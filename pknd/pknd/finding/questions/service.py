@@ -235,7 +235,7 @@ class Referrals:
             note = validate_text(without_petnames(self._publisher.people, note), "note")
         self._publisher.sharing.check_text(note, audience)
         text = store.read_blocking(
-            lambda db: read_text(db, store.files, question, max_bytes=MAX_SHOWN_TEXT_BYTES)
+            lambda db: read_text(db, store.files, question.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
         )
         quoted_question = "".join(f"> {line}\n" for line in (text or item.title).splitlines())
         asker = public_name(self._publisher.people, record.author)

@@ -194,7 +194,7 @@ def with_earlier_comments(
             for insertion in insertions_of(db, own_version.record)
             if insertion[1].strip() not in known_comments
         ]:
-            old_text = read_text(db, files, own_version, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
+            old_text = read_text(db, files, own_version.record, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
             comments += _relocate_comments(missing_comments, old_text.encode(), shared)
     return text if comments == typed_comments else _insert_comments(shared, comments, syntax) or text
 

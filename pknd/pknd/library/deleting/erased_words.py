@@ -48,7 +48,7 @@ from pknd.storage.store.records.deleting.retract import remark_retraction
 from pknd.storage.store.records.deleting.seen_versions import read_seen
 from pknd.storage.store.records.items.audience_changes import successor_items
 from pknd.storage.store.records.items.states import state_of
-from pknd.storage.store.records.lookup import ReceivedRecord, get_record
+from pknd.storage.store.records.lookup import get_record
 
 _METADATA_LINE_COUNT = 2
 """Number of entries at the start of the result of `_lines` that hold the title and the file name."""
@@ -419,7 +419,7 @@ class ErasedWorkFinder:
                 read_text(
                     self._db,
                     self._files,
-                    ReceivedRecord(version, version.time),
+                    version,
                     max_bytes=MAX_SHOWN_TEXT_BYTES,
                 )
                 if version is not None and mergeable_type(version)

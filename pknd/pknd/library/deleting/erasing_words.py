@@ -372,7 +372,7 @@ def _read_searchable_text(db: sqlite3.Connection, files: BlockFiles, version: St
     """Read a version's text, or the text extracted from its file. Return None if the text has not arrived."""
     payload = body_of(version.record).payload
     if payload is not None and is_text(payload):
-        return read_text(db, files, version, max_bytes=_MAX_SEARCHED_BYTES)
+        return read_text(db, files, version.record, max_bytes=_MAX_SEARCHED_BYTES)
     if payload is not None and payload.type == SIGNATURES_TYPE and payload.size <= MAX_FILE_BYTES:
         return _read_proof_text(db, files, payload) if is_complete(db, version.rowid) else None
     extracted_text = document_text(db, version.rowid)

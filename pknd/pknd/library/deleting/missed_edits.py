@@ -55,7 +55,6 @@ from pknd.storage.store.records.items.late_versions import late_versions
 from pknd.storage.store.records.items.links import linked_ids
 from pknd.storage.store.records.items.states import state_of
 from pknd.storage.store.records.items.versions import level_of, state_records_of
-from pknd.storage.store.records.lookup import ReceivedRecord
 from pknd.storage.store.settings import SAVED_MISSED_VERSION
 
 
@@ -285,7 +284,7 @@ class MissedEdits:
         return read_text(
             self._db,
             self._env.store.files,
-            ReceivedRecord(version, version.time),
+            version,
             max_bytes=MAX_SHOWN_TEXT_BYTES,
         )
 

@@ -267,5 +267,5 @@ class OldVersions:
         syntax = syntax_of(version.record)
         if syntax not in SYNTAXES_WITH_COMMENTS or version.record.audience == PRIVATE:
             return False
-        text = read_text(db, self._env.store.files, version, max_bytes=MAX_ANALYSED_BYTES)
+        text = read_text(db, self._env.store.files, version.record, max_bytes=MAX_ANALYSED_BYTES)
         return bool(comment_spans(text or "", syntax))

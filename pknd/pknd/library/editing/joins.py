@@ -154,7 +154,10 @@ class JoinPublisher:
         # Equal texts, such as two joins, merge without their bases. So joins do not trigger more joins.
         if (
             len(
-                {read_text(db, self._env.store.files, head, max_bytes=MAX_SHOWN_TEXT_BYTES) for head in heads}
+                {
+                    read_text(db, self._env.store.files, head.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
+                    for head in heads
+                }
             )
             == 1
         ):

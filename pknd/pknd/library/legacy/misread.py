@@ -174,7 +174,7 @@ class MisreadItemAlerts:
         latest_version = next(iter(latest_versions_by(db, item, tagged.record.author, state.heads)), tagged)
         if not state.heads or latest_version.record.id == tagged.record.id:
             return False
-        text = read_text(db, self._env.store.files, latest_version, max_bytes=MAX_ANALYSED_BYTES) or ""
+        text = read_text(db, self._env.store.files, latest_version.record, max_bytes=MAX_ANALYSED_BYTES) or ""
         if is_published_from_file(db, item, latest_version.record.id) or not _has_private_tag(
             restore_hidden_comments(db, latest_version.record, text)
         ):
@@ -209,7 +209,7 @@ class _LeakScan:
                 continue
             item = version.record.item_id
             audience = version.record.audience or PUBLIC
-            text = read_text(db, self._files, version, max_bytes=MAX_ANALYSED_BYTES) or ""
+            text = read_text(db, self._files, version.record, max_bytes=MAX_ANALYSED_BYTES) or ""
             if audience != PRIVATE and comment_spans(text, media_type) and not legacy_comment_spans(text):
                 self.leaks[item, _LeakKind.COMMENT] = version.record.id
             if not is_head:

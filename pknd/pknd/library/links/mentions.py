@@ -316,7 +316,7 @@ class Mentions:
         stored = get_record(db, version)
         if stored and isinstance(item := stored.record.body, Item) and _is_prose(stored.record.kind, item):
             return _prepend_title_with_mentions(
-                item, read_text(db, self._store.files, stored, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
+                item, read_text(db, self._store.files, stored.record, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
             )
         return ""
 

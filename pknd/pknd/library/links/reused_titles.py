@@ -50,7 +50,7 @@ def retarget_reused_titles(
     earlier_texts = [
         earlier_text
         for version in versions
-        if (earlier_text := read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES))
+        if (earlier_text := read_text(db, files, version.record, max_bytes=MAX_SHOWN_TEXT_BYTES))
     ]
     for href in reused:
         lines = _lines_with_link(href, text)

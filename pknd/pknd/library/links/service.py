@@ -135,7 +135,7 @@ class LinkService:
         text = (
             None
             if stored is None
-            else read_text(db, self._store.files, stored, max_bytes=MAX_SHOWN_TEXT_BYTES)
+            else read_text(db, self._store.files, stored.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
         )
         targets = connections.targets(db, record, text)
         missing = missing_page_links(db, record, text or "", targets, connections.scan_links)

@@ -69,7 +69,7 @@ class Outgoing:
         version = current_version(db, self.item) if self.item else None
         if version is None:
             return ""
-        return read_text(db, self.store.files, version, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
+        return read_text(db, self.store.files, version.record, max_bytes=MAX_SHOWN_TEXT_BYTES) or ""
 
     def is_made_of(self, given: Input) -> bool:
         """Tell whether it has an input's content. An attachment has only that of its own file."""

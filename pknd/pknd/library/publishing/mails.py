@@ -106,7 +106,7 @@ def is_stored_mail(db: sqlite3.Connection, files: BlockFiles, version: StoredRec
         return False
     if (document := document_of(version.record)) is not None:
         return document.media_type in MAIL_TYPES
-    head = read_text(db, files, version, max_bytes=HEAD_BYTES) or ""
+    head = read_text(db, files, version.record, max_bytes=HEAD_BYTES) or ""
     return mail_type(head.encode(errors="replace"), body_of(version.record).name or "") is not None
 
 

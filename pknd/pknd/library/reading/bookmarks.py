@@ -114,7 +114,7 @@ class BookmarkList:
         for stored in reversed(bookmarks):
             item = body_of(stored.record)
             tags += [*item.tags, *_added_tags(db, stored.record, view, now)]
-            note = read_text(db, self._files, stored, max_bytes=_NOTE_EXCERPT_BYTES)
+            note = read_text(db, self._files, stored.record, max_bytes=_NOTE_EXCERPT_BYTES)
             notes.append(markdown_excerpt(note or "", item.title))
         newest = bookmarks[0].record
         return Keeper(

@@ -57,7 +57,7 @@ def detail_of(
         db, [head for head in item_state.heads if head not in item_state.readable_versions]
     )
     awaited_authors = dict.fromkeys(version.record.author for version in unreadable_heads)
-    text = read_text(db, files, stored, max_bytes=MAX_SHOWN_TEXT_BYTES)
+    text = read_text(db, files, stored.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
     outgoing = connections.outgoing(db, record, text)
     incoming = connections.incoming(db, record.item_id, page or 1)
     remarks = remarks_on(db, record.item_id, now=now, with_comments=False)
@@ -162,4 +162,4 @@ def _read_earlier_text(db: sqlite3.Connection, files: BlockFiles, version: Store
     earlier = last_readable_version(db, version.record.item_id) if version.head else None
     if earlier is None or mergeable_type(earlier.record) != mergeable_type(version.record):
         return None
-    return read_text(db, files, earlier, max_bytes=MAX_SHOWN_TEXT_BYTES)
+    return read_text(db, files, earlier.record, max_bytes=MAX_SHOWN_TEXT_BYTES)

@@ -38,7 +38,7 @@ def with_recordings(
     spoken = read_transcript(detail.text or "", detail.media_type or "")
     for transcript in transcripts[:1] if detail.media_type == "text/plain" else transcripts:
         spoken = read_transcript(
-            read_text(db, files, transcript, max_bytes=MAX_ANALYSED_BYTES) or "", "text/plain"
+            read_text(db, files, transcript.record, max_bytes=MAX_ANALYSED_BYTES) or "", "text/plain"
         )
         if spoken:
             break

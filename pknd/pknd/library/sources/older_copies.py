@@ -43,7 +43,7 @@ def _differs(db: sqlite3.Connection, files: BlockFiles, copy: StoredRecord, publ
         return old != new
     if new.type.startswith("text/") and new.size <= MAX_SHOWN_TEXT_BYTES:
         old_text, new_text = (
-            read_text(db, files, stored, max_bytes=new.size) for stored in (copy, published)
+            read_text(db, files, stored.record, max_bytes=new.size) for stored in (copy, published)
         )
         return old_text != new_text
     return published.record.item is not None

@@ -66,7 +66,7 @@ def read_merged_text(db: sqlite3.Connection, files: BlockFiles, wording: TextMer
         if (stored := get_record(db, cid)) and mergeable_type(stored.record)
     }
     texts = {
-        cid: read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+        cid: read_text(db, files, version.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
         for cid, version in versions.items()
     }
     if not wording.plan or any(texts.get(cid) is None for cid in wording.merged):

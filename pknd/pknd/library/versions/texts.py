@@ -78,7 +78,7 @@ class VersionTextLoader:
         if isinstance(item, Item) and item.payload is None:
             return ""
         return await self._env.store.read(
-            lambda db: read_text(db, files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+            lambda db: read_text(db, files, version.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
         )
 
     def _seconds_left(self) -> float:

@@ -214,7 +214,7 @@ def _offered_circle_hash(db: sqlite3.Connection, env: Environment, copy: Record)
     if note is None or not is_enclosure(note.record) or note.record.author != copy.author:
         return None
     try:
-        return read_invitation(read_text(db, env.store.files, note, max_bytes=MAX_READ) or "").pin
+        return read_invitation(read_text(db, env.store.files, note.record, max_bytes=MAX_READ) or "").pin
     except BadInvitation:
         return None
 

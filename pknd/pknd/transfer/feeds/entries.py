@@ -222,7 +222,7 @@ class EntryPlanner:
             return None
         if origin.digest == row.digest and row.item not in self._shared_items:
             return None  # Another device knew this feed by another address.
-        return read_text(self._db, self._files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
+        return read_text(self._db, self._files, version.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
 
     def _row_for(self, guid: bytes, entry: ListedEntry) -> StoredEntry:
         """Make an entry's row, which still lacks the ids of its item and version."""

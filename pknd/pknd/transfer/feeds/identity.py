@@ -92,7 +92,7 @@ def assign_keys(
 
     def load_text(key: bytes) -> str | None:
         stored = get_record(db, stored_entries[key].record)
-        return None if stored is None else read_text(db, files, stored, max_bytes=MAX_SHOWN_TEXT_BYTES)
+        return None if stored is None else read_text(db, files, stored.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
 
     def matches(listed: ListedEntry, key: bytes) -> bool:
         return _is_same_entry(listed, stored_entries[key], load_record(key), partial(load_text, key))

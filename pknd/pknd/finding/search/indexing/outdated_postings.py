@@ -74,7 +74,7 @@ def _load_entry(
     elif extracted:
         text = extracted.text
     else:
-        text = read_text(db, files, stored, max_bytes=MAX_ANALYSED_BYTES) if item.payload else ""
+        text = read_text(db, files, stored.record, max_bytes=MAX_ANALYSED_BYTES) if item.payload else ""
     return OutdatedEntry(stored, text, text is not None or not has_text, extracted is not None)
 
 

@@ -183,7 +183,7 @@ def _load_batch(
         stored = get_by_rowid(db, doc)
         if stored is None:
             continue
-        text = read_text(db, files, stored, max_bytes=MAX_ANALYSED_BYTES) if is_on_disk else None
+        text = read_text(db, files, stored.record, max_bytes=MAX_ANALYSED_BYTES) if is_on_disk else None
         kind = document_of(stored.record) if is_fully_indexed and is_on_disk and not is_outdated else None
         needs_file = needs_file_to_index(kind)
         may_lack_passages = kind and (needs_file or not term_vectors.passages_of(db, stored))

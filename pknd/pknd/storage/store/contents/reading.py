@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Item, Payload
+from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.payload import (
     SEALED_CHUNK_BYTES,
     BadChunk,
@@ -19,7 +19,6 @@ from pkn_protocol.search.believed import is_text
 from pknd.storage.store.contents.blocks import block_size, get_block, read_unchecked_block
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.records.lookup import AnyRecord
 
 MAX_SHOWN_TEXT_BYTES = 2 * 1024 * 1024
 """Most bytes of a text that `pkn show` shows. `pkn get` gives the whole text."""
@@ -94,9 +93,9 @@ def read_payload(db: sqlite3.Connection, files: BlockFiles, payload: Payload) ->
     )
 
 
-def read_text(db: sqlite3.Connection, files: BlockFiles, version: AnyRecord, *, max_bytes: int) -> str | None:
+def read_text(db: sqlite3.Connection, files: BlockFiles, version: Record, *, max_bytes: int) -> str | None:
     """Read up to `max_bytes` of an item's text. Return None if there is no text that can be read here."""
-    item = version.record.body
+    item = version.body
     if not isinstance(item, Item) or item.payload is None or not is_text(item.payload):
         return None
     try:

@@ -109,7 +109,7 @@ class ItemTextReader:
             is_truncated = not in_full and len(extracted_text.text.encode()) > max_bytes - 4
             return self._make_prefix(extracted_text.text, version) if is_truncated else extracted_text.text
         if isinstance(item, Item) and has_page(version.record):
-            text = read_text(db, self._files, version, max_bytes=max_bytes)
+            text = read_text(db, self._files, version.record, max_bytes=max_bytes)
             web_page = None if self._for_peers else web_page_text(db, version.record)
             text_with_web_page = (
                 f"{text or ''}\n\n{without_title_heading(web_page or item.excerpt, item.title)}".strip()
@@ -120,7 +120,7 @@ class ItemTextReader:
         if is_html(item.payload.type):
             text = self._read_html(db, version, item.payload, max_bytes)
         else:
-            source = read_text(db, self._files, version, max_bytes=max_bytes)
+            source = read_text(db, self._files, version.record, max_bytes=max_bytes)
             text = None if source is None else searchable_text(source, item.payload.type)
         if text is None or item.payload.size <= max_bytes:
             return text
@@ -134,14 +134,14 @@ class ItemTextReader:
     ) -> str | None:
         # Taken before the read, so that the cache notices an erasure in between.
         slot: Slot[str] = _HTML_TEXTS.slot((version.record.id, max_bytes))
-        source = read_text(db, self._files, version, max_bytes=max_bytes)
+        source = read_text(db, self._files, version.record, max_bytes=max_bytes)
         if source is None:
             return None
         if slot.value is not None:
             return slot.value
         can_read_on = max_bytes < min(payload.size, MAX_ANALYSED_BYTES)
         if can_read_on and ends_in_table(source):
-            whole_source = read_text(db, self._files, version, max_bytes=MAX_ANALYSED_BYTES)
+            whole_source = read_text(db, self._files, version.record, max_bytes=MAX_ANALYSED_BYTES)
             source = cut_after_table(whole_source or source, len(source))
         text = searchable_text(source, payload.type)
         return slot.store(text, len(text))
