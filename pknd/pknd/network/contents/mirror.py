@@ -139,8 +139,7 @@ class ContentMirror:
         self._texts_lacking_disk_space: dict[Cid, str] = {}
         """The texts that were not fetched for lack of disk space, as a map from record id to circle."""
         self._pause = _MIN_PAUSE_SECONDS
-        self._last_seen_settings = config.config
-        self._seen_room_changes = 0
+        self._seen_changes = 0
         self._neighbours: WeakSet[Connection] = WeakSet()
         self._wake = env.store.changes.wakeup(*_WAKE_TOPICS)
         self._helper_mode_wakeup = env.store.changes.wakeup(*_WAKE_TOPICS, Topic.MISSING_CONTENTS)
@@ -171,13 +170,11 @@ class ContentMirror:
             for connection in self._network.connections.values()
             if connection.peer.author in self._people.view.neighbours
         }
-        if self._last_seen_settings is not self._config.config or neighbours.difference(self._neighbours):
+        changes = self._env.store.changes.count(Topic.SETTINGS, Topic.ROOM)
+        if changes != self._seen_changes or neighbours.difference(self._neighbours):
             self._retries.retry_now()
-        self._last_seen_settings, self._neighbours = self._config.config, WeakSet(neighbours)
-        room_changes = self._env.store.changes.count(Topic.ROOM)
-        if room_changes != self._seen_room_changes:
-            self._seen_room_changes = room_changes
-            self._retries.retry_now()
+        self._seen_changes = changes
+        self._neighbours = WeakSet(neighbours)
         plan = await self._make_plan()
         trusted_ids = await self._find_missing_trusted_contents()
         # The fetcher downloads the short texts, in larger batches.

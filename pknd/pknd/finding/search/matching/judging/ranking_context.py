@@ -11,6 +11,7 @@ from math import inf
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.search.weights import MIN_CEILING_RELEVANCE
 from pknd.finding.search.matching.hits import AnyHit
 from pknd.finding.search.matching.judging.command_options import Exclusions
 from pknd.finding.search.matching.judging.comments import MatchingComments
@@ -63,6 +64,11 @@ class Scoring:
     @cached_property
     def query(self) -> Query:
         return self.parsed_query.query
+
+    @cached_property
+    def min_ceiling_score(self) -> float:
+        """The score that a hit must exceed before other hits are kept below it."""
+        return MIN_CEILING_RELEVANCE * sum(self.statistics.weights())
 
     @cached_property
     def scanned(self) -> TextScans:

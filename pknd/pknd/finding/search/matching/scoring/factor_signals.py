@@ -15,7 +15,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.search.best_part import terms_among
 from pkn_protocol.search.names import names_of
 from pkn_protocol.search.rank import Rank
-from pkn_protocol.search.weights import COMMENT_SHARE, JUST_BELOW, MIN_CEILING_RELEVANCE, SOLVED_FACTOR
+from pkn_protocol.search.weights import COMMENT_SHARE, JUST_BELOW, SOLVED_FACTOR
 from pknd.finding.search.matching.hits import AnyHit
 from pknd.finding.search.matching.judging.answering import is_solved
 from pknd.finding.search.matching.judging.coverage import Seen
@@ -197,9 +197,8 @@ def _lowest_scores_with_most_words(
 
 
 def _sets_ceiling(snapshot: Snapshot, hit: AnyHit, rank: Rank) -> bool:
-    min_score = MIN_CEILING_RELEVANCE * sum(snapshot.scoring.statistics.weights())
     # A passer-by must not drag a friend's item down with it.
-    return rank.score > min_score and rank.claim == 1.0
+    return rank.score > snapshot.scoring.min_ceiling_score and rank.claim == 1.0
 
 
 def _squeezed(value: float, ceiling: float) -> float:

@@ -19,7 +19,6 @@ from pkn_protocol.search.weights import (
     COMMENT_SHARE,
     IN_COMPOUND_WORTH,
     JUST_BELOW,
-    MIN_CEILING_RELEVANCE,
 )
 from pknd.finding.search.matching.hits import AnyHit
 from pknd.finding.search.matching.judging.ranking_context import Scoring, Snapshot
@@ -191,11 +190,10 @@ def _scale_below_typed_form(scoring: Scoring, judged: Sequence[tuple[AnyHit, For
     """Return the factor that puts the hits with other forms below all hits so far that have the typed one."""
     memory = scoring.memory
     best_other_score = 0.0
-    min_score = MIN_CEILING_RELEVANCE * sum(scoring.statistics.weights())
     for hit, verdict in judged:
         if verdict.lesser_terms:
             best_other_score = max(best_other_score, hit.rank.score * verdict.factor)
-        elif verdict.has_any_term and hit.rank.score > min_score:
+        elif verdict.has_any_term and hit.rank.score > scoring.min_ceiling_score:
             memory.lowest_typed_score = min(memory.lowest_typed_score, hit.rank.score)
     if not best_other_score:
         return 1.0
