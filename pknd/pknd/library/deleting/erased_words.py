@@ -416,12 +416,7 @@ class ErasedWorkFinder:
         if cid not in self._texts:
             version = self._history.versions.get(cid) or self._heads.get(cid)
             self._texts[cid] = (
-                read_text(
-                    self._db,
-                    self._files,
-                    version,
-                    max_bytes=MAX_SHOWN_TEXT_BYTES,
-                )
+                read_text(self._db, self._files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
                 if version is not None and mergeable_type(version)
                 else None
             )

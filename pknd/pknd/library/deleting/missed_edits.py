@@ -281,12 +281,7 @@ class MissedEdits:
     def _text(self, cid: Cid) -> str | None:
         if (version := self._history.versions.get(cid)) is None or not mergeable_type(version):
             return None
-        return read_text(
-            self._db,
-            self._env.store.files,
-            version,
-            max_bytes=MAX_SHOWN_TEXT_BYTES,
-        )
+        return read_text(self._db, self._env.store.files, version, max_bytes=MAX_SHOWN_TEXT_BYTES)
 
     def _hidden_records(self, about: Cid) -> list[Record]:
         copies = [

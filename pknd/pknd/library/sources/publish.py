@@ -604,7 +604,7 @@ def apply_request_fields(parsed: ParsedContent, request: PublishRequest) -> Pars
         title=request.title or parsed.title,
         is_title_given=True if request.title else parsed.is_title_given,
         tags=tags,
-        kind=Kind(request.kind) if request.kind is not None else parsed.kind,
+        kind=request.kind or parsed.kind,
         lang=parse_language(request.lang) or parsed.lang,
         dated=request.dated if request.dated is not None else parsed.dated,
     )
