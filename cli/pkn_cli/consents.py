@@ -11,27 +11,38 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.rare_hints import claim_notice
 from pkn_cli.output.terminal import can_ask, is_terminal
-from pkn_protocol.control.status import SET_SETTING, STATUS, SettingRequest, Status
+from pkn_protocol.control.status import SET_SETTING, STATUS, OpenConsent, SettingRequest
 
 
-def settle_consents(app: App, status: Status | None = None, *, may_ask: bool = True) -> None:
-    """Ask for each consent that is off for want of an answer, and mention each other one once."""
-    try:
-        consents = () if app.json else (status or app.client.call(STATUS)).consents
-    except Failure:
-        # A notice must not fail the command. The next command shows it.
+def ask_consents(app: App, *, may_ask: bool = True) -> None:
+    """Ask for each consent that is off for want of an answer."""
+    # A script that reads the output may run on a terminal, and did not stop here before the upgrade.
+    if not (may_ask and can_ask() and is_terminal(sys.stdout)):
         return
-    for consent in consents:
-        # A script that reads the output may run on a terminal, and did not stop here before the upgrade.
-        if not consent.is_on and may_ask and can_ask() and is_terminal(sys.stdout):
+    for consent in _fetch_open_consents(app):
+        if not consent.is_on:
             app.note(f"{consent.text} {consent.details}")
             is_on = click.confirm("Allow that?", err=True)
             app.client.call(SET_SETTING.of(consent.setting), SettingRequest(str(is_on).lower()))
-            app.note(_offer_opposite(consent.setting, is_on))
-        elif claim_notice(app.home, consent.setting):
-            app.note(f"{consent.text} {_offer_opposite(consent.setting, consent.is_on)}")
+            app.note(offer_opposite(consent.setting, is_on))
 
 
-def _offer_opposite(setting: str, is_on: bool) -> str:
-    verb, value = ("prevent", "false") if is_on else ("allow", "true")
-    return f"To {verb} that: {typed('config set {} {}', setting, value)}"
+def note_consents(app: App) -> None:
+    """Mention each open consent once. Call it after the command's result."""
+    for consent in _fetch_open_consents(app):
+        if claim_notice(app.home, consent.setting):
+            verb = "stop" if consent.is_on else "allow"
+            app.note(f"{consent.text} More, and how to {verb} it: {typed('config get {}', consent.setting)}")
+
+
+def offer_opposite(setting: str, is_on: bool) -> str:
+    verb, value = ("stop", "false") if is_on else ("allow", "true")
+    return f"To {verb} it: {typed('config set {} {}', setting, value)}"
+
+
+def _fetch_open_consents(app: App) -> tuple[OpenConsent, ...]:
+    try:
+        return () if app.json else app.client.call(STATUS).consents
+    except Failure:
+        # A notice must not fail the command. The next command shows it.
+        return ()

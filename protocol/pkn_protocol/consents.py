@@ -15,7 +15,7 @@ class Consent(NamedTuple):
     label: str
     question: str
     notice: str
-    """The sentence that tells the user that the setting is on."""
+    """The sentence that tells the user what the setting gives, and what others learn, while it is on."""
     details: str
 
 
@@ -25,8 +25,9 @@ LEADS = Consent(
     form_field="give",
     device_topic="leads",
     label="Name my friends to friends and colleagues",
-    question="May pkn name your friends to others?",
-    notice="pkn tells your friends and small teams which of your friends publish.",
+    question="May pkn name your friends to others, so that they find more notes offline?",
+    notice="Your friends can find each other's public notes offline, "
+    "because pkn tells them and your small teams which of your friends publish.",
     details="Your friends, and your colleagues in small teams, then learn which of your friends publish. "
     "They keep those people's short public notes, and so find them while you are offline. "
     "pkn also names a reader to an author, if you know both and the reader has asked for it.",
@@ -38,7 +39,7 @@ PARCELS = Consent(
     device_topic="helpers",
     label="Leave what I write with a helper, for people who are offline",
     question="May {helpers} pass on what you write to people who are offline?",
-    notice="pkn leaves parcels with helpers, who learn whom you write to.",
+    notice="pkn leaves parcels for offline readers with helpers, who learn whom you write to.",
     details="A helper that you trust, or that is an admin of your team, then keeps your answers, comments, "
     "notes for named people and new keys in parcels that it cannot open. "
     "It learns for whom you leave something, its size and its time.",

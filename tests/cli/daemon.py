@@ -134,7 +134,8 @@ class FakeDaemon:
 
     def body(self) -> Any:
         """The body of the last request, but for the questions that only add advice to its result."""
-        return [one for one in self.asked if one.path not in ("/v1/deliveries", "/v1/network")][-1].body
+        advice = ("/v1/deliveries", "/v1/network", "/v1/status")
+        return [one for one in self.asked if one.path not in advice][-1].body
 
 
 def _check(asked: Asked, encoded_path: str) -> None:

@@ -39,6 +39,7 @@ _HOME = r"/home/\1/.local/share/pkn"
 _COMMAND_SECONDS = 60
 _ERASE_LINES = re.compile(r"\x1b\[(\d+)A")
 _END_MARK = b"\0"
+_HAS_TRUSTED = r'"granted": ?(?!null|false)\S'
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +54,8 @@ class Step:
     command: str
     shows: str = ""
     text: str = ""
+    only_waits: bool = False
+    """The page omits the step, which stands for the time that a person takes to type."""
 
 
 STEPS = (
@@ -69,6 +72,7 @@ STEPS = (
         text="They become friends by trusting each other. Each names the other by the `id` from `pkn peers`, "
         "which is the start of a public key.",
     ),
+    Step("anna", "pkn people {carla} --json", shows=_HAS_TRUSTED, only_waits=True),
     Step("anna", "pkn trust {carla} --yes"),
     Step(
         "bea",
@@ -78,13 +82,14 @@ STEPS = (
     ),
     Step("bea", "pkn connect {address}", shows="Carla"),
     Step("bea", "pkn trust {carla} Carla --yes"),
+    Step("carla", "pkn people {bea} --json", shows=_HAS_TRUSTED, only_waits=True),
     Step("carla", "pkn trust {bea} Bea --yes"),
     Step("bea", f"pkn {shlex.join(story.PUBLISH)}"),
     Step(
         "anna",
         f"pkn {shlex.join(story.QUERY)}",
         # The short text of a friend's friend comes a moment after its summary.
-        shows=r"through Carla · [^·\n]*\n.*starter",
+        shows=r"through Carla · [^·\n]*\n.*starter[\s\S]*Carla forwarded",
         text="Anna has never heard of Bea, but she finds and reads the note.",
     ),
     Step("anna", f"pkn {shlex.join(story.SHOW)}", shows="starter"),
@@ -111,7 +116,9 @@ class Tour:
         """Each step, its command as typed, and what it printed."""
         for step in steps:
             command = self._filled(step.command)
-            yield step, command, self._until_shown(step, command)
+            printed = self._until_shown(step, command)
+            if not step.only_waits:
+                yield step, command, printed
 
     def stop(self) -> None:
         for who in PEOPLE:
@@ -129,7 +136,7 @@ class Tour:
                 raise TourFailed(f"{command} did not show {step.shows!r}: {shown}")
 
     def _type(self, who: str, command: str) -> str:
-        """Run a command, and return what its standard output leaves on the terminal."""
+        """Run a command, and return what it leaves on the terminal."""
         with ThreadPoolExecutor(1) as pool:
             reading = pool.submit(self._read_screen)
             try:
@@ -138,10 +145,10 @@ class Tour:
                 os.write(self._terminal, _END_MARK)
         lines = _visible_lines(reading.result())
         if done.returncode != 0:
-            raise TourFailed(f"{command}: status {done.returncode}: {lines} {done.stderr}")
+            raise TourFailed(f"{command}: status {done.returncode}: {lines}")
         if command == "pkn peers":
             # mDNS also finds the other daemons of this computer.
-            lines = [lines[1], *(line for line in lines if self._reference("anna") in line)]
+            lines = [line for line in lines if " online " not in line or self._reference("anna") in line]
         return "\n".join(lines)
 
     def _read_screen(self) -> str:
@@ -183,7 +190,7 @@ class Tour:
             cwd=self.folder,
             env=environment,
             stdout=stdout,
-            stderr=subprocess.PIPE,
+            stderr=stdout,
             text=True,
             stdin=subprocess.DEVNULL,
             timeout=_COMMAND_SECONDS,
@@ -197,7 +204,8 @@ def _visible_lines(output: str) -> list[str]:
     for line in output.split("\r\n"):
         for erased in _ERASE_LINES.findall(line):
             del lines[-int(erased) :]
-        lines.append(click.unstyle(line))
+        # A line of progress is overwritten.
+        lines.append(click.unstyle(line).rpartition("\r")[2])
     return lines
 
 
@@ -224,9 +232,6 @@ def page_part() -> str:
             elif not inside:
                 lines.append("```console")
             inside = True
-            if command.startswith("pkn trust"):
-                # Its table would distract from the search.
-                printed = ""
             shown = re.sub(rf"{re.escape(str(tour.folder))}/home-(\w+)", _HOME, printed).rstrip("\n")
             lines += [f"{step.who}$ {command}", *([shown] if shown else [])]
     return "\n".join([*lines, "```", ""])

@@ -12,6 +12,7 @@ import click
 from pkn_cli import options
 from pkn_cli.client import JsonObject
 from pkn_cli.command import DefaultGroup
+from pkn_cli.consents import offer_opposite
 from pkn_cli.context import App
 from pkn_cli.failures import NotRunning
 from pkn_cli.output.amounts import count
@@ -19,7 +20,8 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.meaning import wait_for_model
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import can_ask, clip, terminal_width
+from pkn_cli.output.terminal import can_ask, clip, is_piped, terminal_width
+from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control import recognition
 from pkn_protocol.control.devices import DEVICES
 from pkn_protocol.control.meaning import MODEL_BYTES, OFF
@@ -75,7 +77,11 @@ def list_settings(app: App) -> None:
 def get_setting(app: App, key: str) -> None:
     """Show one setting."""
     reply, _ = _request_settings(app, SETTING, "get", key)
-    app.say(sanitized(app.read_result(Setting, reply).value))
+    value = app.read_result(Setting, reply).value
+    app.say(sanitized(value))
+    if key in CONSENTS and not is_piped():
+        app.note(f"{CONSENTS[key].label}. {CONSENTS[key].details}")
+        app.note(offer_opposite(key, value == "true"))
 
 
 @config.command(

@@ -9,7 +9,7 @@ import click
 from pkn_cli import options
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import DefaultGroup
-from pkn_cli.consents import settle_consents
+from pkn_cli.consents import ask_consents, note_consents
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.invitation_file import write_invitation_file
@@ -18,6 +18,7 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.invitations import print_invitation
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
+from pkn_cli.output.rare_hints import claim_notice
 from pkn_cli.output.references import person_name
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table, team_column_header
@@ -106,12 +107,14 @@ def new(
     """
     if circle is None:
         offer_to_make_private(app)
-    settle_consents(app)
+    ask_consents(app)
     request = InviteRequest(minutes, name, addresses, circle, reader)
     with StatusLine("asking your router for a port", enabled=not app.json):
         reply = app.client.json(INVITE, request)
     _output_invitation(app, reply, message=message, file=file)
-    app.note(old_versions_note())
+    if claim_notice(app.home, "old-versions"):
+        app.note(old_versions_note())
+    note_consents(app)
 
 
 def _output_invitation(app: App, reply: JsonObject, *, message: bool, file: Path | None) -> None:

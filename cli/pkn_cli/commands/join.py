@@ -12,7 +12,7 @@ from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import PknCommand, command
 from pkn_cli.confirmation import send_with_confirmation
-from pkn_cli.consents import settle_consents
+from pkn_cli.consents import ask_consents, note_consents
 from pkn_cli.context import App
 from pkn_cli.descriptors import is_descriptor
 from pkn_cli.failures import ReportedFailure
@@ -21,13 +21,12 @@ from pkn_cli.mailboxes import ask_for_mailbox_place, offer_mailbox, parse_mailbo
 from pkn_cli.output.amounts import count, format_age, format_time
 from pkn_cli.output.command_hints import shell_command, typed
 from pkn_cli.output.joins import note_team_searches, ways_to_inviter
-from pkn_cli.output.people import print_person
+from pkn_cli.output.people import known_name, print_person
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import person_argument
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_fields, print_table
-from pkn_cli.output.terminal import can_ask
+from pkn_cli.output.terminal import can_ask, is_piped
 from pkn_cli.trust_preview import offer_to_make_private
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.codec import Json
@@ -42,6 +41,7 @@ from pkn_protocol.control.invitations import (
     range_explanation,
 )
 from pkn_protocol.control.mailboxes import GUEST_IS_LATE, GUEST_WAITS, MailboxPlace
+from pkn_protocol.control.people import Person
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
 from pkn_protocol.invitations.message import INVITATION_FILE_SUFFIX, MAX_FILE_BYTES, decode_file
 from pkn_protocol.invitations.text import is_friend_invitation
@@ -80,7 +80,8 @@ def join(
     INVITATION may be the whole message in quotes, its file, or - for standard input.
 
     Then you and the inviter trust each other: each can read what the other publishes to trusted people,
-    earlier items too. You need not compare fingerprints. Undo: pkn untrust.
+    earlier items too, with their old versions unless you run pkn history ITEM --drop-old. You need not
+    compare fingerprints. Undo: pkn untrust.
 
     A team's link makes you a member instead, and nobody trusts anybody. Undo: pkn team leave. If the link
     is from a person who has continued your team, you are asked first. A former member waits for an admin.
@@ -136,6 +137,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         _print_team_welcome(app, join_status.circle)
         if join_status.circle.mailbox and place is None:
             offer_mailbox(app, join_status.circle.name, join_status.circle.mailbox)
+        note_team_searches(app, join_status.circle)
     elif join_status.knocking:
         app.say(GUEST_WAITS)
         app.note(f"your request waits in the mailbox; {typed('join')} shows it")
@@ -143,12 +145,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         app.say_wrapped(sanitized(helper_explanation(join_status)))
         app.note(f"your daemon finishes by itself, and trusts nobody until then; {typed('join')} shows it")
     elif join_status.person is not None:
-        person = join_status.person
-        print_person(person, show_key=False)
-        app.note("you trust each other now: each can read what the other publishes to trusted people")
-        app.note(old_versions_note())
-        app.note(f"to undo it: {typed('untrust {}', person_argument(person.id, person.petname))}")
-        settle_consents(app)
+        _print_new_friend(app, join_status.person)
     else:
         _print_problems(join_status)
         _note_range(app, join_status)
@@ -169,12 +166,25 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         )
 
 
+def _print_new_friend(app: App, friend: Person) -> None:
+    if is_piped():
+        print_person(friend, show_key=False)
+    else:
+        words = sanitized(friend.fingerprint)
+        app.say_wrapped(f"You and {known_name(friend)} ({words}) trust each other now.")
+    app.note(
+        "Each of you can read what the other publishes to trusted people, old versions too. "
+        f"To undo it: {typed('untrust {}', person_argument(friend.id, friend.petname))}"
+    )
+    ask_consents(app)
+    note_consents(app)
+
+
 def _print_team_welcome(app: App, circle: Circle) -> None:
     name = sanitized(circle.name)
     other_members_text = count(len(circle.members) - circle.owner_left, "other person", "other people")
     app.say(f"You are in {name} now, with {other_members_text}")
     app.note(f"its items are on their way: {typed('list --team {}', circle.name)}")
-    note_team_searches(app, circle)
     if circle.reader:
         app.note("you are a reader there: you can comment and suggest changes, but not publish or edit")
         return

@@ -8,7 +8,7 @@ import click
 
 from pkn_cli import options
 from pkn_cli.command import command
-from pkn_cli.consents import settle_consents
+from pkn_cli.consents import ask_consents, note_consents
 from pkn_cli.context import App
 from pkn_cli.output.alerts import note_defaults, note_old_daemon, print_alert
 from pkn_cli.output.amounts import (
@@ -83,7 +83,9 @@ def status(app: App, review: bool, yes: bool) -> None:
     note_old_daemon(app, state)
     if sys.stderr.isatty():
         note_defaults(app, state)
-        settle_consents(app, state, may_ask=not yes)
+        if not all(consent.is_on for consent in state.consents):
+            ask_consents(app, may_ask=not yes)
+            note_consents(app)
     _print_alerts(app, [alert for alert in alerts if alert not in dangers])
     if (diagnosis := state.diagnosis) and all(alert.code != diagnosis.code for alert in alerts):
         app.note(f"{diagnosis.text}; {diagnosis.next or diagnosis.hint}")

@@ -90,9 +90,9 @@ def new(app: App, name: str, people: tuple[str, ...], team: str | None) -> None:
     person out of the section.
     """
     _print_change(app, circle := app.call_for_result(NEW_CIRCLE.of(name), CircleRequest(people, team=team)))
-    note_team_searches(app, circle)
     if not people and team is None:
         app.note(f"to let people join by a link: {typed('invite --team {}', name)}")
+    note_team_searches(app, circle)
 
 
 @team.command(
@@ -360,6 +360,8 @@ def searches(app: App, name: str, switch: str | None) -> None:
         circle = app.call_for_result(SET_SEARCHES.of(name), SearchesRequest(switch == "on"))
     app.say(f"Your searches {'go' if circle.searches else 'do not go'} to {sanitized(circle.name)}")
     app.note(COLLEAGUES_SEE if circle.searches else "its pages are still searched on this computer")
+    if circle.searches:
+        app.note(f"to keep your searches from this team: {typed('team searches {} off', circle.name)}")
 
 
 @team.command("unlink", prints="the team's name and its people.", examples=["pkn team unlink aero"])

@@ -12,7 +12,7 @@ import click
 from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.confirmation import confirm
-from pkn_cli.consents import settle_consents
+from pkn_cli.consents import ask_consents, note_consents
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.command_hints import typed
@@ -89,12 +89,13 @@ def trust(app: App, person: str, petname: str | None, old_friend: str | None, ye
         plan = plan._replace(replaced=_offer_replacement(plan.offered), offered=None)
     # The full ids: the user confirmed these people, and no others.
     request = TrustRequest(petname, plan.replaced.id if plan.replaced else None)
-    settle_consents(app, may_ask=not yes)
+    ask_consents(app, may_ask=not yes)
     friend = app.call_for_result(TRUST.of(target.id), request)
     _print_outcome(app, target, friend, was_confirmed=should_ask)
     if access and not should_ask:
         app.note(access)
     _advise(app, plan, friend)
+    note_consents(app)
 
 
 def _plan_trust(app: App, target: Person, petname: str | None, old_friend: str | None) -> _Plan:
@@ -267,6 +268,6 @@ def _print_next_step(app: App, friend: Person) -> None:
     if not friend.petname:
         app.note(f"Next: give them a name with {typed('trust {} NAME', key_ref(friend.id))}")
     elif friend.granted:
-        app.note(f"Next: {typed('query WORDS')} searches their notes too")
+        app.note(f"Next: {typed('query WORDS')} searches their notes too, and they see its words")
     else:
         app.note(f"Next: you get their notes once they trust you too; {typed('id')} has your words")

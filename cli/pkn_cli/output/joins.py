@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from pkn_cli.consents import settle_consents
+from pkn_cli.consents import ask_consents, note_consents
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import format_time
 from pkn_cli.output.command_hints import typed
-from pkn_protocol.control.circles import COLLEAGUES_SEE, Circle
+from pkn_cli.output.rare_hints import claim_notice
+from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import JOINS, JoinState
 from pkn_protocol.control.mailboxes import GUEST_IS_LATE
@@ -47,7 +48,13 @@ def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
 
 
 def note_team_searches(app: App, team: Circle) -> None:
-    if team.searches and team.team is None:
-        app.note(f"your searches go to this team. {COLLEAGUES_SEE}")
-        app.note(f"to keep them from it: {typed('team searches {} off', team.name)}")
-        settle_consents(app)
+    if not team.searches or team.team is not None:
+        return
+    if claim_notice(app.home, "team-searches"):
+        app.note(
+            "Teams that you start or join answer your searches, and see your name, words and filters; "
+            f"more: {typed('team searches {}', team.name)}"
+        )
+        app.note(f"So do friends; to search only within your teams: {typed('config set search_scope teams')}")
+    ask_consents(app)
+    note_consents(app)

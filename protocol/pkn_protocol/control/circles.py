@@ -141,6 +141,7 @@ COLLEAGUES_SEE = (
     "Colleagues who get a search see your name, words and filters, and what you open through them."
     " Their computers forward the words to friends, without your name."
     " Colleagues find the public notes of each other's friends, and so learn their names."
+    " To keep searches within your teams, set search_scope to teams, or choose “My teams” when you search."
 )
 """The privacy notice to show when the user joins a team, or allows searches to be sent to a team."""
 OLDER_MEMBERS_MISS = (

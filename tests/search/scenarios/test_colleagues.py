@@ -38,6 +38,10 @@ def people(tmp_path):
         carla.pkn("team", "new", "aero")
         joined = arne.run("join", carla.run("invite", "--team", "aero").stdout.strip())
         assert "see your name, words and filters" in joined.stderr
+        assert "pkn config set search_scope teams" in joined.stderr
+        assert "search_scope" not in arne.run("team", "new", "second").stderr
+        arne.pkn("team", "delete", "second", "--yes")
+        assert "forward the words" in arne.run("team", "searches", "aero").stderr
         yield nodes
 
 

@@ -338,10 +338,12 @@ def test_colleagues_give_leads_but_readers_get_none_and_colleagues_are_not_named
 
 
 @slow
+@pytest.mark.needs("posix")
 def test_a_new_home_is_told_once_and_an_upgraded_one_gives_nothing_until_it_is_asked(chain):
     anna, carla, bea, dora = chain
-    notices = [anna.run("trust", dora.id, "--yes").stderr for _ in range(2)]
-    assert ["config set give_leads false" in notice for notice in notices] == [True, False]
+    first, second = (on_terminal(anna, "trust", dora.id, "--yes", typed="") for _ in range(2))
+    assert first.index("You trust") < first.index("pkn config get give_leads") and "give_leads" not in second
+    assert "pkn config set give_leads false" in on_terminal(anna, "config", "get", "give_leads", typed="")
     anna.pkn("untrust", dora.id)
     run(carla.inside.env.store.write(ON_BY_DEFAULT[LEADS].remove))
     run(carla.inside.daemon.social.people.on_circles_changed(()))
@@ -350,7 +352,7 @@ def test_a_new_home_is_told_once_and_an_upgraded_one_gives_nothing_until_it_is_a
     assert found(anna, "autoclave") == [] and found(carla, "kiln") == ["Kiln"]
     assert carla.pkn("status")["leads"]["gives"] is None
     assert carla.pkn("config", "get", "give_leads")["value"] == "false"
-    assert "config set give_leads true" in carla.run("trust", "Anna", "--yes").stderr
+    assert "how to allow it: pkn config get give_leads" in carla.run("trust", "Anna", "--yes").stderr
     carla.pkn("config", "set", "give_leads", "true")
     settle()
     assert found(anna, "autoclave") == ["Autoclave"]
@@ -389,7 +391,7 @@ def test_the_browser_tells_or_asks_once_and_the_choice_holds_on_all_computers(
             settle()
             assert laptop.pkn("status")["leads"]["gives"] is (None if is_upgraded else True)
             page = (visit := Visit(chromium, carla)).page
-            page.get_by_role("link", name="Read and decide").click()
+            page.get_by_role("link", name="Read and decide" if is_upgraded else "Read more").click()
             expect(page.locator("#leads")).to_contain_text("learn which of your friends publish")
             page.get_by_role("button", name="Yes" if is_upgraded else "That’s fine", exact=True).click()
             expect(page.locator("[data-alert=leads]")).to_have_count(0)

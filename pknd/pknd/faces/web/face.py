@@ -397,6 +397,7 @@ class Face:
             "drafted": services.library.drafts.drafted_items,
             "circle_names": services.library.collections.circle_names,
             "blocked_readers": self._describe_blocked_members,
+            "searches_teams": lambda: any(self.social.people.view.queried_teams.values()),
             "search_scope": lambda: services.finding.queries.default_scope,
             "notifications": services.notifications,
             "left_teams": self.left_teams,

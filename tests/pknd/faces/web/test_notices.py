@@ -74,8 +74,13 @@ async def test_home_has_one_notice_and_consent_comes_with_its_facts(anna, browse
     await published(anna, "# Kites", "trusted")
     await browser.send("/backup/later")
 
-    [notice] = part_of((await browser.get("/"))[1], "live-notices")
-    assert notice.get("data-alert") == "leads" and not notice.xpath(".//button")
+    _, home = await browser.get("/")
+    [notice] = part_of(home, "live-notices")
+    assert home.index('id="news"') < home.index('id="live-notices"')
+    assert (
+        "can find each other's" in notice.text_content() and "which of your friends" in notice.text_content()
+    )
+    assert notice.xpath(".//button/text()") == ["That’s fine", "Turn it off"]
     [address] = notice.xpath(".//a[.='1 more notice']/@href")
     _, listing = await browser.get(address)
     assert "on this computer only" in listing

@@ -44,6 +44,11 @@ class PageNotice:
     def is_warning(self) -> bool:
         return self.urgency <= Urgency.FAULT and self.urgency is not Urgency.DISCLOSURE
 
+    @property
+    def needs_explanation(self) -> bool:
+        """Whether the answers wait until the user has seen the explanation. A disclosure's text is enough."""
+        return bool(self.explanation) and self.urgency is not Urgency.DISCLOSURE
+
 
 class NoticeBoard:
     """The notices of one view. `address` is the view that lists them all."""
@@ -53,11 +58,18 @@ class NoticeBoard:
         self.shown = self.ranked[:1] + [notice for notice in self.ranked[1:] if notice.always_shown]
         self._address = address
 
+    @property
+    def only_discloses(self) -> bool:
+        """Whether the shown notice is a disclosure, with no warning behind it."""
+        is_disclosure = any(notice.urgency is Urgency.DISCLOSURE for notice in self.shown)
+        return is_disclosure and not any(notice.is_warning for notice in self.ranked)
+
     def links_of(self, notice: PageNotice) -> list[StepLink]:
         """List the links after a shown notice. The first notice counts those that are not shown."""
         links = [notice.link] if notice.link else []
         if notice.explanation:
-            links.append(StepLink("Read and decide", f"{self._address}#{notice.code}"))
+            label = "Read and decide" if notice.needs_explanation else "Read more"
+            links.append(StepLink(label, f"{self._address}#{notice.code}"))
         elif notice.command:
             links.append(StepLink("Details", self._address))
         hidden_count = len(self.ranked) - len(self.shown)
