@@ -1,4 +1,4 @@
-"""Start, a query, idle memory and import, beside the newest release from git's history.
+"""Start, a query, idle memory, import and joining, beside the newest release from git's history.
 
 The two programs take turns at each act, so that both meet the same speed of the machine. A round gives one
 pair of values for each figure. It begins with new processes, since one process may be faster than another all
@@ -20,7 +20,8 @@ from bench.daemons import ask, client_of, import_folder, pid_of, resident_mib
 from bench.documents import notes, questions, write_folder
 from bench.report import Figure, Skipped, paired_median_of
 from bench.sizes import sized
-from tests.support.harness import Node, running
+from pkn_protocol.control.invitations import JOIN, JoinRequest
+from tests.support.harness import Node, running, wait_for
 from tests.support.released import NEWEST_RELEASE, ReleasedNode, why_no_release
 
 _ROUNDS = sized(2, 30, 100)
@@ -31,11 +32,14 @@ _QUERIES_A_ROUND = sized(2, 15, 15)
 _REST_SECONDS = 0.7
 """Longer than the half second for which the daemon puts off work after a write."""
 _REST_AFTER_QUERY_SECONDS = 0.02
+_REST_AFTER_JOIN_SECONDS = 2.0
+"""Long enough for a newcomer to begin the passages of its texts."""
 
 _START = "start, until the first answer", "s"
 _QUERY = "a query", "ms"
 _MEMORY = "idle memory", "MiB"
 _IMPORT = f"importing {_NOTES_A_ROUND:,} notes", "s"
+_JOINING = f"joining a team with {_FIRST_NOTES:,} notes", "s"
 Samples = dict[tuple[str, str], list[float]]
 """The values of each round, by name and unit."""
 
@@ -61,6 +65,7 @@ def run() -> Iterator[Figure]:
             for node, figure, value in _measure_round(turns, asked[number::_ROUNDS], new_notes):
                 samples[node][figure].append(value)
             turns.reverse()
+        samples[own][_JOINING], samples[released][_JOINING] = _measure_joining(folder)
     for (name, unit), values in samples[own].items():
         yield paired_median_of(name, values, unit, NEWEST_RELEASE, samples[released][name, unit])
 
@@ -96,6 +101,36 @@ def _measure_round(
             )
         for node in turns:
             node.stop()
+
+
+def _measure_joining(folder: Path) -> tuple[list[float], list[float]]:
+    """Return what joining costs a new home of this program and of the release. Each has its own host."""
+    kinds: list[Callable[[str, Path], Node]] = [Node, partial(ReleasedNode, version=NEWEST_RELEASE)]
+    hosts = [kind("Host", folder / f"team-{number}") for number, kind in enumerate(kinds)]
+    seconds: dict[Node, list[float]] = {host: [] for host in hosts}
+    turns = list(zip(hosts, kinds, strict=True))
+    with running(*hosts):
+        for host in hosts:
+            host.pkn("team", "new", "aero")
+            import_folder(host, folder / "first", "aero")
+            cpu.wait_for_rest(pid_of(host), pause=_REST_SECONDS)
+        for number in range(_ROUNDS):
+            for host, kind in turns:
+                link = host.pkn("invite", "--team", "aero")["invitation"]
+                newcomer = kind(f"Guest{number}", host.home.parent)
+                with running(newcomer):
+                    cpu.wait_for_rest(pid_of(newcomer), pause=_REST_SECONDS)
+                    seconds[host].append(
+                        _cpu_seconds(partial(_join, link), newcomer, _REST_AFTER_JOIN_SECONDS)
+                    )
+            turns.reverse()
+    return seconds[hosts[0]], seconds[hosts[1]]
+
+
+def _join(link: str, node: Node) -> None:
+    client_of(node).call(JOIN, JoinRequest(link))
+    query = "SELECT count(*) FROM whole_document"
+    wait_for("all texts", lambda: node.asked_of_disk(query)[0][0] >= _FIRST_NOTES)
 
 
 def _ask(words: str, node: Node) -> None:
