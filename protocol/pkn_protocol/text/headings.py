@@ -18,54 +18,60 @@ A word says most about a section if it is the entire heading.
 _MAX_HEADING_CHARS = 300
 _FRONT_MATTER = lazy_pattern(r"(---|\+\+\+)[ \t\r]*+\n.{0,8000}?\n\1", re.DOTALL)
 # Using the block scanner would cost a newcomer a fifth more. `test_one_reading.py` checks these rules against
-# the renderer's. They miss headings within lists and quotes.
+# the renderer's. They miss headings within lists and quotes. A pattern for a line begins with its line break.
+_LINE_END = r"[ \t\r]*+(?![^\n])"
 _LIST_MARKER = r"(?:[-*+:]|\d{1,9}[.)]) ++"
-_HEADING_OR_FENCE = lazy_pattern(
-    rf"\n(?:(?P<margin> {{0,3}}+(?>{_LIST_MARKER})*+)"
-    r"(?P<fence>`{3,}+(?![^\n`]*+`)|~{3,}+)"
-    r"| {0,3}+(?:#{1,6}+[ \t](?P<words>[^\n]*+)|(?:={2,}+|-{2,}+)[ \t\r]*+(?![^\n])))"
-)
-_CLOSING_FENCE = re.compile(r"\n([ \t]*+)(`{3,}+|~{3,}+)[ \t\r]*+(?![^\n])")
-_CLOSING_FENCE_OR_LINE = re.compile(rf"{_CLOSING_FENCE.pattern}|\n( *+)\S")
+_OPENING_FENCE = rf"(?P<margin> {{0,3}}+(?>{_LIST_MARKER})*+)(?P<fence>`{{3,}}+(?![^\n`]*+`)|~{{3,}}+)"
+_HASH_HEADING = r"#{1,6}+[ \t](?P<words>[^\n]*+)"
+_UNDERLINE = r"(?:={2,}+|-{2,}+)" + _LINE_END
+_HEADING_OR_FENCE = lazy_pattern(rf"\n(?:{_OPENING_FENCE}| {{0,3}}+(?:{_HASH_HEADING}|{_UNDERLINE}))")
+_CLOSING_FENCE = re.compile(r"\n(?P<indent>[ \t]*+)(?P<fence>`{3,}+|~{3,}+)" + _LINE_END)
+_CLOSING_FENCE_OR_LINE = re.compile(rf"{_CLOSING_FENCE.pattern}|\n(?P<spaces> *+)\S")
+_CONTINUATION = r"\n[^\W\d]"
+_INDENT_AFTER_BLANK_LINES = r"(?>\n[ \t\r]*+(?=\n))*+\n(?:  |\t)"
 _LIST_ITEM = lazy_pattern(
-    rf"\n( ?{_LIST_MARKER})[^\n]*+(?>(?:\n[^\W\d]|(?>\n[ \t\r]*+(?=\n))*+\n(?:  |\t))[^\n]*+)*+"
+    rf"\n(?P<marker> ?{_LIST_MARKER})[^\n]*+(?>(?:{_CONTINUATION}|{_INDENT_AFTER_BLANK_LINES})[^\n]*+)*+"
 )
-"""Matches a whole list item, including its indented lines, blank lines and continuation lines."""
-_SETEXT_HEADING_START = lazy_pattern(r" {0,3}+(?![-*+] |\d++[.)] |```|[-=*_]{3})[^\s#>|<~]")
+_PARAGRAPH_START = lazy_pattern(r" {0,3}+(?![-*+] |\d++[.)] |```|[-=*_]{3})[^\s#>|<~]")
+"""Matches a line that begins no list, code, rule, heading, quote, table or HTML."""
 
 
 def find_headings(text: str) -> Iterator[tuple[int, int, str]]:
     """Yield the start, the end and the text of each heading outside fenced code."""
+    for line in _find_heading_lines(text):
+        start = line.start()
+        end = line.end() - 1
+        if line["words"] is not None:
+            if len(line["words"]) <= _MAX_HEADING_CHARS:
+                yield start, end, line["words"].strip()
+        elif start and not (line[0].strip() == MIDDLE_MARKER and _is_inside_conflict_block(text, start)):
+            above = text.rfind("\n", 0, start - 1) + 1
+            if _can_be_underlined(text, above, start):
+                yield above, end, text[above:start].strip()
+
+
+def _find_heading_lines(text: str) -> Iterator[re.Match[str]]:
+    """Yield the lines outside front matter and fenced code that begin with `#`, or that may underline."""
     front_matter = _FRONT_MATTER.match(text)
-    padded_text = f"\n{text}"
     position = front_matter.end() if front_matter else 0
+    padded_text = f"\n{text}"
     list_items = _LIST_ITEM.finditer(padded_text)
     list_item = None
     while line := _HEADING_OR_FENCE.search(padded_text, position):
-        start = line.start()
-        end = line.end() - 1
-        heading = line["words"]
-        position = line.end()
-        if line["fence"]:
-            while (
-                line["margin"]
-                and (list_item is None or list_item.end() <= start)
-                and (next_item := next(list_items, None))
-            ):
-                list_item = next_item
-            margin = len(list_item[1]) if list_item and list_item.start() <= start < list_item.end() else 0
-            position = _find_code_end(line, margin)
-        elif heading is not None:
-            if len(heading) <= _MAX_HEADING_CHARS:
-                yield start, end, heading.strip()
-        elif start and not (line[0].strip() == MIDDLE_MARKER and _is_inside_conflict_block(text, start)):
-            previous_line_start = text.rfind("\n", 0, start - 1) + 1
-            if (
-                start - previous_line_start <= _MAX_HEADING_CHARS
-                and _SETEXT_HEADING_START.match(text, previous_line_start)
-                and text[previous_line_start:start].strip("-= \t\r\n")
-            ):
-                yield previous_line_start, end, text[previous_line_start:start].strip()
+        if not line["fence"]:
+            yield line
+            position = line.end()
+            continue
+        # Lists are read only as far as an indented fence needs them.
+        if line["margin"] and (list_item is None or list_item.end() <= line.start()):
+            list_item = next((item for item in list_items if item.end() > line.start()), None)
+        position = _find_code_end(line, _code_margin(line, list_item))
+
+
+def _can_be_underlined(text: str, start: int, end: int) -> bool:
+    if end - start > _MAX_HEADING_CHARS or not _PARAGRAPH_START.match(text, start):
+        return False
+    return bool(text[start:end].strip("-= \t\r\n"))
 
 
 def headings_in_lines(text: str, numbers: Collection[int]) -> Iterator[tuple[int, int, str]]:
@@ -79,20 +85,24 @@ def headings_in_lines(text: str, numbers: Collection[int]) -> Iterator[tuple[int
         start += len(line) + 1
 
 
-def _find_code_end(opening: re.Match[str], margin: int) -> int:
-    """Find the end of fenced code: its closing fence, or the end of the list item indented by `margin`."""
+def _code_margin(opening: re.Match[str], list_item: re.Match[str] | None) -> int:
+    """Return the indentation of the list item that a fence stands in, or 0 if it stands in none."""
     indent = len(opening["margin"])
     if opening["margin"].strip():
-        margin = indent  # The fence's own line begins a list item.
-    elif indent < margin:
-        margin = 0  # The fence is outside the list item.
-    for line in (_CLOSING_FENCE_OR_LINE if margin else _CLOSING_FENCE).finditer(
-        opening.string, opening.end()
-    ):
-        depth = len(line[1].expandtabs(4) if line[2] else line[3]) - margin
+        return indent  # The fence's own line begins a list item.
+    if list_item is None or not list_item.start() <= opening.start() < list_item.end():
+        return 0
+    return len(list_item["marker"]) if len(list_item["marker"]) <= indent else 0
+
+
+def _find_code_end(opening: re.Match[str], margin: int) -> int:
+    """Find the end of fenced code: its closing fence, or the end of the list item indented by `margin`."""
+    pattern = _CLOSING_FENCE_OR_LINE if margin else _CLOSING_FENCE
+    for line in pattern.finditer(opening.string, opening.end()):
+        depth = len(line["indent"].expandtabs(4) if line["fence"] else line["spaces"]) - margin
         if depth < 0:
             return line.start()
-        if depth < 4 and (line[2] or "").startswith(opening["fence"]):
+        if depth < 4 and (line["fence"] or "").startswith(opening["fence"]):
             return line.end()
     return len(opening.string)
 

@@ -94,38 +94,11 @@ async def replace_words(
     If the run fails midway, the words recognised so far are stored, and then RecognitionFailed is raised.
     """
     parts = list[RecognisedPart]()
-    old_part = RecognisedPart(0, old_words.end, tuple(old_words.paragraphs))
     failure = None
     for start, stop in uncorrected_ranges(old_words, recognition_kind_of(version)):
-        part = RecognisedPart(start, start, (), reading=reading_number)
-        gaps = list[int]()
-        try:
-            async with aclosing(recognise_range(start, stop)) as steps:
-                async for step in steps:
-                    # Another computer may have had the right language, or a better model.
-                    is_poor_result = step.problem or not any(text.strip() for _, text in step.paragraphs)
-                    old_paragraphs = old_part.clipped(part.end, step.end).paragraphs if is_poor_result else ()
-                    part = _append_recognised_words(
-                        part, step._replace(paragraphs=old_paragraphs or step.paragraphs), gaps, on_secret
-                    )
-        except RecognitionFailed as error:
-            failure, end = error, min(part.end, stop or part.end)
-            if recognition_kind_of(version) == SPEECH and end < (stop or old_words.end):
-                # The last old paragraph may continue past the point of failure, so it must stay.
-                overlapping = old_part.clipped(end - WINDOW_SECONDS + 1, end + 1).paragraphs
-                end = max(overlapping[-1].position, start) if overlapping else end
-        else:
-            end = stop or max(part.end, old_words.end, start + 1)
-        part = replace(part, paragraphs=(*part.paragraphs, *old_part.clipped(part.end, end).paragraphs))
-        part = replace(part.clipped(start, end), is_last=stop is None and failure is None)
-        is_same = [text for text in part.paragraphs if text.text] == [
-            *old_part.clipped(start, end).paragraphs
-        ]
-        had_gaps = any(
-            stored.has_gaps for stored in old_words.parts if stored.start < end and start < stored.end
-        )
-        if start < end and not (is_same and (old_words.is_complete or failure) and bool(gaps) == had_gaps):
-            parts += _split_part(part, gaps, version)
+        stretch = _Rereading(version, old_words, start, stop, reading_number)
+        failure = await stretch.read(recognise_range(start, stop), on_secret)
+        parts += stretch.changed_parts(has_failed=failure is not None)
         if failure:
             break
 
@@ -139,6 +112,73 @@ async def replace_words(
         await publisher.commit(recognised_word_drafts(version, parts), check_unchanged, *preconditions)
     if failure:
         raise failure
+
+
+class _Rereading:
+    """A further recognition of one stretch of a file, from `start` to `stop`. None is the file's end."""
+
+    def __init__(
+        self, version: Record, old_words: RecognisedText, start: int, stop: int | None, reading_number: int
+    ) -> None:
+        self._version = version
+        self._old_words = old_words
+        self._start = start
+        self._stop = stop
+        self._new_part = RecognisedPart(start, start, (), reading=reading_number)
+        self._gaps = list[int]()
+
+    async def read(
+        self, steps: AsyncGenerator[RecognitionStep, None], on_secret: Callable[[str], None]
+    ) -> RecognitionFailed | None:
+        """Collect the new words, and return the failure that ended the run early, if any."""
+        try:
+            async with aclosing(steps):
+                async for step in steps:
+                    best_step = self._with_old_words_if_poor(step)
+                    self._new_part = _append_recognised_words(
+                        self._new_part, best_step, self._gaps, on_secret
+                    )
+        except RecognitionFailed as failure:
+            return failure
+        return None
+
+    def changed_parts(self, *, has_failed: bool) -> list[RecognisedPart]:
+        """Return the parts that replace the old words, or none if they would change nothing."""
+        start = self._start
+        part = self._new_part
+        full_end = self._stop or max(part.end, self._old_words.end, start + 1)
+        end = self._end_after_failure() if has_failed else full_end
+        part = replace(part, paragraphs=(*part.paragraphs, *self._old_paragraphs(part.end, end)))
+        part = replace(part.clipped(start, end), is_last=self._stop is None and not has_failed)
+        completes_text = not (self._old_words.is_complete or has_failed)
+        if start < end and (completes_text or self._differs_from_old(part)):
+            return _split_part(part, self._gaps, self._version)
+        return []
+
+    def _with_old_words_if_poor(self, step: RecognitionStep) -> RecognitionStep:
+        # Another computer may have had the right language, or a better model.
+        if step.problem or not any(text.strip() for _, text in step.paragraphs):
+            return step._replace(
+                paragraphs=self._old_paragraphs(self._new_part.end, step.end) or step.paragraphs
+            )
+        return step
+
+    def _end_after_failure(self) -> int:
+        end = min(self._new_part.end, self._stop or self._new_part.end)
+        if recognition_kind_of(self._version) != SPEECH or end >= (self._stop or self._old_words.end):
+            return end
+        # The last old paragraph may continue past the point of failure, so it must stay.
+        overlapping = self._old_paragraphs(end - WINDOW_SECONDS + 1, end + 1)
+        return max(overlapping[-1].position, self._start) if overlapping else end
+
+    def _differs_from_old(self, part: RecognisedPart) -> bool:
+        paragraphs = tuple(paragraph for paragraph in part.paragraphs if paragraph.text)
+        old_parts = (old for old in self._old_words.parts if old.start < part.end and part.start < old.end)
+        had_gaps = any(old.has_gaps for old in old_parts)
+        return paragraphs != self._old_paragraphs(part.start, part.end) or bool(self._gaps) != had_gaps
+
+    def _old_paragraphs(self, start: int, end: int) -> tuple[Paragraph, ...]:
+        return tuple(old for old in self._old_words.paragraphs if start <= old.position < end)
 
 
 def _append_recognised_words(

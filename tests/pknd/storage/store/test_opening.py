@@ -22,7 +22,6 @@ from pkn_system import system
 from pknd.base.advice import with_advice
 from pknd.storage.store.engine.backups import (
     BACKUP_INTERVAL_MS,
-    KEPT_BACKUPS,
     intact_backups,
     list_backups,
     make_backup,
@@ -231,14 +230,19 @@ async def test_an_update_that_was_cut_off_is_finished_and_no_older_program_comes
 async def test_backups_are_made_once_a_day_and_two_are_kept(store: Store, anna: Person) -> None:
     await store.write(anna.join)
     times = [NOW + n * BACKUP_INTERVAL_MS for n in range(4)]
+    days_with_backup = []
     for now in times:
         for _ in range(2):
+            earlier = set(list_backups(store.home))
             await store.maintain(now=now)
-            for path in list_backups(store.home):  # as if made at that time
-                if path.stat().st_mtime * 1000 > now:
-                    os.utime(path, (now / 1000, now / 1000))
+            for path in set(list_backups(store.home)) - earlier:
+                days_with_backup.append(now)
+                # The store names and dates it by the real clock.
+                os.utime(path, (now / 1000, now / 1000))
+                path.rename(path.with_name(f"pkn-0{now}.db"))
     made = list_backups(store.home)
-    assert 1 <= len(made) <= KEPT_BACKUPS
+    assert days_with_backup == times
+    assert [path.name for path in made] == [f"pkn-0{times[3]}.db", f"pkn-0{times[2]}.db"]
     with contextlib.closing(sqlite3.connect(made[0])) as copy:
         assert copy.execute("SELECT count(*) FROM record").fetchone() == (1,)
         assert copy.execute("PRAGMA integrity_check").fetchone() == ("ok",)

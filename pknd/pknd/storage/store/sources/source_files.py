@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import sqlite3
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from hashlib import blake2b
 from pathlib import Path
@@ -148,7 +148,7 @@ def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
     """Store source files. If a file was marked as retracted, clear that mark."""
     if was_any_retracted(db):
         for source in sources:
-            for mark in _file_marker_settings(source.file):
+            for mark in _all_marks(source.file):
                 mark.remove(db)
     remember_former_items(db, [(source.path, source.item) for source in sources])
     insert_rows(
@@ -196,11 +196,11 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
 
     The marks are hashes, which keep the files out of later imports.
     """
-    sources = _select_sources(db, "item = ?", item)
+    sources = sources_of(db, item)
     for source in sources:
-        marks = _file_marker_settings(source.file)
-        for mark in (*marks, marks[0].of(item)):
+        for mark in _all_marks(source.file):
             mark.put(db, b"")
+        _path_mark(source.path).of(item).put(db, b"")
     db.execute("DELETE FROM source WHERE item = ?", (item,))
     forget_deleted_file(db, item)
     forget_former_item(db, item)
@@ -210,13 +210,12 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
 
 def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
     """Tell whether a retracted item had this path or content."""
-    return any(mark.exists(db) for mark in _file_marker_settings(file))
+    return any(mark.exists(db) for mark in _all_marks(file))
 
 
 def is_path_known(db: sqlite3.Connection, path: Path) -> bool:
     """Tell whether an item was published from this path, even if the item is retracted now."""
-    path_mark = _file_marker_settings(SourceFile(path, b""))[0]
-    return source_at(db, path) is not None or path_mark.exists(db)
+    return source_at(db, path) is not None or _path_mark(path).exists(db)
 
 
 def mark_maybe_retracted(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
@@ -225,13 +224,13 @@ def mark_maybe_retracted(db: sqlite3.Connection, files: Iterable[SourceFile]) ->
     Both path and content are marked, so a file is still recognised after an edit or a renaming.
     """
     for file in files:
-        for mark in _file_marker_settings(file, DOUBTED_SOURCE):
+        for mark in _all_marks(file, DOUBTED_SOURCE):
             mark.put(db, b"")
 
 
 def is_maybe_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
     """Tell whether a file's path or content is marked as possibly retracted."""
-    return any(mark.exists(db) for mark in _file_marker_settings(file, DOUBTED_SOURCE))
+    return any(mark.exists(db) for mark in _all_marks(file, DOUBTED_SOURCE))
 
 
 def retracted_sources(db: sqlite3.Connection, file: SourceFile) -> list[Source]:
@@ -240,17 +239,17 @@ def retracted_sources(db: sqlite3.Connection, file: SourceFile) -> list[Source]:
     The results have the file's digests only if the file is unchanged since the retraction. If it has changed,
     their digests are empty.
     """
-    path_mark, digest_mark = _file_marker_settings(file)[:2]
+    path_mark = _path_mark(file.path)
     if path_mark.get(db) is None:
         return []
-    former_file = SourceFile(file.path, b"", b"") if digest_mark.get(db) is None else file
+    former_file = file if _mark(b"digest", file.digest).exists(db) else SourceFile(file.path, b"", b"")
     items = [Cid(bytes.fromhex(hex_key)) for hex_key in path_mark.members(db) if hex_key]
     return [Source(former_file, item, item) for item in items]
 
 
 def save_retracted_fingerprint(db: sqlite3.Connection, file: SourceFile, fingerprint: bytes) -> None:
     """Keep the fingerprint of a retracted file's text, until that file is published again."""
-    _file_marker_settings(file)[0].put(db, fingerprint)
+    _path_mark(file.path).put(db, fingerprint)
 
 
 def retracted_fingerprints(db: sqlite3.Connection) -> list[bytes]:
@@ -302,19 +301,18 @@ def _encode_names(names: Sequence[str]) -> str | None:
     return json.dumps(names, ensure_ascii=False) if names else None
 
 
-def _file_marker_settings(
-    file: SourceFile, family: Setting[bytes] = RETRACTED_SOURCE
-) -> list[Setting[bytes]]:
-    """Return the settings that mark a file as retracted, or as whatever `family` stands for.
+def _mark(kind: bytes, data: bytes, family: Setting[bytes] = RETRACTED_SOURCE) -> Setting[bytes]:
+    """Return the setting that marks a path, digest or content as retracted, or as what `family` says."""
+    return family.of(blake2b(data, digest_size=_MARK_HASH_BYTES, person=kind).digest())
 
-    Their keys are hashes of the file's path, of its digest and of its content, in this order.
-    """
 
-    def mark(kind: bytes, data: bytes) -> Setting[bytes]:
-        return family.of(blake2b(data, digest_size=_MARK_HASH_BYTES, person=kind).digest())
+def _path_mark(path: Path, family: Setting[bytes] = RETRACTED_SOURCE) -> Setting[bytes]:
+    return _mark(b"path", os.fsencode(path), family)
 
-    marks = [mark(b"path", os.fsencode(file.path)), mark(b"digest", file.digest)]
+
+def _all_marks(file: SourceFile, family: Setting[bytes] = RETRACTED_SOURCE) -> Iterator[Setting[bytes]]:
+    yield _path_mark(file.path, family)
+    yield _mark(b"digest", file.digest, family)
     # A shorter digest marks content that two files may share by chance.
     if file.content is not None and len(file.content) >= _MARK_HASH_BYTES:
-        marks.append(mark(b"content", file.content))
-    return marks
+        yield _mark(b"content", file.content, family)

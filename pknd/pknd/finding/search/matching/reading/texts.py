@@ -1,6 +1,7 @@
 """Loading of the texts of items.
 
-Search needs the texts to check quoted phrases, and to pick the passages to show.
+Search needs the texts to check quoted phrases, and to pick the passages to show. A plain `str` is a complete
+text. An incomplete one is a `PartialText`, which only those callers notice that conclude from a missing word.
 """
 
 from __future__ import annotations
@@ -94,27 +95,38 @@ class ItemTextReader:
 
     def read_text(self, db: sqlite3.Connection, version: AnyRecord) -> str | None:
         """Return the visible text of an item, or None if it is not stored locally."""
-        return self._read(db, version, in_full=False)
+        return self._read(db, version, FIRST_READ_BYTES)
 
-    def _read(self, db: sqlite3.Connection, version: AnyRecord, *, in_full: bool) -> str | None:
-        item = version.record.body
-        max_bytes = MAX_ANALYSED_BYTES if in_full else FIRST_READ_BYTES
+    def _read(self, db: sqlite3.Connection, version: AnyRecord, max_bytes: int) -> str | None:
+        """Read the item's recognised words, or else the text that was extracted from it, or else its own."""
         if (recognised_words := searchable_words(db, version.record)).paragraphs:
             return _recognised_text(db, version, recognised_words)
-        extracted_text = None
-        if version.rowid and document_of(version.record):
-            extracted_text = document_text(db, version.rowid, max_bytes=0 if in_full else max_bytes)
-        if extracted_text and extracted_text.text:
-            # The cut may have taken a part of a character.
-            is_truncated = not in_full and len(extracted_text.text.encode()) > max_bytes - 4
-            return self._make_prefix(extracted_text.text, version) if is_truncated else extracted_text.text
-        if isinstance(item, Item) and has_page(version.record):
-            text = read_text(db, self._files, version.record, max_bytes=max_bytes)
-            web_page = None if self._for_peers else web_page_text(db, version.record)
-            text_with_web_page = (
-                f"{text or ''}\n\n{without_title_heading(web_page or item.excerpt, item.title)}".strip()
-            )
-            return PartialText(text_with_web_page) if web_page is None else text_with_web_page
+        if document_of(version.record) and (text := self._read_extracted(db, version, max_bytes)):
+            return text
+        if has_page(version.record):
+            return self._read_bookmark(db, version, max_bytes)
+        return self._read_payload(db, version, max_bytes)
+
+    def _read_extracted(self, db: sqlite3.Connection, version: AnyRecord, max_bytes: int) -> str:
+        if not version.rowid:
+            return ""
+        is_first_read = max_bytes == FIRST_READ_BYTES
+        extracted = document_text(db, version.rowid, max_bytes=max_bytes if is_first_read else 0)
+        text = extracted.text if extracted else ""
+        # The cut may have taken a part of a character.
+        is_cut = is_first_read and len(text.encode()) > max_bytes - 4
+        return self._make_prefix(text, version) if is_cut else text
+
+    def _read_bookmark(self, db: sqlite3.Connection, version: AnyRecord, max_bytes: int) -> str:
+        """Read a bookmark's note and its saved web page. Without that page, the excerpt stands in for it."""
+        item = body_of(version.record)
+        note = read_text(db, self._files, version.record, max_bytes=max_bytes) or ""
+        web_page = None if self._for_peers else web_page_text(db, version.record)
+        text = f"{note}\n\n{without_title_heading(web_page or item.excerpt, item.title)}".strip()
+        return PartialText(text) if web_page is None else text
+
+    def _read_payload(self, db: sqlite3.Connection, version: AnyRecord, max_bytes: int) -> str | None:
+        item = version.record.body
         if not isinstance(item, Item) or item.payload is None:
             return None
         if is_html(item.payload.type):
@@ -124,10 +136,11 @@ class ItemTextReader:
             text = None if source is None else searchable_text(source, item.payload.type)
         if text is None or item.payload.size <= max_bytes:
             return text
-        if isinstance(text, Transcript) and not in_full:
-            # Later cues decide which names are speakers.
-            return self._read(db, version, in_full=True)
-        return PartialText(text) if in_full else self._make_prefix(text, version)
+        if max_bytes == MAX_ANALYSED_BYTES:
+            return PartialText(text)
+        prefix = self._make_prefix(text, version)
+        # In a transcript, later cues decide which names are speakers.
+        return prefix.read_all(db) if isinstance(text, Transcript) else prefix
 
     def _read_html(
         self, db: sqlite3.Connection, version: AnyRecord, payload: Payload, max_bytes: int
@@ -148,7 +161,7 @@ class ItemTextReader:
 
     def _make_prefix(self, text: str, version: AnyRecord) -> TextPrefix:
         prefix = TextPrefix(text)
-        prefix.read_all = partial(self._read, version=version, in_full=True)
+        prefix.read_all = partial(self._read, version=version, max_bytes=MAX_ANALYSED_BYTES)
         return prefix
 
 
