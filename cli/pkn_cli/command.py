@@ -138,21 +138,21 @@ class PknCommand(click.Command):
             if parameter.type is click.STRING:
                 parameter.type = COMPLETED_TYPES.get(parameter.name or "", parameter.type)
         if any(parameter.opts == ["text"] for parameter in self.params):
-            help_text = "The same as the argument TEXT."
-            self.params.append(click.Option(["-m", "--text", "whole_text"], metavar="TEXT", help=help_text))
+            names = ["-m", "--text", "whole_text"]
+            self.params.append(_meta_option(names, metavar="TEXT", help="The same as the argument TEXT."))
         if self.name in _CHECKED_COMMANDS:
             help_text = "Share keys, passwords and hidden content without asking."
-            self.params.append(_consent_option("--allow-secrets", help_text))
+            self.params.append(_meta_option(["--allow-secrets"], is_flag=True, help=help_text))
         if self.name in _NOTE_COMMANDS:
             help_text = 'Share a note although it opens with a line such as "Status: pending".'
-            self.params.append(_consent_option("--as-prose", help_text))
+            self.params.append(_meta_option(["--as-prose"], is_flag=True, help=help_text))
         self.params.append(_json_option())
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         # click drops the `--`, which tells a word from an unknown option.
         ctx.meta["behind_dashes"] = args[args.index("--") + 1 :] if "--" in args else []
         extra_words = super().parse_args(ctx, args)
-        if (text := ctx.params.pop("whole_text", None)) is not None:
+        if (text := ctx.meta.pop("whole_text", None)) is not None:
             if ctx.params["text"] and not ctx.resilient_parsing:
                 raise click.UsageError("-m takes the whole text, so put all of it in quotes", ctx)
             ctx.params["text"] = (text,)
@@ -266,11 +266,13 @@ def _apply_consent(ctx: click.Context, *, may_ask: bool) -> None:
         ctx.with_resource(ctx.obj.client.consenting(*words))
 
 
-def _consent_option(flag: str, help_text: str) -> click.Option:
-    def remember(ctx: click.Context, parameter: click.Parameter, is_given: bool) -> None:
-        ctx.meta[parameter.name or ""] = is_given
+def _meta_option(names: Sequence[str], **settings: Any) -> click.Option:
+    """Make an option whose value goes into click's `Context.meta`, and not to the command's function."""
 
-    return click.Option([flag], is_flag=True, expose_value=False, callback=remember, help=help_text)
+    def remember(ctx: click.Context, parameter: click.Parameter, value: object) -> None:
+        ctx.meta[parameter.name or ""] = value
+
+    return click.Option(names, expose_value=False, callback=remember, **settings)
 
 
 def _json_option() -> click.Option:
