@@ -107,6 +107,7 @@ GUESSES = (
     ("config", ANY_WORD, "pkn config get {word} shows a setting, and pkn config set {word} VALUE changes it"),
     ("export", ANY_WORD, "pkn export markdown {word} exports your items as files"),
     ("feed", ANY_WORD, "pkn feed add {word} follows a feed, and pkn feed read {word} lists its entries"),
+    ("invite", ANY_WORD, "pkn invite --name {word} invites a person of that name"),
     ("share", ANY_WORD, "pkn move ITEM --to {word} gives your item, and pkn share --to another's"),
     ("signoff", ANY_WORD, "pkn signoff sign {word} signs a page, and pkn signoff list {word} lists who has"),
     ("status", ANY_WORD, "pkn show {word} shows who has an item"),

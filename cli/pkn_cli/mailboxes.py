@@ -153,9 +153,9 @@ def print_mailbox(app: App, mailbox: Mailbox) -> None:
             f"for more files until {format_time(mailbox.waits_until)}, since one removes an admin"
         )
     if mailbox.pending_removals:
-        reason = (
-            "it vanished from the storage" if mailbox.removal_vanished else "no other member has confirmed it"
-        )
+        reason = "it is not known to have reached another member"
+        if mailbox.removal_vanished:
+            reason = "it vanished from the storage"
         fields["pending"] = f"the removal of {', '.join(mailbox.pending_removals)}: {reason}"
     print_fields([(name, sanitized(value or "")) for name, value in fields.items()])
     for line in mailbox.held_back:

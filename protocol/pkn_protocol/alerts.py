@@ -496,8 +496,8 @@ class AlertKind(Enum):
     MAILBOX_REMOVAL_PENDING = (
         "mailbox-removal-pending",
         Urgency.FAULT,
-        "No other member has confirmed your removal of a member yet. The team's views warn of it, but it "
-        "is no fault.",
+        "Your removal of a member is not known to have reached another member. The team's views warn of it, "
+        "but it is no fault.",
         "wait until another member's computer has read the mailbox",
     )
     FOLDER_DENIED = (

@@ -36,7 +36,7 @@ class ReaderWords(NamedTuple):
     def describe(
         self, readership: Readership, *, is_edited: bool, is_file: bool = False, in_full: bool = False
     ) -> str:
-        """Say who has a version, as in "Anna and Carla have it. Not confirmed for Ben, online now."."""
+        """Say who has a version, and of whom that is unknown. Nobody is said to lack it."""
         readers = readership.readers
         confirmed = [reader for reader in readers if reader.confirmed]
         unconfirmed = [reader for reader in readers if not reader.confirmed]
@@ -53,8 +53,8 @@ class ReaderWords(NamedTuple):
         if unconfirmed:
             group = f"the other {len(unconfirmed)}" if confirmed else f"any of its {len(unconfirmed)} readers"
             if in_full or len(unconfirmed) <= MAX_NAMED_READERS:
-                group = self._with_presence(unconfirmed)
-            sentences.append(f"Not confirmed for {group}.")
+                group = join_with_and([self._with_presence(reader) for reader in unconfirmed])
+            sentences.append(f"pkn cannot tell yet whether it has reached {group}.")
         sentences += self._describe_parcels(unconfirmed, in_full=in_full)
         if held_back := [reader for reader in readers if reader.held_back]:
             names = join_with_and(self._names(held_back))
@@ -74,7 +74,7 @@ class ReaderWords(NamedTuple):
             items = f"up to {items}"
         subject = f"{len(readers)} readers"
         if len(readers) <= MAX_NAMED_READERS:
-            subject = join_with_and([self._with_bracketed_presence(reader) for reader in readers])
+            subject = join_with_and([self._with_presence(reader) for reader in readers])
         unknown_holders = ", and so may unknown readers of what was public" if holders.public else ""
         return f"{subject} may still have {items}{unknown_holders}"
 
@@ -92,12 +92,7 @@ class ReaderWords(NamedTuple):
     def _names(self, readers: Sequence[Reader]) -> list[str]:
         return [self.name(name_author(reader)) for reader in readers]
 
-    def _with_presence(self, readers: Sequence[Reader]) -> str:
-        if len(readers) > 1:
-            return join_with_and([self._with_bracketed_presence(reader) for reader in readers])
-        return ", ".join(filter(None, [*self._names(readers), self._presence(readers[0])]))
-
-    def _with_bracketed_presence(self, reader: Reader) -> str:
+    def _with_presence(self, reader: Reader) -> str:
         name = self.name(name_author(reader))
         presence = self._presence(reader)
         return f"{name} ({presence})" if presence else name

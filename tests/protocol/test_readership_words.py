@@ -13,17 +13,17 @@ EVE = Reader("did:key:e", "Eve", author_claimed=True, online=True)
 
 def test_a_few_readers_are_named() -> None:
     assert WORDS.describe(Readership((ANNA, BEN)), is_edited=False) == (
-        "Anna has it. Not confirmed for Ben, last connected yesterday."
+        "Anna has it. pkn cannot tell yet whether it has reached Ben (last connected yesterday)."
     )
     assert WORDS.describe(Readership((BEN, EVE)), is_edited=False) == (
-        "Not confirmed for Ben (last connected yesterday) and “Eve” (online now)."
+        "pkn cannot tell yet whether it has reached Ben (last connected yesterday) and “Eve” (online now)."
     )
 
 
 def test_many_readers_are_counted_unless_all_are_asked_for() -> None:
     readership = Readership((ANNA,) * 7 + (BEN,) * 5)
     assert WORDS.describe(readership, is_edited=True) == (
-        "7 of 12 known readers have this version. Not confirmed for the other 5."
+        "7 of 12 known readers have this version. pkn cannot tell yet whether it has reached the other 5."
     )
     whole = WORDS.describe(readership, is_edited=True, in_full=True)
     assert (whole.count("Anna"), whole.count("Ben")) == (7, 5)

@@ -13,7 +13,7 @@ from pkn_cli.command import DefaultGroup
 from pkn_cli.confirmation import confirm
 from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure
-from pkn_cli.output.amounts import ago, count
+from pkn_cli.output.amounts import ago, count, describe_absence
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.invitations import print_invitation
 from pkn_cli.output.piped import this_computer
@@ -122,7 +122,7 @@ def _describe_state(machine: OwnDevice) -> str:
         return this_computer()
     if machine.connected:
         return "connected"
-    return "not met yet" if machine.last_seen is None else f"seen {ago(machine.last_seen)}"
+    return "not met yet" if machine.last_seen is None else describe_absence(ago(machine.last_seen))
 
 
 @device.command(

@@ -21,6 +21,9 @@ from pkn_protocol.control.invitations import INVITATIONS, JOINS
 from pkn_protocol.control.people import NETWORK, PEERS, Peers
 from pkn_protocol.control.status import ALERTS, STATUS, Alert
 
+_RELEASED_CHECKS = {"recovery words": "24 words", "finding nearby": "mDNS"}
+"""The names that checks keep in JSON, by their plainer names on the screen."""
+
 
 @command(
     "doctor",
@@ -40,7 +43,8 @@ def doctor(app: App) -> None:
     faults = [finding for finding in findings if finding.next_step]
     if app.json:
         checks = [
-            {"check": finding.check, "ok": not finding.next_step, "found": finding.message}
+            {"check": _RELEASED_CHECKS.get(finding.check, finding.check)}
+            | {"ok": not finding.next_step, "found": finding.message}
             | {"next": finding.next_step or None, "hint": finding.hint or None, "since": finding.since}
             for finding in findings
         ]

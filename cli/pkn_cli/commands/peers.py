@@ -10,7 +10,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
-from pkn_cli.output.amounts import ago, count, format_fetch_progress, format_time, size
+from pkn_cli.output.amounts import ago, count, describe_absence, format_fetch_progress, format_time, size
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.people import advice_on_strangers, known_name, relationship_label
 from pkn_cli.output.piped import wording
@@ -272,7 +272,7 @@ def _describe_state(peer: Peer) -> str:
         return f"online, {describe_connection(peer)}" if peer.way else "online"
     if peer.last_seen is None:
         return "not connected"
-    return f"seen {short_ago(peer.last_seen)}"
+    return describe_absence(short_ago(peer.last_seen))
 
 
 def _describe_presence(peer: Peer) -> str:

@@ -148,7 +148,7 @@ def show(app: App, item: str, every: bool, ids: bool, page: int | None, local: b
 
         offer_model_for_question(app, detail.id)
     if detail.unconfirmed_since is not None:
-        app.note(f"last confirmed {ago(detail.unconfirmed_since)}; its author may have changed or deleted it")
+        app.note(f"last checked {ago(detail.unconfirmed_since)}; its author may have changed or deleted it")
     if is_html_source:
         app.note(
             "the content is a web page; to save it: "

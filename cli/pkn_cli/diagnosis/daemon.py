@@ -71,23 +71,23 @@ def check_network(listing: Peers, *, root: Path = Path("/")) -> Iterator[Finding
     else:
         yield Finding("network", f"{', '.join(listing.listen)}; {online_peers_text} online")
     if listing.hidden:
-        yield Finding("mDNS", "by the setting hidden, your daemon does not announce itself")
+        yield Finding("finding nearby", "by the setting hidden, your daemon does not announce itself")
     elif listing.announcement is Announcement.NOT_SEEN and listing.diagnosis:
-        yield Finding("mDNS", "your daemon does not hear its own announcement")
+        yield Finding("finding nearby", "your daemon does not hear its own announcement")
     elif listing.announcement is Announcement.NOT_SEEN and reachable_hosts:
         # An older daemon names no cause.
         yield Finding(
-            "mDNS",
+            "finding nearby",
             "your daemon does not hear its own announcement, so peers nearby may not find it",
             f"connect by address: {typed('connect HOST')}; guest networks and VPNs often block multicast",
         )
     elif listing.announcement is Announcement.OFF:
         yield Finding(
-            "mDNS", "it is off, so peers nearby do not find you", hint=typed("config set mdns true")
+            "finding nearby", "it is off, so peers nearby do not find you", hint=typed("config set mdns true")
         )
     else:
         yield Finding(
-            "mDNS",
+            "finding nearby",
             f"your daemon announces itself on this {'network' if reachable_hosts else 'computer only'}",
         )
     # An inbound connection shows that the firewall lets peers in.

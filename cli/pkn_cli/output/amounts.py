@@ -50,6 +50,11 @@ def ago(time_ms: int) -> str:
     return f"{duration} ago" if seconds >= 0 else f"in {duration}"
 
 
+def describe_absence(age: str) -> str:
+    """Say when an absent computer was last connected. "Seen just now" would sound like online."""
+    return f"disconnected {age}" if age == "just now" else f"seen {age}"
+
+
 def _seconds_since(time_ms: int, now_ms: int | None = None) -> float:
     now = time.time_ns() // 1_000_000 if now_ms is None else now_ms  # noqa: TID251
     return (now - time_ms) / 1000

@@ -69,7 +69,7 @@ def plan_lines(
 def unshown_lines(files: Sequence[UnshownFile], roots: Sequence[str], columns: int) -> Iterator[str]:
     """Yield the files whose readers would get more than pkn shows, each with what it holds."""
     formatter = _PathFormatter(roots, columns)
-    heading = f"Readers would get more than pkn can show of {_format_file_count(len(files))}:"
+    heading = f"Readers would get content that pkn cannot show you, in {_format_file_count(len(files))}:"
     if all(file.has_password for file in files):
         heading = f"Readers would get a password or key with {_format_file_count(len(files))}:"
     elif all(file.is_guess for file in files):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pkn_cli.context import App
-from pkn_cli.output.amounts import ago, count
+from pkn_cli.output.amounts import ago, count, describe_absence
 from pkn_cli.output.command_hints import typed
 from pkn_cli.output.piped import wording
 from pkn_cli.output.references import claimed_name, distance_label, key_ref, person_argument, person_name
@@ -115,4 +115,4 @@ def advice_on_strangers(peers: Sequence[Peer]) -> str:
 def describe_last_seen(person: Person) -> str:
     if person.online:
         return "online"
-    return "never seen" if person.last_seen is None else f"seen {ago(person.last_seen)}"
+    return "never seen" if person.last_seen is None else describe_absence(ago(person.last_seen))

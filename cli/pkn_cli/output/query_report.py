@@ -33,7 +33,8 @@ def report_lines(
     A terminal gets only the most useful advice, and none after a good result. An `offer`, which is
     made only once, takes its place.
     """
-    filter_warning = "your filters may have left out what you seek" if is_filtered and not result.hits else ""
+    may_blame_filters = is_filtered and not (result.hits or result.past_notices)
+    filter_warning = "your filters may have left out what you seek" if may_blame_filters else ""
     if is_piped():
         lines = [
             _describe_gaps(result, timeout),

@@ -144,7 +144,7 @@ def relationship_labels(item: ItemSummary | ItemDetail) -> list[str]:
         relation = "colleague"
     elif go_between and not is_blocked:
         relation = f"through {sanitized(str(go_between))}"
-    unconfirmed_label = "" if item.unconfirmed_since is None else "unconfirmed copy"
+    unconfirmed_label = "" if item.unconfirmed_since is None else "possibly outdated"
     return [part for part in (relation, unconfirmed_label, audience_label(item)) if part]
 
 

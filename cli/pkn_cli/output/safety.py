@@ -21,7 +21,7 @@ def safety_fields(status: Status) -> list[tuple[str, str]]:
         return []
     words = describe_words(safety)
     if safety.words == WORDS_UNSEEN and status.author_secret_on_disk:
-        words += f": {typed('identity recovery-words')}"
+        words += f"; to see them: {typed('identity recovery-words')}"
     elif safety.words == WORDS_UNSEEN:
         words += "; show them on a computer that has them"
     elif safety.words != WORDS_CONFIRMED:
@@ -29,4 +29,4 @@ def safety_fields(status: Status) -> list[tuple[str, str]]:
     backup = describe_backup(safety, ago)
     if safety.backup is None and status.backup is None:
         backup += f"; for nightly ones: {typed('config set backup_folder FOLDER')}"
-    return [("24 words", words), ("last backup", backup), ("only here", describe_only_here(safety))]
+    return [("recovery words", words), ("last backup", backup), ("only here", describe_only_here(safety))]

@@ -111,7 +111,7 @@ def describe_shut_out(item: str, people: Sequence[Contributor], title: str = "it
 
     These members joined without access to what the team had written before.
     """
-    problem = f"{_join_names(people)} joined without the past, and cannot open the request to read {title}"
+    problem = f"{_join_names(people)} cannot read earlier pages, nor the request to read {title}"
     return f"{problem}; {sharing_advice(item)}"
 
 

@@ -25,7 +25,7 @@ from pknd.storage.store.records.items.audience_changes import (
     replacement_in_range,
     replacement_or_trashed,
 )
-from pknd.storage.store.records.items.item_names import items_with_title
+from pknd.storage.store.records.items.item_names import items_with_stem, items_with_title
 from pknd.storage.store.records.items.late_versions import is_concealed
 from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.items.version_list import numbered_versions
@@ -114,6 +114,8 @@ def find_record(db: sqlite3.Connection, ref: str, *, follow: bool = True) -> Sto
                 next_step = NextStep(Step.RESTORE_ITEM, {"item": title})
                 candidates = tuple(describe_title_match(db, page) for page in trashed[:MAX_CANDIDATES])
                 raise DomainError(error.code, f"{title!r} is in the trash", next_step, candidates) from None
+            files = items_with_stem(db, title, MAX_CANDIDATES)
+            error.candidates = tuple(describe_title_match(db, file) for file in files)
             raise
         return _find_numbered_version(db, version_by_title, _parse_version_number(version, ref, title))
 

@@ -15,8 +15,8 @@ WORDS_SHOWN = "shown"
 WORDS_CONFIRMED = "confirmed"
 _TEXT_BY_WORDS = {
     WORDS_UNKNOWN: "this computer cannot tell whether you have written them down",
-    WORDS_UNSEEN: "never shown, so they are on no paper",
-    WORDS_SHOWN: "shown, but your paper is not tested",
+    WORDS_UNSEEN: "not written down yet",
+    WORDS_SHOWN: "shown to you, but you have not tested your written copy",
     WORDS_CONFIRMED: "confirmed",
 }
 
@@ -87,8 +87,8 @@ def describe_words(safety: Safety) -> str:
 def describe_backup(safety: Safety, format_time: Callable[[int], str]) -> str:
     backup = safety.backup
     if backup is None:
-        return "none that has passed a check"
-    text = f"passed its check {format_time(backup.time)}"
+        return "pkn knows of no complete backup"
+    text = f"{format_time(backup.time)}, checked and complete"
     caution = _CAUTION_BY_PLACE.get(backup.place)
     if safety.is_copied_by_user and backup.place in (SAME_DISK, DOWNLOAD):
         caution = "you copy it elsewhere yourself"

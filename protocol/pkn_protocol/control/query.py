@@ -322,6 +322,8 @@ class QueryResult:
     """The teams whose notes were all searched on this computer, as a comparison with a member has shown."""
     scope: str = ""
     """The `Scope` of the search, as the request or the setting chose it. Only a final result has it."""
+    past_notices: tuple[str, ...] = ()
+    """The `Circle.past_notice` of each searched team that has one. Only a final result has them."""
 
     def has_good_hit(self) -> bool:
         """Tell whether the user has probably found the answer, so that advice would only take room."""
@@ -364,7 +366,7 @@ class QueryResult:
         return clauses
 
     def gaps(self) -> list[str]:
-        """Return clauses that tell the user whose answers are missing, one for each reason."""
+        """Return clauses that tell the user whose answers or pages are missing, one for each reason."""
         clauses = (
             (self.silent, "{} did not answer"),
             (self.silent_behind, "a contact of {} did not answer"),
@@ -372,7 +374,8 @@ class QueryResult:
             (self.unasked, "the search left out {}"),
             (self.unasked_behind, "the search left out some contacts of {}"),
         )
-        return [clause.format(_join_names(names)) for names, clause in clauses if names]
+        absences = [clause.format(_join_names(names)) for names, clause in clauses if names]
+        return [*absences, *self.past_notices]
 
 
 def _join_names(names: tuple[str, ...]) -> str:

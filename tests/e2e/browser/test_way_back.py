@@ -101,7 +101,7 @@ def test_a_colleague_with_the_defaults_comes_back(chromium: Browser, tmp_path: P
         her.sees("Your paper is right")
         assert not list(cloud.iterdir())
         her.press("Back up to Nextcloud")
-        her.sees("Passed its check")
+        her.sees("checked and complete")
         assert her.take_clicks() == 4
 
         her.press("works", within="#sidebar")

@@ -209,7 +209,7 @@ def test_a_comment_shows_that_its_writer_has_that_version(friends):
         assert "Ben and Server have it" in shown(anna, note)
         anna.pkn("edit", note, "--append", "Or later.")
         settle()
-        assert "Not confirmed for Ben" in shown(anna, note)
+        assert "whether it has reached Ben" in shown(anna, note)
 
 
 def test_a_recovered_helper_is_met_again_and_gets_the_lost_parcels(friends):

@@ -205,7 +205,7 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
         do(anna, "circle", "add", "aero", "Dario", "--past")
         do(anna, "circle", "add", "aero", "Elif", "--no-past")
         assert (waiting(dario), waiting(elif_)) == (["Safety rules"], [])
-        assert "Elif joined without the past" in do(anna, "news")
+        assert "Elif cannot read earlier pages" in do(anna, "news")
         assert "approved versions 3 and 4" in do(anna, "comment", item, "--approve")
         assert " --share" in do(anna, "comment", item, "--remind") and not elif_.titles("gloves")
         do(anna, "comment", item, "--remind", "--share")
@@ -214,7 +214,7 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
         assert dario.pkn("show", item)["sign_offs"]["approval"]["text"]["is_current"]
         do(elif_, "comment", item, "--read")
         assert waiting(elif_) == [] and states(anna, item)["Elif"] == "signed"
-        assert "without the past" not in do(anna, "news")
+        assert "cannot read earlier pages" not in do(anna, "news")
 
 
 @pytest.mark.long

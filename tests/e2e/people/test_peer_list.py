@@ -57,7 +57,7 @@ def test_online_people_come_first_and_a_stranger_who_left_is_only_counted(tmp_pa
         assert names_in(rows[2:5], *names) == ["Zoe", "Eve", "Bruno"]
         assert max(map(len, rows[:5])) <= 80
         assert "2 more people" in text and "Passer" not in text
-        assert "Zoe has it. Not confirmed for Bruno" in text
+        assert "Zoe has it. pkn cannot tell yet whether it has reached Bruno" in text
         assert "Bruno is probably off" in text and "router" not in text
         assert "Passer" in " ".join(terminal_rows(anna, "peers", "--all"))
         assert "Passer" in anna.run("peers").stdout

@@ -101,7 +101,7 @@ def test_nothing_is_said_of_a_friend_who_was_never_met(dev: InsideNode, ben: Ins
     dev.pkn("trust", ben.id, "Ben", "--yes")
     item = dev.publish("# Nettles", "--to", "trusted")
     assert dev.pkn("people", "Ben")["trusted_you"] is None
-    assert "Not confirmed for Ben.\n" in said(dev, "show", item)
+    assert "pkn cannot tell yet whether it has reached Ben.\n" in said(dev, "show", item)
 
 
 def test_an_untrust_stays_unannounced(dev: InsideNode, ben: InsideNode) -> None:
@@ -230,14 +230,18 @@ def test_a_note_and_its_retraction_name_holders(dev: InsideNode, ben: InsideNode
         settle(MARK_SECONDS)
         late = dev.publish("# Docks", "--to", "public")
         settle(MARK_SECONDS)
-        assert "Anna has it. Not confirmed for Ben, last connected" in said(dev, "show", late)
+        assert "Anna has it. pkn cannot tell yet whether it has reached Ben (last connected" in said(
+            dev, "show", late
+        )
         assert "It is public, so it may have other readers too." in shown(dev, f"/items/{late}")
         [sleeper] = [peer for peer in dev.pkn("peers")["peers"] if peer["petname"] == "Ben"]
         assert not sleeper["in_step"] and sleeper["last_in_step"]
 
         dev.pkn("edit", early, "--append", "They sting.")
         settle(MARK_SECONDS)
-        assert "Anna has this version. Not confirmed for Ben" in said(dev, "show", early)
+        assert "Anna has this version. pkn cannot tell yet whether it has reached Ben" in said(
+            dev, "show", early
+        )
         assert "may still have 1 deleted item" in said(dev, "retract", early, "--yes")
         settle(MARK_SECONDS)
         [holder] = dev.pkn("status")["holders"]["holders"]

@@ -53,7 +53,7 @@ async def test_one_notice_leads_to_the_words_and_a_folder(
     assert await home_notices(browser) == []
     await write(anna, "Diary", "private")
     assert await home_notices(browser) == ["safety"]
-    assert "No backup · 1 only here" in (await browser.get("/drafts"))[1]
+    assert "No backup · some of your work is on this computer only" in (await browser.get("/drafts"))[1]
     assert not [alert for alert in await anna.daemon.faces.report.alerts(thorough=True) if alert.next]
     await browser.send("/backup/later")
     assert "safety" not in await home_notices(browser)
@@ -71,7 +71,7 @@ async def test_one_notice_leads_to_the_words_and_a_folder(
     state = await safety(anna)
     assert (state.words, state.only_here, state.is_at_risk) == ("confirmed", OnlyHere(), False)
     assert Path(state.backup.file).parent == cloud / "pkn backups"
-    assert "Passed its check" in (await browser.get("/machine"))[1]
+    assert "checked and complete" in (await browser.get("/machine"))[1]
     await write(anna, "Letter", "private")
     assert (await safety(anna)).only_here.items == 1 and "safety" not in await home_notices(browser)
 

@@ -241,7 +241,7 @@ def test_an_unconfirmed_copy_goes_unless_the_user_has_used_it(chain, tmp_path):
     Background.current().run(carla.inside.daemon.network.maintain())
     assert set(listed(carla)) & set(words) == set(words[:3])
     assert carla.pkn("show", picture)["have_payload"]
-    assert "unconfirmed copy" in carla.run("query", "kettle").stdout
+    assert "possibly outdated" in carla.run("query", "kettle").stdout
     assert "may have changed or deleted it" in carla.run("show", items[0]).stderr
     assert not any(fetched(anna, carla, items[0], kettle["payload_cid"]))
     bea.start().connect(carla)

@@ -368,7 +368,7 @@ class SignOffService:
             if must_republish_text and await self._republish_current_text(ref) is None:
                 raise DomainError(
                     ErrorCode.CONFLICT,
-                    "this computer cannot publish it again for the members who joined without the past",
+                    "this computer cannot publish it again for the members who cannot read earlier pages",
                     "have its owner save a new version, and remind then",
                 )
             reply = await self._write(ref, PLEASE_READ, mark)
@@ -444,7 +444,7 @@ class SignOffService:
                 return reply
             missing = set(people) or ledger.asked_members(request) - ledger.answers_to(request).keys()
             shut_out = ledger.members_shut_out(request, missing)
-            warning = f"{ledger.view.join_names(shut_out)} joined without the past, and cannot read this text"
+            warning = f"{ledger.view.join_names(shut_out)} cannot read earlier pages, such as this text"
             warnings = (*reply.warnings, warning) if shut_out else reply.warnings
             return replace(
                 reply, people=len(missing), warnings=warnings, shut_out=ledger.describe_people(shut_out)

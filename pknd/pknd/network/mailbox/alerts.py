@@ -117,11 +117,11 @@ def mailbox_alerts(
     people = view.join_names(state.pending_removals)
     if state.removal_vanished:
         yield AlertKind.MAILBOX_REMOVAL_VANISHED.fault(
-            f"your removal of {people} vanished from {label} before any member confirmed it"
+            f"your removal of {people} vanished from {label} before it was known to have reached a member"
         )
     elif people:
         yield AlertKind.MAILBOX_REMOVAL_PENDING.note(
-            f"your removal of {people} is pending: no other member of {state.name} has confirmed it"
+            f"your removal of {people} is pending: it may not have reached another member of {state.name}"
         )
 
 

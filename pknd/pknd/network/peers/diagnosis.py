@@ -170,7 +170,7 @@ def explain_absences(
     names = _name_with_verb(unheard)
     text = f"{names} probably off or away; pkn catches up by itself when they are back"
     if computer.announcement is Announcement.OFF and not computer.is_hidden:
-        text = f"{names} probably off or away, or at a new address, which pkn cannot find while mDNS is off"
+        text = f"{names} probably off or away, or at a new address, which pkn does not look for"
     return AlertKind.FRIEND_ABSENT.note(
         text, Notice("if they are on, ask for their address", _connect_step())
     )
@@ -185,11 +185,10 @@ def explain_solitude(computer: ComputerFacts, port: int) -> Alert:
         text = "no other computer was found on this network yet; a guest Wi-Fi may keep them apart"
         return kind.note(text, Notice("", _connect_step()))
     if not computer.address:
-        text = "finding by mDNS is off, and by the setting listen only this computer can reach you"
+        text = "pkn does not look for others, and by the setting listen only this computer can reach you"
         return kind.note(text, Notice("", NextStep(Step.CONNECT, {"port": "PORT"})))
-    return kind.note(
-        "finding by mDNS is off", Notice("", NextStep(Step.CONNECT_FROM_THERE, {"port": str(port)}))
-    )
+    text = "pkn does not look for computers nearby, since the setting mdns is off"
+    return kind.note(text, Notice("", NextStep(Step.CONNECT_FROM_THERE, {"port": str(port)})))
 
 
 def _connect_step() -> NextStep:

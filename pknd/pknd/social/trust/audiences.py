@@ -381,6 +381,14 @@ def person_label(view: PeopleView, person: AuthorId) -> str:
         return did_key(person)
 
 
+def past_notice(view: PeopleView, circle: AnyCircle) -> str | None:
+    """Tell a member who was added without a team's earlier pages that she cannot read them."""
+    if view.me not in circle.people or circle.has_past(view.me):
+        return None
+    notice = f"you cannot read the pages that {circle_label(view, circle)} had before you joined"
+    return f"{notice}; ask {view.join_names(circle.admins)} for access" if circle.admins else notice
+
+
 def circle_label(view: PeopleView, circle: AnyCircle) -> str:
     """Return a circle's name, or `OWNER/NAME` if the name alone is ambiguous."""
     matches = match_circles({**view.circles, circle.id: circle}, view, circle.name)

@@ -111,7 +111,7 @@ async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_cop
         assert (
             "Everyone in aero can read" in plan and "Only you can read 2 of them" in plan and "id_rsa" in plan
         )
-        assert "more than pkn can show of 1 file" in plan and "Former address" in plan
+        assert "pkn cannot show you, in 1 file" in plan and "Former address" in plan
         assert "pkn-upload" not in plan and not await places(ben)
         account = await confirm(anns, address, former="old.example", unshown="yes")
         assert "Working: " in account and "Without a target" not in account and "pkn-upload" not in account

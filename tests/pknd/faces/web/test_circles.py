@@ -35,7 +35,7 @@ async def test_a_circle_is_made_written_for_changed_and_deleted(anna: Inside, br
     assert "Chiara" not in page
     _, page = await browser.send("/circles/add", name=name, person=chiara)
     assert "Sowing" in page
-    assert "reads what came after joining" in page
+    assert "cannot read earlier pages" in page
     await browser.send("/circles/remove", name=name, person=bruno)
     assert "Chiara; 1 page" in (await browser.get("/circles"))[1]
     assert "Chiara reads all of" in (await browser.send("/circles/admin", name=name, person=chiara))[1]

@@ -42,7 +42,7 @@ async def test_dropped_files_go_to_the_chosen_readers_after_their_own_plan(
     address, plan = await drop(browser, "", FILES)
     assert plan.index("Only me") < plan.index("People I trust") and "when a friend asks" in plan
     plan = await confirm(browser, address, to="trusted", unshown="yes")
-    assert "Nothing is imported yet" in plan and "more than pkn can show of 1 file" in plan
+    assert "Nothing is imported yet" in plan and "pkn cannot show you, in 1 file" in plan
     await confirm(browser, address, to="trusted")
     assert await trusted_titles(anna) == ["Kale", "Leek", "leek.png"]
 

@@ -107,7 +107,7 @@ async def test_copies_are_safe_only_once_a_colleague_has_them(tmp_path: Path) ->
         await settle()
         async with browser_of(anna.daemon) as browser:
             _, page = await browser.get("/drafts")
-            assert "not all copied" in page and "team pages safe" not in page
+            assert "may still be on their way" in page and "team pages safe" not in page
             await office.start(bruno)
             await meet(anna, bruno)
             await settle(seconds=10)

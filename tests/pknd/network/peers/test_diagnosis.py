@@ -117,7 +117,7 @@ def test_without_an_absent_friend_there_is_nothing_to_explain():
 
 def test_an_absent_friend_does_not_hide_that_mdns_is_off():
     alert = explain_absences(replace(WELL, announcement=Announcement.OFF), [Absence("Bruno")], "")
-    assert alert and "mDNS is off" in alert.text
+    assert alert and "does not look for" in alert.text
 
 
 @pytest.mark.parametrize(
@@ -125,7 +125,7 @@ def test_an_absent_friend_does_not_hide_that_mdns_is_off():
     [
         (WELL, "no other computer was found"),
         (replace(WELL, is_hidden=True), "hides"),
-        (replace(WELL, announcement=Announcement.OFF), "mDNS is off"),
+        (replace(WELL, announcement=Announcement.OFF), "does not look for"),
         (ComputerFacts(announcement=Announcement.OFF), "only this computer can reach you"),
     ],
 )

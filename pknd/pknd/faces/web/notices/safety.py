@@ -30,7 +30,7 @@ async def safety_notices(request: web.Request, alert_codes: Collection[str]) -> 
     if safety.needs_copy and safety.backup is not None:
         answers.append(Answer("I copy it elsewhere myself", "copied", "true"))
     if safety.words == WORDS_UNSEEN:
-        losses.append("Your recovery words are on no paper, and you need them if this computer is lost.")
+        losses.append("Your recovery words are not written down, and you need them if this computer is lost.")
     elif safety.words == WORDS_UNKNOWN:
         losses.append("This computer cannot tell whether you have your recovery words.")
     notice = PageNotice(

@@ -116,7 +116,7 @@ def _mailbox_notices(mailbox: Mailbox) -> Iterator[PageNotice]:
     if mailbox.pending_removals:
         text = f"The removal of {amounts.join_with_and(list(mailbox.pending_removals))} is pending."
         kind = AlertKind.MAILBOX_REMOVAL_PENDING
-        advice = "No other member has confirmed it yet."
+        advice = "pkn cannot tell yet whether it has reached another member."
         if mailbox.removal_vanished:
             kind = AlertKind.MAILBOX_REMOVAL_VANISHED
             advice = (

@@ -121,7 +121,7 @@ class SearchPage:
             return "No question waits for an answer." if params.unanswered else "There is nothing here yet."
         if self.pending_names or not result.complete:
             return f"Nothing about “{params.words}” has arrived yet."
-        if params.is_narrowed:
+        if params.is_narrowed and not result.past_notices:
             return f"Nothing about “{params.words}” matches these filters."
         has_missed_colleagues = result.colleagues_missed or result.teams_off or result.offered_teams
         if result.gaps() or params.scope in (Scope.LOCAL, Scope.TEAMS) or has_missed_colleagues:

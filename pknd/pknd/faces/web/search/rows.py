@@ -93,7 +93,7 @@ class ResultRow:
             is_colleague = self.item.colleague and self.writer.id == self.editor.id
             labels.append("colleague" if is_colleague else self.writer.label)
         if self.item.unconfirmed_since:
-            labels.append("Unconfirmed copy")
+            labels.append("Possibly outdated")
         if self.hit and self.hit.by_meaning:
             labels.append("Similar meaning")
         return labels

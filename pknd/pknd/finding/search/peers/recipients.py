@@ -16,7 +16,7 @@ from pknd.finding.search.peers.waiting import QueryFanOut
 from pknd.finding.search.query_state import QueryState
 from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
-from pknd.social.trust.audiences import circle_label, find_audience, person_label
+from pknd.social.trust.audiences import circle_label, find_audience, past_notice, person_label
 from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 
@@ -135,6 +135,12 @@ class Recipients:
                 groups.append(circle_label(view, team))
         return (*groups, *sorted(person_label(view, person) for person in people))
 
+    def past_notices(self) -> tuple[str, ...]:
+        """Say of which searched teams and sections the user cannot read the earlier pages."""
+        searched = set(self._searched_audiences())
+        circles = (team for team in self._view.circles.values() if searched & {team.id, followed_team(team)})
+        return tuple(sorted(filter(None, (past_notice(self._view, circle) for circle in circles))))
+
     def _find_whole_teams(self, state: QueryState) -> list[AnyCircle]:
         """List the searched teams of which, by a comparison with a member, every note is indexed here."""
         view = self._view
@@ -149,7 +155,7 @@ class Recipients:
             return []
         team_ids = set(self._searched_audiences()) & (view.circles.keys() - view.teams_of_two.keys())
         for circle in view.circles.values():
-            if not is_whole(circle):
+            if not (circle.has_past(view.me) and is_whole(circle)):
                 team_ids -= {circle.id, followed_team(circle)}
         return [view.circles[team_id] for team_id in sorted(team_ids)]
 

@@ -125,7 +125,7 @@ class ParticipationCommands(CircleCommands):
             warnings.append(f"you also leave its sections: {', '.join(sections)}")
         if state is JoinState.NOT_NOW:
             warnings.append(
-                "an admin is connected, but has not confirmed it; this computer goes on asking"
+                "an admin is connected, but has not answered yet; this computer goes on asking"
                 if is_admin_connected
                 else "no admin is connected; you leave its list when this computer reaches one"
             )

@@ -110,6 +110,13 @@ def items_with_title(
     return select_by_title(by_known, title) or select_by_title(by_others, title)
 
 
+def items_with_stem(db: sqlite3.Connection, stem: str, limit: int) -> list[StoredRecord]:
+    """List the items whose title is `stem` with a file's ending, as "budget.xlsx" is for "budget"."""
+    sql = "SELECT DISTINCT name FROM item_name WHERE name > ?1 || '.' AND name < ?1 || '/' LIMIT ?2"
+    names = db.execute(sql, (name_key(stem), limit)).fetchall()
+    return [item for (name,) in names for item in items_with_title(db, name)][:limit]
+
+
 def _found_by_title_sql(*, trashed: bool) -> str:
     """Select the versions that a typed title can mean: known people's and colleagues', never strangers'."""
     if trashed:
