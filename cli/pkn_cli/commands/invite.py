@@ -12,6 +12,7 @@ from pkn_cli.command import DefaultGroup
 from pkn_cli.consents import ask_consents, note_consents
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
+from pkn_cli.guesses import find_misspelt, look_up
 from pkn_cli.invitation_file import write_invitation_file
 from pkn_cli.output.amounts import ago, format_age, format_time
 from pkn_cli.output.command_hints import typed
@@ -23,6 +24,7 @@ from pkn_cli.output.references import person_name
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.tables import print_table, team_column_header
 from pkn_cli.trust_preview import offer_to_make_private
+from pkn_protocol.control.circles import CIRCLES
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import (
     INVITATIONS,
@@ -47,11 +49,28 @@ _file_option = click.option(
 )
 
 
-@click.group("invite", cls=DefaultGroup, default="new")
+class _InviteGroup(DefaultGroup):
+    """Command group of `pkn invite`. A first word that can only be a person's name is taken as one."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        word = "".join(args[:1])
+        is_verb = word.lower() in self.commands or look_up("invite", word) or look_up("pkn", word)
+        if ctx.resilient_parsing or is_verb or not word[:1].isalpha() or word.startswith("PKN"):
+            return super().parse_args(ctx, args)
+        by_name = f"to invite a person of this name: {typed('invite --name {}', word)}"
+        if verb := find_misspelt(word, [*self.commands, "create", "delete", "revoke", "help"], 0.75):
+            raise click.UsageError(f"{word!r} looks like the word {verb!r}; {by_name}", ctx)
+        if word.casefold() in {team.name.casefold() for team in ctx.obj.client.call(CIRCLES).circles}:
+            link = typed("invite --team {}", word)
+            raise click.UsageError(f"{word!r} is a team; to make a link into it: {link}; {by_name}", ctx)
+        return super().parse_args(ctx, [self.default, "--name", *args])
+
+
+@click.group("invite", cls=_InviteGroup, default="new")
 def invite() -> None:
     """Invite a person, so that you both trust each other.
 
-    pkn invite is short for pkn invite new.
+    pkn invite is short for pkn invite new, and pkn invite Ben for pkn invite new --name Ben.
     """
 
 

@@ -25,12 +25,12 @@ from pkn_cli.output.command_hints import typed
 from pkn_cli.output.deliveries import add_undelivered_changes
 from pkn_cli.output.joins import note_team_searches, note_waiting_joins
 from pkn_cli.output.published import old_versions_note
-from pkn_cli.output.references import key_ref, worded
+from pkn_cli.output.references import key_ref, person_name, worded
 from pkn_cli.output.safe_text import sanitized
 from pkn_cli.output.sections import listed_name, section_lines
 from pkn_cli.output.tables import print_table, team_column_header
 from pkn_cli.output.terminal import can_ask
-from pkn_protocol.amounts import pages_and_files
+from pkn_protocol.amounts import join_with_and, pages_and_files
 from pkn_protocol.control.circles import (
     ACCEPT_IN_CIRCLE,
     ADD_TO_CIRCLE,
@@ -53,6 +53,7 @@ from pkn_protocol.control.circles import (
     SearchesRequest,
 )
 from pkn_protocol.control.mailboxes import DECIDE_GUEST, MAILBOX, GuestDecision, MailboxRequest
+from pkn_protocol.control.people import PERSON
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, SET_ROLE, RoleRequest
 from pkn_protocol.naming import PersonName
 
@@ -133,7 +134,7 @@ def list_circles(app: App) -> None:
 
 @team.command(
     "show",
-    prints="the team's name, its owner and its people, and who reads only what is newer than they are.",
+    prints="the team's name, its owner and its people, and who cannot read its earlier pages.",
     examples=["pkn team show garden"],
 )
 @click.argument("name")
@@ -155,7 +156,7 @@ def show(app: App, name: str) -> None:
         app.note(f"its mailbox: {circle.mailbox}")
         print_guest_requests(app, mailbox_state := app.client.call(MAILBOX.of(name)))
         if pending := mailbox_state.pending_removals:
-            app.note(f"the removal of {', '.join(pending)} is pending: no other member has confirmed it")
+            app.note(f"the removal of {', '.join(pending)} is not known to have reached another member")
     if circle.older:
         app.note(f"with a pkn before 0.4: {', '.join(map(_member_name, circle.older))}. {OLDER_MEMBERS_MISS}")
         if any(member.reader for member in (circle.owner, *circle.members)):
@@ -175,25 +176,43 @@ def show(app: App, name: str) -> None:
 )
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
-@click.option("--past/--no-past", default=False, help="Let them read what is there already (default: no).")
+@click.option("--past/--no-past", default=None, help="Let them read what is there already, or not.")
 @click.option("--name", "called", metavar="NAME", help="Their name in the team; also renames a member.")
 @_YES_OPTION
-def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | None, yes: bool) -> None:
+def add(
+    app: App, name: str, people: tuple[str, ...], past: bool | None, called: str | None, yes: bool
+) -> None:
     """Add people to your team.
 
-    They read what is published from now on. With --past they also read what is in the team already.
+    They read what is published from now on. A terminal asks whether they may also read what is in the team
+    already. In a script, and with --yes, they may only if you add --past.
     """
+    if past is None and not yes and can_ask():
+        past = _ask_about_past(app, name, people, called)
     _print_change(
         app,
         send_with_confirmation(
             lambda confirmed: app.call_for_result(
-                ADD_TO_CIRCLE.of(name), CircleRequest(people, past, called, confirmed)
+                ADD_TO_CIRCLE.of(name), CircleRequest(people, bool(past), called, confirmed)
             ),
             yes=yes,
         ),
     )
     if past:
         app.note(old_versions_note())
+
+
+def _ask_about_past(app: App, name: str, people: tuple[str, ...], called: str | None) -> bool:
+    """Ask whether newcomers may read a team's earlier pages."""
+    circle = app.client.call(CIRCLE.of(name))
+    newcomers = [app.client.call(PERSON.of(person)) for person in people]
+    is_rename = called and newcomers[0].id in {member.id for member in (circle.owner, *circle.members)}
+    if is_rename or not circle.admin:
+        return False
+    names = join_with_and([person_name(person.petname, person.name) or "they" for person in newcomers])
+    contents = pages_and_files(circle.pages, circle.files) or "no pages"
+    question = f"{circle.name} has {contents} here. May {names} read all that it has already?"
+    return click.confirm(sanitized(question), default=not circle.items, err=True)
 
 
 @team.command(
@@ -532,8 +551,9 @@ def _print_circle(app: App, circle: Circle) -> None:
     app.say(f"{sanitized(circle.name)}: {people}, {item_counts_text} here")
     rows = [[_founder_label(circle), _owner_name(circle), "" if circle.mine else key_ref(circle.owner.id)]]
     rows += [[_role_label(member), _member_name(member), key_ref(member.id)] for member in circle.members]
-    print_table(["", "person", "key"], rows, flexible=1)
-    for line in section_lines(circle):
+    if circle.members or not circle.mine:
+        print_table(["", "person", "key"], rows, flexible=1)
+    for line in filter(None, (circle.past_notice, *section_lines(circle))):
         app.note(line)
     _print_team_continuation_offers(app, circle)
     for member in circle.returning:
@@ -570,7 +590,7 @@ def _founder_label(circle: Circle) -> str:
 
 
 def _role_label(member: CircleMember) -> str:
-    access = "reads all" if member.past else "reads what is newer"
+    access = "reads all" if member.past else "cannot read earlier pages"
     return "admin" if member.admin else f"{'reader' if member.reader else 'writer'}, {access}"
 
 

@@ -93,6 +93,8 @@ class Circle:
     """The number of files, including those that are attached to pages."""
     searches: bool = False
     """The user's queries are sent to the circle's members. A section has the setting of its team."""
+    past_notice: str | None = None
+    """If the user may not read the pages from before she joined: a clause that says so, and whom to ask."""
     untold: str | None = None
     """A sentence that names the members whom the user has added, and whom no helper of hers can tell."""
 

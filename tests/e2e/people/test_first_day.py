@@ -56,3 +56,36 @@ def test_a_guess_works_or_names_the_right_command(tmp_path):
         [address] = read_view(anna, "/search?q=from:Ben+commits").xpath("//*[@data-advice]//a/@href")
         assert "author%3ABen+commits" in address
         assert "Rebase" in read_view(anna, address).get_element_by_id("outcome").text_content()
+
+
+@pytest.mark.slow
+def test_a_name_after_invite_invites_that_person(tmp_path):
+    anna, ben = InsideNode("Anna", tmp_path), InsideNode("Benjamin", tmp_path)
+    with running(anna, ben):
+        anna.pkn("team", "new", "eng")
+        for word, advice in (
+            ("create", "pkn invite new"),
+            ("Revoke", "pkn invite remove"),
+            ("accept", "pkn join"),
+            ("lst", "'list'"),
+            ("nwe", "'new'"),
+            ("lisa", "pkn invite --name lisa"),
+            ("Eng", "pkn invite --team Eng"),
+            ("1", "takes one of"),
+        ):
+            result = anna.run("invite", word)
+            assert (result.returncode, advice in result.stderr) == (2, True), (word, result.stderr)
+        assert "Usage" in anna.run("invite", "help").stdout
+        assert anna.pkn("invite", "list")["invitations"] == []
+        ben.pkn("join", anna.pkn("invite", "Ben", "--expires", "1d")["invitation"])
+        settle()
+        assert anna.pkn("people", "Ben")["petname"] == "Ben"
+
+
+@pytest.mark.slow
+def test_a_file_is_offered_for_its_name_without_the_ending(tmp_path):
+    (tmp_path / "budget.bin").write_bytes(bytes(range(256)))
+    with running(anna := InsideNode("Anna", tmp_path)):
+        anna.pkn("publish", str(tmp_path / "budget.bin"))
+        result = anna.run("show", "Budget")
+        assert result.returncode == 1 and "budget.bin" in result.stderr

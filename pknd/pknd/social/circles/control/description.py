@@ -14,7 +14,7 @@ from pknd.social.circles.control.section_checks import stale_members_message
 from pknd.social.circles.legacy.abilities import Ability, people_without_ability
 from pknd.social.circles.members.rejoin_requests import people_asking_to_rejoin
 from pknd.social.circles.teams.continuations import continuation_offers
-from pknd.social.trust.audiences import audience_label, circle_label, full_circle_name
+from pknd.social.trust.audiences import audience_label, circle_label, full_circle_name, past_notice
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.items.places import count_in_circle
 from pknd.storage.store.social.peers import last_heard_times
@@ -70,6 +70,7 @@ def describe_circle(
         sections=tuple(sorted(circle_label(view, section) for section in view.sections_of(circle.id))),
         mailbox=(team.mailbox_hint or None) if team else None,
         searches=view.queried_teams.get(parent_id or circle.id, False),
+        past_notice=past_notice(view, circle),
         due=sorted_members(stale_members),
         waiting=stale_members_message(view, circle, stale_members) if stale_members else None,
         older=sorted_members(people_without_ability(db, circle.people, Ability.ROLES)),

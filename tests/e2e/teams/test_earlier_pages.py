@@ -1,0 +1,61 @@
+"""A new member is given a team's earlier pages, or else knows that she cannot read them."""
+
+import pytest
+
+from tests.support.chain import link, on_terminal
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.page import read_view
+
+pytestmark = pytest.mark.slow
+NOTICE = "cannot read the pages that eng had before you joined; ask Anna for access"
+
+
+@pytest.fixture
+def office(tmp_path):
+    anna, bea = InsideNode("Anna", tmp_path), InsideNode("Bea", tmp_path)
+    with running(anna, bea):
+        link(anna, bea)
+        anna.pkn("team", "new", "eng")
+        anna.publish("# Kiln\n\nPress the red button.\n", "--to", "eng")
+        anna.publish("# Yard\n\nSweep it.\n", "--to", "eng")
+        settle()
+        yield anna, bea
+
+
+def screens(bea):
+    """What Bea reads where she looks for the team's pages."""
+    commands = ("query button", "query button --team eng", "query button --local", "team show eng")
+    results = [bea.run(*command.split()) for command in commands]
+    views = [read_view(bea, path).text_content() for path in ("/circle?name=eng", "/search?q=button&wait=30")]
+    return [" ".join(text.split()) for text in (*(run.stdout + run.stderr for run in results), *views)]
+
+
+def test_a_terminal_asks_and_counts_the_pages(office):
+    anna, bea = office
+    assert "It has 2 pages" in read_view(anna, "/circle/people?name=eng").text_content()
+    shown = on_terminal(anna, "team", "add", "eng", "Bea", typed="y")
+    assert "eng has 2 pages here. May Bea read all that it has already?" in shown
+    settle(30)
+    assert [hit["title"] for hit in bea.pkn("query", "button")["hits"]] == ["Kiln"]
+    assert not any(NOTICE in screen for screen in screens(bea))
+    assert "May Bea" not in on_terminal(anna, "team", "add", "eng", "Bea", "--name", "Beatrix", typed="")
+
+
+@pytest.mark.parametrize("is_script", [False, True])
+def test_a_member_without_the_earlier_pages_is_told_whom_to_ask(office, is_script):
+    anna, bea = office
+    if is_script:
+        anna.pkn("team", "add", "eng", "Bea")
+    else:
+        on_terminal(anna, "team", "add", "eng", "Bea", typed="")
+    settle(30)
+    for screen in screens(bea):
+        assert NOTICE in screen
+        assert not any(words in screen for words in ("has all notes", "filters may", "on their way."))
+    result = bea.pkn("query", "button")
+    assert (result["hits"], result["searched_teams"], len(result["past_notices"])) == ([], [], 1)
+
+    anna.pkn("team", "add", "eng", "Bea", "--past")
+    settle(30)
+    assert not any(NOTICE in screen for screen in screens(bea))
