@@ -30,3 +30,11 @@ def test_importing_a_wing_loads_none_of_its_parts(imports: dict[str, set[str]]) 
     wings = [f"pknd.{path.parent.name}" for path in ROOT.glob("pknd/pknd/*/__init__.py")]
     assert wings
     assert [wing for wing in wings if imports[wing]] == []
+
+
+def test_each_package_says_its_job() -> None:
+    files = [
+        path for part in ("protocol", "pknd", "cli") for path in ROOT.glob(f"{part}/pkn*/**/__init__.py")
+    ]
+    assert files
+    assert [path for path in files if not path.read_text("utf-8").startswith('"""')] == []

@@ -1,0 +1,1 @@
+"""The commands of `pkn`, each loaded only when it runs. `pkn_cli.catalogue` lists them."""

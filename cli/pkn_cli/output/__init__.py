@@ -1,0 +1,1 @@
+"""Wording and layout of the daemon's replies, for terminals and pipes."""

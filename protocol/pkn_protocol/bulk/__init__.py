@@ -1,0 +1,1 @@
+"""The schedule of a large download: which block comes from which peer next."""

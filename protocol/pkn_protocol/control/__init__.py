@@ -1,0 +1,1 @@
+"""The routes and shapes of the control API, which other programs may use."""

@@ -1,0 +1,1 @@
+"""The text of an invitation, and the proof of its secret."""

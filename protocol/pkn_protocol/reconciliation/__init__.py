@@ -1,0 +1,1 @@
+"""Set reconciliation: what two peers lack of each other's records (SPEC, Reconciliation)."""

@@ -1,0 +1,1 @@
+"""The signed record: its encoding, ids, limits, payload trees and sealing. Start at `model`."""

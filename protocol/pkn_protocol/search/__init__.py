@@ -1,0 +1,1 @@
+"""The rules of search: a query's syntax and filters, scores, passages, and which peers are asked."""

@@ -1,0 +1,1 @@
+"""The server of the control API on the local socket. `bindings` joins routes to services."""

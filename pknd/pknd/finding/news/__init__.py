@@ -1,0 +1,1 @@
+"""The inbox, watches and saved searches."""

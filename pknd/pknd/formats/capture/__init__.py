@@ -1,0 +1,1 @@
+"""Parsing of files and texts into the content of items, with their fields and audience."""

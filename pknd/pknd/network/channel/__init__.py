@@ -1,0 +1,1 @@
+"""Connections to peers: listening, dialling, TLS, frames, requests and transfers of blocks."""

@@ -1,0 +1,1 @@
+"""The user's own computers: adding one, and keeping their shared state in step."""

@@ -1,0 +1,1 @@
+"""Invitations: making them, joining by one, and admitting guests."""

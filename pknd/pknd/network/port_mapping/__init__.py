@@ -1,0 +1,1 @@
+"""Opening the daemon's port in the home router."""

@@ -1,0 +1,1 @@
+"""NAT traversal: introductions, hole punching, relays and Tor."""

@@ -1,0 +1,1 @@
+"""The user's identity, devices and recovery, and their trust in other people and names for them."""

@@ -1,0 +1,1 @@
+"""The settings: their rules, their file, and the variables that override it."""

@@ -1,0 +1,1 @@
+"""The user's and the device's keys on disk, recovery words, and stored logins."""

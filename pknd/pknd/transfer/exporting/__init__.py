@@ -1,0 +1,1 @@
+"""Export of items as Markdown, feeds, sites and bundles, and the import of bundles."""

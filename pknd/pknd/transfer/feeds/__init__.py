@@ -1,0 +1,1 @@
+"""Followed feeds: their schedule, and the items that their entries become."""

@@ -1,0 +1,1 @@
+"""Followed folders, whose changed files are imported again."""

@@ -1,0 +1,1 @@
+"""Recognition of other programs' exports, and their conversion. Start at `programs`."""

@@ -1,0 +1,1 @@
+"""The search index: postings of texts, sketches and comments, and embeddings."""

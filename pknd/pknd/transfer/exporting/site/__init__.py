@@ -1,0 +1,1 @@
+"""Export of items as a static web site."""
