@@ -155,6 +155,9 @@ def answer(line: list[str], refused_word: str = "", subcommands: Collection[str]
     """
     command, word, rest = _split(line)
     meaning = look_up(command, word) or _correct_spelling(command, word, subcommands)
+    if meaning in COMMANDS and command == "pkn" and rest and look_up(meaning, rest[0]):
+        # The next word is a guess too, as in `pkn teams create`.
+        return answer([meaning, *rest])
     if meaning and "pkn " not in meaning:
         words = " ".join([program_prefix(), meaning, *map(system.shell_quote, rest)])
         return f"did you mean {mark_unbreakable(words)}?"

@@ -124,6 +124,7 @@ def test_a_guess_that_only_reads_is_run(line: str, meant: str, called: Called, r
     [
         ("team create 'our ops'", "did you mean pkn team new 'our ops'?"),
         ("teams delete eng", "did you mean pkn team delete eng?"),
+        ("teams create ops", "did you mean pkn team new ops?"),
         ("team accept eng", "pkn team join TEAM"),
         ("team lst", "did you mean pkn team list?"),
         ("trash Yard", "pkn trash add Yard"),

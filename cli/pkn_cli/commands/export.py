@@ -48,7 +48,7 @@ def _selection_options(function: Callable[..., None]) -> Callable[..., None]:
     return everybody(options.item_filters()(function))
 
 
-@click.group("export")
+@click.group("export", no_args_is_help=False)
 def export() -> None:
     """Export items to files that need no pkn."""
 
