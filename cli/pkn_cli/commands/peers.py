@@ -39,7 +39,6 @@ from pkn_protocol.control.people import (
     PeerAddress,
     Peers,
     PeerState,
-    Trust,
 )
 
 _TEXT_BY_ANNOUNCEMENT_STATE = {
@@ -145,7 +144,7 @@ def _print_terminal_table(peers: Sequence[Peer]) -> None:
             "name": known_name(peer) or "no name",
             "relation": relationship_label(peer) + (", helper" if peer.helper else ""),
             "connection": _describe_presence(peer),
-            "in step": describe_step(peer) if _is_close(peer) else "",
+            "in step": describe_step(peer) if peer.is_close else "",
             "notes": f"{peer.items:,}",
             "knows about": ", ".join(subject.name for subject in peer.subjects),
             "trusted you": describe_their_trust(peer),
@@ -158,7 +157,7 @@ def _print_terminal_table(peers: Sequence[Peer]) -> None:
     headers = [header for header in rows[0] if any(row[header] for row in rows)]
     has_subjects = "knows about" in headers
     # Only its id names one of a person's computers in a command, or a stranger who has just come.
-    needs_ids = len(computers) < len(peers) or not (has_subjects or all(map(_is_close, peers)))
+    needs_ids = len(computers) < len(peers) or not (has_subjects or all(peer.is_close for peer in peers))
     droppable = (
         ("trusted you", "in step", "notes", "relation")
         if needs_ids
@@ -171,10 +170,6 @@ def _print_terminal_table(peers: Sequence[Peer]) -> None:
         shrinkable=() if has_subjects else (1,),
         droppable=[headers.index(header) for header in droppable if header in headers],
     )
-
-
-def _is_close(peer: Peer) -> bool:
-    return peer.trust in (Trust.SELF, Trust.TRUSTED) or bool(peer.circles)
 
 
 def _print_piped_table(peers: Sequence[Peer]) -> None:
@@ -278,7 +273,7 @@ def _describe_state(peer: Peer) -> str:
 def _describe_presence(peer: Peer) -> str:
     """Say in one cell the most useful thing about a connection."""
     if peer.state is PeerState.ONLINE and not peer.through:
-        return "online, syncing" if peer.in_step is False and _is_close(peer) else "online"
+        return "online, syncing" if peer.in_step is False and peer.is_close else "online"
     if peer.nearby:
         return "near, not reached"
     return _describe_hearsay(peer) or _describe_state(peer)

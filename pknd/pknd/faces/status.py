@@ -147,7 +147,8 @@ class StatusReport(AlertList):
             () if self._env.store.is_damaged else (await self._library.sign_offs.inbox_requests()).requests
         )
         peer_list = self._network.peer_list
-        network_status = None if self._env.store.is_damaged else await peer_list.network_status()
+        computer = self._network.observer.checked_facts
+        network_status = None if self._env.store.is_damaged else await peer_list.network_status(computer)
         return Status(
             id=did_key(me),
             name=self._people.view.names.get(me, ""),
@@ -159,7 +160,7 @@ class StatusReport(AlertList):
             items=totals.items,
             authors=totals.authors,
             peers_online=len(self._network.channel.connections),
-            listen=self._network.directory.listen_addresses(),
+            listen=network_status.listen if network_status else self._network.directory.listen_addresses(),
             author_secret_on_disk=await self._library.identity.has_secret_on_disk(),
             own_bytes=used_bytes.own,
             held_bytes=used_bytes.others,

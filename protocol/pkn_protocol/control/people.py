@@ -145,6 +145,13 @@ class Peer:
     """Whether the device last ran an older release than this computer."""
     subjects: tuple[Subject, ...] = ()
     """The owner's largest subjects. Only the listed devices of `/v1/peers` have them."""
+    heard_through_id: str | None = None
+    """The did:key of the person whom `heard_through` names."""
+
+    @property
+    def is_close(self) -> bool:
+        """Whether the device is the user's own, a friend's or a colleague's."""
+        return self.trust in (Trust.SELF, Trust.TRUSTED) or bool(self.circles)
 
 
 @dataclass(frozen=True, slots=True)

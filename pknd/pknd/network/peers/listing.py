@@ -38,6 +38,7 @@ from pknd.network.peers.address_book import AddressBook
 from pknd.network.peers.diagnosis import (
     STALLED_PROBLEM,
     Absence,
+    ComputerFacts,
     Whereabouts,
     explain_absences,
     explain_solitude,
@@ -102,12 +103,13 @@ class PeerList:
         described, has_dialled_in, last_note = await self.env.store.read(read)
         return replace(self._diagnose(described), dialled_in=has_dialled_in, last_note=last_note)
 
-    async def network_status(self) -> Peers:
+    async def network_status(self, computer: ComputerFacts | None = None) -> Peers:
         """List the peers for a health check, without subjects and without speeding up the search."""
-        return replace(self._diagnose(await self._read_peers()), dialled_in=await self.has_dialled_in())
+        listing = self._diagnose(await self._read_peers(), computer)
+        return replace(listing, dialled_in=await self.has_dialled_in())
 
-    def _diagnose(self, known_peers: Sequence[Peer]) -> Peers:
-        computer = self.observer.observe_computer()
+    def _diagnose(self, known_peers: Sequence[Peer], computer: ComputerFacts | None = None) -> Peers:
+        computer = computer or self.observer.observe_computer()
         absences = self._find_absences(known_peers)
         reach = self.reachability()
         has_friend_elsewhere = any(absence.whereabouts is Whereabouts.ELSEWHERE for absence in absences)
@@ -151,7 +153,7 @@ class PeerList:
             and peer.state is not PeerState.ONLINE
             and (peer.trust is Trust.TRUSTED or peer.circles)
         ]
-        connected_names = {view.peer_label(person) for person in self.network.connected_authors()}
+        connected = set(map(did_key, self.network.connected_authors()))
         absences = []
         for peer in sorted(absent, key=lambda peer: -(peer.heard_at or peer.last_seen or 0)):
             book = self.dialer.address_book(DeviceId(bytes.fromhex(peer.device)))
@@ -163,7 +165,7 @@ class PeerList:
                 (failure.problem for failure in failures if failure.outcome is DialOutcome.REFUSED), ""
             )
             name = view.label(parse_did_key(peer.author or ""))
-            go_between = peer.heard_through if peer.heard_through in connected_names else None
+            go_between = peer.heard_through if peer.heard_through_id in connected else None
             absences.append(Absence(name, self._locate(peer, book), refusal, go_between))
         return absences
 
@@ -302,6 +304,7 @@ class PeerList:
             address_book=_to_peer_addresses(self.dialer.address_book(row.device)),
             heard_at=row.heard_at if is_hearsay else None,
             heard_through=None if go_between is None else view.peer_label(go_between),
+            heard_through_id=None if go_between is None else did_key(go_between),
             helper=bool(row.is_helper),
         )
 
@@ -373,9 +376,8 @@ def _rank(peer: Peer) -> tuple[object, ...]:
 def _deserves_row(peer: Peer) -> bool:
     if peer.trust is Trust.BLOCKED:
         return False
-    is_close = peer.trust in (Trust.SELF, Trust.TRUSTED) or bool(peer.circles)
     is_near = peer.state is PeerState.ONLINE or peer.nearby
-    return is_close or is_near or bool(peer.items or peer.trusted_you)
+    return peer.is_close or is_near or bool(peer.items or peer.trusted_you)
 
 
 def _is_older(agent: str | None) -> bool:
@@ -428,6 +430,7 @@ def _with_connection(peer: Peer, connection: Connection, view: PeopleView) -> Pe
         through=_name_relay(connection, view),
         heard_at=None,
         heard_through=None,
+        heard_through_id=None,
         helper=connection.is_helper,
     )
 

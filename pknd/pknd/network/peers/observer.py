@@ -58,6 +58,8 @@ class NetworkObserver:
         )
         """For each device, the connections in a row that broke without having been in step."""
         self._matched_devices: set[DeviceId] = set()
+        self.checked_facts: ComputerFacts | None = None
+        """What the last check for alerts has observed. A status reuses it, since observing sends probes."""
 
     async def alerts(self) -> list[Alert]:
         """List the alert about what now keeps people apart, if anything does."""
@@ -68,7 +70,8 @@ class NetworkObserver:
         ):
             # Only further questions can show whether the neighbour is still there.
             self._discovery_timer.renew(RECHECK_SECONDS)
-        trouble = self.find_trouble(self.observe_computer())
+        self.checked_facts = self.observe_computer()
+        trouble = self.find_trouble(self.checked_facts)
         return [] if trouble is None else [trouble]
 
     def find_trouble(self, computer: ComputerFacts) -> Alert | None:
