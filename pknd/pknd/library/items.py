@@ -43,6 +43,7 @@ from pkn_protocol.records.recognised import recognition_kind_of
 from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.text.merge import count_conflicts
 from pknd.base.errors import DomainError
+from pknd.base.libraries.registry import LibraryError
 from pknd.base.memo import Memo, Slot
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.files.reading import format_path as shown_path
@@ -150,6 +151,7 @@ from pknd.storage.store.sources.standalone import mark_standalone
 RelatedItemsFinder = Callable[[sqlite3.Connection, StoredRecord, int], Sequence[StoredRecord]]
 """Function that finds items similar to a version, up to a given number."""
 _MAX_RELATED_ITEMS = 3
+_MAX_PHOTO_ASPECT = 2.5
 _MEMO_CHARS = 8_000_000
 """Size of the cache of rendered texts and resolved links. It fits a few hundred typical pages."""
 _LOCATION_WARNING = "it may still say where it was taken: pkn cannot clean this format"
@@ -756,6 +758,17 @@ class Items:
     async def thumbnail(self, ref: str) -> bytes | None:
         version = await self._env.store.read(lambda db: find_item(db, ref))
         return await self._media_service.thumbnail(version)
+
+    async def scale_photo(self, ref: str, max_side: int, *, timeout_s: float) -> bytes | None:
+        """Return a smaller copy of a photo. Return None for a long picture, which would become illegible."""
+        version, _ = await fetch_for_display(self._env.store, self.contents, ref, timeout_s)
+        await self.contents.download(version, timeout_s)
+        facts = await self._media_service.metadata(version)
+        if not facts.width or (facts.height or 0) > _MAX_PHOTO_ASPECT * facts.width:
+            return None
+        with contextlib.suppress(LibraryError):  # An alert names it.
+            return await self._media_service.scale_picture(version, max_side)
+        return None
 
     async def payload(
         self,

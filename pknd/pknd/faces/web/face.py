@@ -398,6 +398,7 @@ class Face:
             "circle_names": services.library.collections.circle_names,
             "blocked_readers": self._describe_blocked_members,
             "searches_teams": lambda: any(self.social.people.view.queried_teams.values()),
+            "home_id": lambda: did_key(self.social.people.view.me),
             "search_scope": lambda: services.finding.queries.default_scope,
             "notifications": services.notifications,
             "left_teams": self.left_teams,

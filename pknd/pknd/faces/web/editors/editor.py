@@ -117,7 +117,7 @@ class EditorForm:
             key, _, name = kept_file.partition("/")
             if (file := pending_files.get(key)) is not None and file.path.exists():
                 self.files.append(file)
-            elif (data := draft_files.get(name)) is not None:
+            elif (data := draft_files.get(name)) is not None and _has_expected_size(key, data):
                 self.files.append(pending_files.add(name, BytesIO(data), ()))
             else:
                 missing.append(name)
@@ -177,6 +177,11 @@ class EditorForm:
             await upload.publish()
         await asyncio.to_thread(self._face.pending_files.remove, self.files)
         return [warning for upload in self._uploads for warning in upload.warnings]
+
+
+def _has_expected_size(key: str, data: bytes) -> bool:
+    """Check a draft's file against a key such as "size512". Another tab may have replaced the file."""
+    return not key.startswith("size") or key == f"size{len(data)}"
 
 
 def _is_empty(upload: web.FileField) -> bool:

@@ -16,7 +16,7 @@ from pknd.faces.web.common.paging import Paging, requested_page
 from pknd.faces.web.common.trees import load_item_tree
 from pknd.faces.web.common.usual_readers import choose_default_readers
 from pknd.faces.web.common.words import describe_dimensions, informative_tags
-from pknd.faces.web.face import FACE, REVISION, Face, digest, redirect_to
+from pknd.faces.web.face import FACE, ON_PHONE, REVISION, Face, digest, redirect_to
 from pknd.faces.web.news.inbox import mark_item_news_read
 from pknd.faces.web.news.watching import page_watch_button
 from pknd.faces.web.pages import documents
@@ -36,6 +36,8 @@ from pknd.library.live.service import Writer
 
 _FETCH_SECONDS = 5.0
 _CONTENT_FETCH_TIMEOUT_SECONDS = 30.0
+_MAX_WHOLE_PHOTO_BYTES = 500_000
+_PHONE_PHOTO_PIXELS = 1280
 _INLINE_MEDIA_TYPES = ("audio/", "video/", "application/pdf", "application/ogg")
 """The media types, besides pictures, that open in the browser. Everything else is downloaded."""
 _CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; sandbox"
@@ -240,13 +242,22 @@ async def _stream_item_changes(request: web.Request) -> web.StreamResponse:
 async def _send_item_content(request: web.Request) -> web.StreamResponse:
     """Send an item's content. Types that a browser could run are downloaded instead of shown."""
     first_byte, last_byte = read_byte_range(request)
-    content = await request.app[FACE].library.items.payload(
-        request.match_info["item"],
+    items = request.app[FACE].library.items
+    ref = request.match_info["item"]
+    content = await items.payload(
+        ref,
         timeout_s=_CONTENT_FETCH_TIMEOUT_SECONDS,
         first=first_byte,
         last=last_byte,
         saves="save" in request.query,
     )
+    # A download, or a picture that is opened alone, stays whole.
+    is_shown_on_phone = ON_PHONE in request.app and request.headers.get("Accept", "").startswith("image/")
+    if is_shown_on_phone and content.media_type == "image/jpeg" and content.size > _MAX_WHOLE_PHOTO_BYTES:
+        copy = await items.scale_photo(ref, _PHONE_PHOTO_PIXELS, timeout_s=_CONTENT_FETCH_TIMEOUT_SECONDS)
+        if copy is not None:
+            await content.chunks.aclose()
+            return _jpeg_response(copy)
     is_inline = content.media_type in PICTURE_TYPES or content.media_type.startswith(_INLINE_MEDIA_TYPES)
     security_policy = _CONTENT_POLICY if content.media_type != "application/pdf" else _PDF_SECURITY_POLICY
     return await send_content(
@@ -259,6 +270,9 @@ async def _send_thumbnail(request: web.Request) -> web.StreamResponse:
     thumbnail = await request.app[FACE].library.items.thumbnail(request.match_info["item"])
     if thumbnail is None:
         raise DomainError(ErrorCode.NO_PAYLOAD, "There is no picture of it on this computer.")
-    return web.Response(
-        body=thumbnail, content_type="image/jpeg", headers={"Content-Security-Policy": _CONTENT_POLICY}
-    )
+    return _jpeg_response(thumbnail)
+
+
+def _jpeg_response(jpeg: bytes) -> web.Response:
+    headers = {"Content-Security-Policy": _CONTENT_POLICY}
+    return web.Response(body=jpeg, content_type="image/jpeg", headers=headers)

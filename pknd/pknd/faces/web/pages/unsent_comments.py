@@ -1,6 +1,6 @@
 """Removal of erased words from a comment that the user has typed but not sent. Drafts are treated alike.
 
-The browser tab stores such a comment (static/workplace/typed.js).
+The browser stores such a comment (static/workplace/typed.js).
 """
 
 from __future__ import annotations

@@ -1,10 +1,12 @@
 // @ts-nocheck
 // Files that were chosen, pasted or dropped. They stand in the text by their names, and travel with the form.
+import { bandLine } from "../workplace/band.js";
 import { action, element, newId, replace } from "./tools.js";
 
 export class Attachments {
-  /** @type {{ id: string, file: File, chosen: boolean, tried?: boolean, copied?: Promise<unknown> }[]} */
+  /** @type {{ id: string, file: File, chosen: boolean, tried?: boolean, isStored?: boolean, copied?: Promise<unknown> }[]} */
   all = [];
+  trouble = bandLine();
   visual = /** @type {import("./switching.js").Visual | null} */ (null); // the visual editor, while it shows the text
 
   constructor(field) {
@@ -56,8 +58,7 @@ export class Attachments {
   }
 
   say(words) {
-    const note = this.field.form.querySelector("[data-file-trouble]");
-    note.textContent = words;
+    this.trouble.textContent = words;
   }
 
   // Attach files, and return their names. With `placed` the caller puts them into the text.

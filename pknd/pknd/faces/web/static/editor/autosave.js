@@ -9,7 +9,7 @@ import { handedOver, keep, post } from "./unsent.js";
 const PAUSE_MS = 300;
 const RETRY_MS = 3000;
 const WORDS = ["title", "text", "tags"];
-const UNKEPT = "Leave this tab open until the draft is saved.";
+const UNKEPT = "Leave this tab open until the draft is saved, or your last change is lost.";
 const WAITS =
   "This page was just moved, or something in it was erased. pkn waits for the rest of that change.";
 
@@ -98,7 +98,20 @@ export class Autosave {
   }
 
   unsentFiles() {
-    return this.attached().filter((one) => !this.files.includes(one.file.name));
+    return this.attached().filter((one) => !this.hasStored(one));
+  }
+
+  // A phone gives every photo the same name, so the name alone does not tell.
+  hasStored(/** @type {Attachments["all"][0]} */ one) {
+    return one.isStored && this.files.includes(one.file.name);
+  }
+
+  /** Name the files that the draft has, so they are not uploaded again. @param {Iterable<(string | File)[]>} fields */
+  referToStored(fields) {
+    return [...fields].map(([name, value]) => {
+      const one = this.attachments.all.find(({ file }) => file === value);
+      return one && this.hasStored(one) ? ["kept", `size${one.file.size}/${one.file.name}`] : [name, value];
+    });
   }
 
   isSafe() {
@@ -152,12 +165,13 @@ export class Autosave {
     await Promise.all(this.attached().map((one) => one.copied));
     const { count, form, inputs } = this;
     const isCheck = count === this.saved && !isLast;
+    const uploads = isCheck ? [] : this.unsentFiles();
     this.checked = pulse.changes;
     const reply = await post("/drafts/save", [
       ...this.values(),
       ["home", form.dataset.editor ?? ""],
       isCheck ? ["check", ""] : [isLast ? "last" : "save", "tab"],
-      ...(isCheck ? [] : this.unsentFiles()).flatMap(({ file, chosen }) => [
+      ...uploads.flatMap(({ file, chosen }) => [
         ["files", file],
         ["chosen", chosen ? file.name : ""],
       ]),
@@ -172,6 +186,7 @@ export class Autosave {
       return this.request(true);
     }
     if (reply.start) inputs.start.value = reply.start;
+    for (const one of uploads) one.isStored = true;
     if (!isCheck) this.note(count, reply);
     return reply.waits ? RETRY_MS : 0;
   }
@@ -228,5 +243,10 @@ async function storedFile(/** @type {HTMLElement} */ { dataset: { stored = "", c
   if (!answer?.ok) return null;
   const blob = await answer.blob();
   const name = new URL(answer.url).searchParams.get("name") ?? "";
-  return { id: newId(), chosen: chosen !== undefined, file: new File([blob], name, { type: blob.type }) };
+  return {
+    id: newId(),
+    isStored: true,
+    chosen: chosen !== undefined,
+    file: new File([blob], name, { type: blob.type }),
+  };
 }

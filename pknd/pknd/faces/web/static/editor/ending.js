@@ -1,7 +1,8 @@
 // Done and Discard. The script sends the form, so the text stays in the editor if pkn does not answer.
+import { bandLine } from "../workplace/band.js";
 import { announceAfterLoad } from "../workplace/focus.js";
 import { hasStopped, pulse } from "../workplace/pulse.js";
-import { part, showState } from "./tools.js";
+import { showState } from "./tools.js";
 import { post } from "./unsent.js";
 
 /** @import { Autosave } from "./autosave.js" */
@@ -20,7 +21,7 @@ const REFUSED = "pkn did not take the form, and your text is still here. Copy it
  * @param {Threads | null} threads
  */
 export function ending(form, autosave, together, threads) {
-  const alert = part(form, "[data-unsent]");
+  const alert = bandLine();
   let isBusy = false;
   let waiting = ""; // the words of a Done that waits for pkn
 
@@ -33,7 +34,7 @@ export function ending(form, autosave, together, threads) {
     await autosave.pause();
     if (autosave.isOver) return;
     form.inert = !pulse.isStopped;
-    const reply = await post(address, fields).catch((error) => {
+    const reply = await post(address, autosave.referToStored(fields)).catch((error) => {
       hasStopped();
       return { message: error instanceof TypeError ? UNSURE : REFUSED };
     });

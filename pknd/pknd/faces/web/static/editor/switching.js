@@ -3,7 +3,7 @@
 import { hasStopped } from "../workplace/pulse.js";
 import { keepCaret } from "./caret.js";
 import { rendered } from "./preview.js";
-import { action, ask, element, inCodeBlock, part, replace, showState } from "./tools.js";
+import { action, ask, element, inCodeBlock, part, replace, showSaving, showState } from "./tools.js";
 
 /** @import * as Built from "/static/built/editor.js" */
 /** @import { Attachments } from "./attachments.js" */
@@ -96,7 +96,7 @@ export class Visual {
     this.changedAt ||= performance.now();
     const left = this.changedAt + LONGEST_MS - performance.now();
     this.timer = window.setTimeout(() => this.flush(), Math.min(PAUSE_MS, left));
-    showState("Saving…");
+    showSaving();
   }
 
   flush() {

@@ -457,7 +457,11 @@ export class Together {
   async shareFile(/** @type {Attachments["all"][0]} */ one) {
     await one.copied;
     if (!this.attachments.all.includes(one)) return;
-    const { item, message } = await this.post("files", { files: one.file }).catch(() => ({}));
+    // The draft takes the file anyway, so it crosses the line once.
+    await this.autosave.send();
+    const file = Object.fromEntries(this.autosave.referToStored([["files", one.file]]));
+    const draft = this.autosave.inputs.draft.value;
+    const { item, message } = await this.post("files", { draft, ...file }).catch(() => ({}));
     if (!item) return this.attachments.say(`The others do not see ${one.file.name} yet. ${message ?? ""}`);
     this.attachments.all = this.attachments.all.filter((other) => other !== one);
     this.visual?.editor.renameFile(one.file.name, `pkn:${item}`);

@@ -1,5 +1,7 @@
 // @ts-nocheck
 // Small tools of the editor's scripts.
+import { bandLine } from "../workplace/band.js";
+
 /** @typedef {HTMLFormElement & { elements: Record<string, HTMLTextAreaElement> }} Form */
 
 export function element(tag, properties, ...children) {
@@ -15,13 +17,19 @@ export const newId = () => crypto.getRandomValues(new Uint32Array(2)).join("");
 
 export const action = (words, onclick) => element("button", { type: "button", className: "button plain", onclick }, words);
 
+const troubleLine = bandLine();
+
 // Say in the top bar whether the draft is saved. Screen readers speak only the trouble.
 export function showState(words, trouble = "") {
-  for (const [name, text] of [["state", words], ["trouble", trouble]]) {
-    const place = document.querySelector(`[data-draft-${name}]`);
-    if (place.textContent !== text) place.textContent = text;
-  }
-  document.querySelector("[data-draft-state]").dataset.draftState = words;
+  const state = document.querySelector("[data-draft-state]");
+  if (state.textContent !== words) state.textContent = words;
+  if (troubleLine.textContent !== trouble) troubleLine.textContent = trouble;
+  state.dataset.draftState = words;
+}
+
+// A warning stays while the user types on.
+export function showSaving() {
+  if (!troubleLine.textContent && !document.body.hasAttribute("data-stopped")) showState("Saving…");
 }
 
 // Change a text as typing would. Only execCommand keeps the browser's history for undo.

@@ -1,5 +1,6 @@
 // Tell within five seconds that pkn has stopped or hangs, and when it is back.
 // A hanging daemon closes no connection, so a visible tab keeps asking it.
+import { bandLine } from "./band.js";
 
 const BEAT_MS = 1000;
 const MOST_UNANSWERED = 3;
@@ -11,7 +12,7 @@ export const pulse = Object.assign(new EventTarget(), {
   changes: "",
 });
 
-const notice = Object.assign(document.createElement("p"), { className: "stopped", role: "alert" });
+const notice = bandLine();
 let socket = /** @type {WebSocket | null} */ (null);
 let unanswered = 0;
 
@@ -19,13 +20,12 @@ function setStopped(/** @type {boolean} */ isStopped) {
   if (isStopped === pulse.isStopped) return;
   pulse.isStopped = isStopped;
   const isLocal = ["127.0.0.1", "localhost"].includes(location.hostname);
-  notice.textContent = [
+  const words = [
     isLocal ? "pkn is not running, or does not answer." : "pkn on your computer does not answer.",
-    document.querySelector("[data-editor]") ? "Your text stays here, and you can write on." : "",
+    document.querySelector("[data-editor]") ? "You can write on." : "",
     isLocal ? "Click the pkn icon, and this page goes on by itself." : "This page goes on when it is back.",
   ].join(" ");
-  if (isStopped) document.body.append(notice);
-  else notice.remove();
+  notice.textContent = isStopped ? words : "";
   document.body.toggleAttribute("data-stopped", isStopped);
   pulse.dispatchEvent(new Event(isStopped ? "stopped" : "back"));
 }

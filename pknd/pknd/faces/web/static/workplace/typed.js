@@ -1,4 +1,5 @@
-// Unsent comments outlast Back and a reload. The daemon takes erased words out before they are shown again.
+// Unsent comments outlast Back, a reload and their tab. The daemon takes erased words out before they are shown again.
+import { adoptCopies, keepCopy } from "./orphans.js";
 import { isNewVisit, recall, store } from "./stored.js";
 import { say } from "./toast.js";
 import { onView } from "./view.js";
@@ -11,7 +12,10 @@ const FIELD = "form:not([data-editor]) [name=text]:not([type])";
 const kept = new Map(recall("typed"));
 /** @type {Set<string>} The keys of the words that this view refuses. */
 const refused = new Set();
-const save = () => store("typed", [...kept]);
+function save() {
+  store("typed", [...kept]);
+  keepCopy([...kept].filter(([, words]) => words.action.startsWith("/items/")));
+}
 const fieldsIn = (/** @type {ParentNode} */ part) =>
   /** @type {Field[]} */ ([...part.querySelectorAll(FIELD)]);
 
@@ -133,5 +137,17 @@ dropping?.addEventListener("click", () => dropping.closest("form")?.reset());
 // The user may type before the scripts have loaded.
 for (const field of fieldsIn(document))
   if (field.value !== field.defaultValue && !kept.has(keyOf(field))) keepWords(field);
+adoptCopies((/** @type {[string, Words][]} */ comments) => {
+  for (const [key, words] of comments) {
+    const ownText = kept.get(key)?.text ?? "";
+    // Two tabs may have written into the same field, and neither text is dropped.
+    if (!ownText.includes(words.text))
+      kept.set(key, { ...words, text: `${ownText}\n\n${words.text}`.trim(), isSent: false });
+  }
+  save();
+  restoreWords();
+  if (!fieldsIn(document).some((field) => comments.some(([key]) => key === keyOf(field))))
+    say("A comment was not sent. It waits on its page.");
+}).catch(console.warn);
 onView(restoreWords);
 document.addEventListener("pkn:changed", restoreWords);
