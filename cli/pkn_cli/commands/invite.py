@@ -59,7 +59,7 @@ class _InviteGroup(DefaultGroup):
             return super().parse_args(ctx, args)
         by_name = f"to invite a person of this name: {typed('invite --name {}', word)}"
         if verb := find_misspelt(word, [*self.commands, "create", "delete", "revoke", "help"], 0.75):
-            raise click.UsageError(f"did you mean {typed('invite {}', verb)}? Or, {by_name}", ctx)
+            raise click.UsageError(f"did you mean {ctx.command_path} {verb}? Or, {by_name}", ctx)
         if word.casefold() in {team.name.casefold() for team in ctx.obj.client.call(CIRCLES).circles}:
             link = typed("invite --team {}", word)
             raise click.UsageError(f"{word!r} is a team; to make a link into it: {link}; {by_name}", ctx)
