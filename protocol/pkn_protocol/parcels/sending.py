@@ -39,6 +39,8 @@ class LeftParcel:
 class StoredFacts(NamedTuple):
     time: int
     is_deletion: bool
+    is_returned: bool = False
+    """Whether the record is the reader's own."""
 
 
 @value_class
@@ -66,6 +68,9 @@ class Decisions:
         records = (self.stored[cid] for cid in label.records if cid in self.stored)
         return bool(label.keys) or any(is_held_back(record, ended_at) for record in records)
 
+    def lack_any_record(self, label: Label) -> bool:
+        return not label.records.keys() <= self.stored.keys()
+
     def lack_record(self, label: Label) -> bool:
         """Tell whether a parcel has a record that this device could read, and does not hold."""
         return any(tag in self.known_tags and cid not in self.stored for cid, tag in label.records.items())
@@ -78,7 +83,8 @@ def predates_loss(label: Label, resets: Mapping[AuthorId, int]) -> bool:
 
 def is_held_back(record: StoredFacts, untrusted_at: int | None) -> bool:
     """Tell whether the end of trust in a reader keeps a record out of her parcels."""
-    return untrusted_at is not None and record.time <= untrusted_at and not record.is_deletion
+    is_exempt = record.is_deletion or record.is_returned
+    return untrusted_at is not None and record.time <= untrusted_at and not is_exempt
 
 
 class DueRecord(NamedTuple):
@@ -156,13 +162,13 @@ def _is_small(parcel: LeftParcel, small_bytes: int) -> bool:
 def _group_records(records: Collection[DueRecord], *, is_tight: bool) -> Iterator[list[DueRecord]]:
     """Divide records into parcels. Short named ones go first and apart, since the room may end midway."""
 
-    def rank(record: DueRecord) -> tuple[bool, bool]:
-        return record.size > SMALL_BYTES, not record.is_named
+    def rank(record: DueRecord) -> tuple[bool, bool, bool]:
+        return record.is_returned, record.size > SMALL_BYTES, not record.is_named
 
     group: list[DueRecord] = []
     size = 0
     for record in sorted(records, key=lambda record: (rank(record), record.size, record.id)):
-        limit = _TIGHT_PARCEL_BYTES if is_tight and rank(record) == (False, False) else FULL_PARCEL_BYTES
+        limit = _TIGHT_PARCEL_BYTES if is_tight and not any(rank(record)) else FULL_PARCEL_BYTES
         is_full = len(group) == MAX_RECORDS or size + record.size > limit
         if group and (is_full or record.is_large or group[-1].is_large or rank(record) != rank(group[-1])):
             yield group

@@ -56,8 +56,11 @@ _STATUS_FIELD = "!status"
 The `!` makes older programs disregard the whole record. If they ignored only the field, they would show the
 report as an answer.
 """
-_NO_NAME = "(no name)"
-"""The name in a profile with `unnamed`, since older programs refuse a profile without one."""
+_NO_NAME = "z6Mk..."
+"""The name in a profile with `unnamed`, since older programs refuse a profile without one.
+
+It begins like a key, so they do not keep it as a petname.
+"""
 _FORMER_NAMES_FIELD_SIZES = range(HANDLE_BYTES, HANDLE_BYTES * limits.MAX_FORMER_NAMES + 1, HANDLE_BYTES)
 _MAX_EARLIER_KEYS_BYTES = NONCE_BYTES + 32 * limits.EARLIER_KEYS + 16
 

@@ -22,6 +22,7 @@ from tests.support.helpers import (
     marks,
     new_helper,
     parcels_at,
+    second_computer,
 )
 from tests.support.homes import back_up, damage, go_back
 from tests.support.inside_node import Background, InsideNode, settle
@@ -122,6 +123,27 @@ def test_a_writer_gets_back_her_own_notes_with_their_comments(readers, loss, tmp
     for person in (anna, ben):
         with awake(person):
             assert marks(person) == []
+
+
+def test_a_returned_note_leaves_the_helper_once_its_writer_retracts_it(readers, tmp_path):
+    _, anna, ben = readers
+    with awake(ben):
+        second_computer(ben, tmp_path / "desktop")  # It never runs, so confirmed parcels stay for it.
+        letter = ben.publish("# Sorrel\n\nIn the shed.", "--to", "Anna")
+        ben.publish("# Lovage\n\nBy the wall.", "--to", "Anna")
+    with awake(anna):
+        assert reads(anna, "sorrel")
+    Background.current().run(back_up(ben.inside))
+    go_back(ben.inside)
+    with awake(ben):
+        ben.pkn("status", "--review", "--yes")
+    query = "SELECT count(*) FROM left_record JOIN record ON record.rowid = record WHERE author = reader"
+    with awake(anna):
+        assert anna.asked_of_disk(query) == [(2,)]
+    with awake(ben):
+        ben.pkn("retract", letter, "--yes")
+    with awake(anna):
+        assert not reads(anna, "sorrel") and anna.asked_of_disk(query) == [(0,)]
 
 
 @pytest.mark.parametrize("loss", ["restore", "recovery"])

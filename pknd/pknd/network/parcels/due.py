@@ -133,8 +133,7 @@ class _Judge:
         if not candidate.confirmed_by.isdisjoint(self.devices[reader]):
             return False
         if candidate.due.is_returned:
-            # Any mark is from a meeting since her loss, which has given her back her records.
-            return candidate.own.time <= self._resets[reader] and not self._marks[reader]
+            return candidate.own.time <= self._resets[reader]
         if not is_open and any(mark.covers(candidate.own) for mark in self._marks[reader]):
             return False
         return not is_held_back(candidate.facts, self._untrusted_at.get(reader))
@@ -142,22 +141,21 @@ class _Judge:
 
 def read_decisions(db: sqlite3.Connection, me: AuthorId, labels: Collection[Label]) -> Decisions:
     """Read the user's decisions from the store, since the view of people may be a moment older."""
-    known_tags = {tag for (tag,) in db.execute("SELECT tag FROM epoch WHERE author = ?", (me,))}
-    # The user's decisions are not about the records that she returns to their author.
-    ids = {cid for label in labels for cid, tag in label.records.items() if tag in known_tags}
+    ids = {cid for label in labels for cid in label.records}
     rows = select_from_values(
         db,
-        "SELECT sealed.id, sealed.time, record.kind FROM found CROSS JOIN record AS sealed"
+        "SELECT sealed.id, sealed.time, record.kind, sealed.author FROM found CROSS JOIN record AS sealed"
         " ON sealed.id = column1 CROSS JOIN record ON record.rowid = sealed.inner",
         [(cid,) for cid in ids],
     )
+    stored = {cid: StoredFacts(time, kind in DELETION_KINDS, by != me) for cid, time, kind, by in rows}
     return Decisions(
         me,
         blocked={author for (author,) in db.execute("SELECT author FROM person WHERE trust = 'blocked'")},
         untrusted_at=untrust_times(db),
         removed_devices=removed_devices(db),
-        known_tags=known_tags,
-        stored={cid: StoredFacts(time, kind in DELETION_KINDS) for cid, time, kind in rows},
+        known_tags={tag for (tag,) in db.execute("SELECT tag FROM epoch WHERE author = ?", (me,))},
+        stored=stored,
         resets=heard_resets(db),
     )
 
@@ -232,16 +230,25 @@ def _carried_circles(db: sqlite3.Connection, view: PeopleView, helper: AuthorId)
     if helper not in view.trusted:
         # A trusted helper reads these records, and passes them on itself. Any other would need a copy for
         # each friend, so only those get one whom it is known to serve.
-        teams = (people for people in view.colleagues.values() if helper in people)
-        yield _Circle(view.me, TRUSTED, view.trusted & frozenset[AuthorId]().union(*teams))
+        yield _Circle(view.me, TRUSTED, view.trusted & _colleagues_of(view, helper))
 
 
 def _returned_circles(db: sqlite3.Connection, view: PeopleView, helper: AuthorId) -> Iterator[_Circle]:
     """List the circles of friends and colleagues who have had a loss, and may lack their own records."""
-    for person in view.friends_and_colleagues.intersection(heard_resets(db)) - view.blocked - {helper}:
+    people = view.friends_and_colleagues.intersection(heard_resets(db)) - view.blocked - {helper}
+    if not people:
+        return
+    # A loss deletes the marks. So any mark is from a later meeting, which has returned the records.
+    met_again = {met.author for met in met_devices(db) if met.mark}
+    served = _colleagues_of(view, helper)
+    for person in people - met_again:
         for circle in circles_of(db, person):
-            if circle == TRUSTED or is_addressed_to(circle, view.me):
+            if is_addressed_to(circle, view.me) or (circle == TRUSTED and person in served):
                 yield _Circle(person, circle, frozenset([person]))
+
+
+def _colleagues_of(view: PeopleView, helper: AuthorId) -> frozenset[AuthorId]:
+    return frozenset[AuthorId]().union(*(people for people in view.colleagues.values() if helper in people))
 
 
 def _carried_tags(db: sqlite3.Connection, owner: AuthorId, circle: str) -> list[bytes]:

@@ -37,7 +37,7 @@ class Losses:
         people_changed = self._store.changes.wakeup(Topic.PEOPLE)
         while True:
             await self._store.pause.wait()
-            if await self._store.read(self._has_unannounced_loss):
+            if await self._store.read(lambda db: self._has_unannounced_loss(db) or self._has_hidden_name(db)):
                 # A peer may have a newer profile, whose name this one must not undo.
                 await self._store.changes.wait_until(self._has_caught_up, Topic.SYNC, seconds=math.inf)
                 if records := await self._store.write(self._write_reset):
@@ -74,7 +74,7 @@ class Losses:
     def _has_unannounced_loss(self, db: sqlite3.Connection) -> bool:
         rollback = self._store.pause.rollback
         is_rolled_back = rollback is not None and ANNOUNCED_ROLLBACK.get(db) != rollback.time
-        return is_rolled_back or bool(self._list_undone_blocks(db)) or self._has_hidden_name(db)
+        return is_rolled_back or bool(self._list_undone_blocks(db))
 
     def _has_hidden_name(self, db: sqlite3.Connection) -> bool:
         """Tell whether the user's name has come back only after a profile without one announced her loss."""
@@ -88,11 +88,12 @@ class Losses:
 
     def _write_reset(self, db: sqlite3.Connection) -> list[Record]:
         env = self._deps.env
-        stored = current_record(db, env.keys.author, "profile")
-        profile = _read_profile(db, env.keys.author)
-        name = claimed_names(db, env.keys.author).get(env.keys.author, "")
-        # The number grows even if the clock has gone back, and it tells nothing of the cause.
-        body = replace(profile, name=name, reset=min(max(env.now(), profile.reset + 1), TIME_MOST))
+        me = env.keys.author
+        body = replace(_read_profile(db, me), name=claimed_names(db, me).get(me, ""))
+        if self._has_unannounced_loss(db):
+            # The number grows even if the clock has gone back, and it tells nothing of the cause.
+            body = replace(body, reset=min(max(env.now(), body.reset + 1), TIME_MOST))
+        stored = current_record(db, me, "profile")
         replaces = (stored.record.id,) if stored else ()
         own_records = OwnRecords(db, env)
         own_records.store(sign_own(env, "profile", body, time=env.now(), replaces=replaces))

@@ -244,6 +244,8 @@ class Outbox:
         view = self._deps.people.view
         if decisions.forbid(label) or (decisions.lack_record(label) and not self._may_have_news(parcel)):
             return True
+        if self._is_remembered(parcel) and decisions.lack_any_record(label):
+            return True  # Its reader has retracted a record that was returned to her.
         if parcel.device == self._env.keys.device:
             has_lost_keys = bool(label.keys) and label.reader not in view.trusted
             is_void = has_lost_keys or predates_loss(label, decisions.resets)

@@ -73,7 +73,8 @@ async def pack(
     """
     keys = {}
     written = [record for record in records if not record.is_returned]
-    for circle in sorted({record.circle for record in written}) if records else [TRUSTED]:
+    circles = {record.circle for record in written} if records else {TRUSTED}
+    for circle in sorted(circles):
         tags = {record.tag for record in written if record.circle == circle} or due.keys
         keys[circle] = await _prepare_keys(deps, circle, due, tags)
     records = [record for record in records if record.is_returned or record.tag in keys[record.circle].tags]

@@ -51,6 +51,8 @@ class _Contents(NamedTuple):
     """The tags of the grants' keys."""
     records: CarriedRecords
     """All other records, except expired ones."""
+    writers: set[AuthorId]
+    """The authors of the sealed ones among these."""
 
 
 async def take_parcel(
@@ -129,12 +131,14 @@ async def _store(deps: ParcelDependencies, opened: OpenedParcel, frames: FrameRe
     blocks = [block for block, _ in contents.records.values()]
     await deps.sync.ingest_helper_parcel(contents.identity, contents.grants, blocks, cover.author)
     view = deps.people.view
-    if not _takes_contents(view, cover.author):
+    takes_contents = _takes_contents(view, cover.author)
+    is_own = cover.author == view.me or contents.writers == {view.me}
+    if not (takes_contents or is_own):
         # Confirming only the parcels without contents would tell the sender that she is not trusted.
         return False
     # Beyond short texts, only friends and colleagues may use the room for files.
     is_close = view.search_distances.get(cover.author) == 1
-    takes_files = cover.author == view.me or (is_close and size <= await deps.retention.room_for_files())
+    takes_files = is_own or (is_close and size <= await deps.retention.room_for_files())
     taken = {
         cid: pair for cid, pair in contents.records.items() if takes_files or len(pair[1]) <= _MAX_TEXT_BYTES
     }
@@ -145,7 +149,7 @@ async def _store(deps: ParcelDependencies, opened: OpenedParcel, frames: FrameRe
         if takes_files:
             await _store_blocks(deps, opened.body_key, frames, with_payload)
     # Receipts that went on for short texts alone would show the sender that the user has untrusted her.
-    if not is_close and cover.author in await store.read(untrust_times):
+    if not takes_contents or (not is_close and cover.author in await store.read(untrust_times)):
         return False
     return await store.write(partial(_is_all_stored, contents=contents, with_payload=with_payload))
 
@@ -161,6 +165,7 @@ def _sort_contents(opened: OpenedParcel, now: int) -> _Contents:
     grants = []
     tags = set()
     records = {}
+    writers = set()
     for block, payload in opened.records:
         # A record of a later release counts as missing, so that the parcel is not confirmed.
         with suppress(ValueError):
@@ -174,8 +179,9 @@ def _sort_contents(opened: OpenedParcel, now: int) -> _Contents:
                 continue
             if record.expires is not None and record.expires <= now:
                 continue
+            writers.add(record.author)
         records[dag_cbor_cid(block)] = block, payload
-    return _Contents(identity[:_MAX_IDENTITY_RECORDS], grants, tags, records)
+    return _Contents(identity[:_MAX_IDENTITY_RECORDS], grants, tags, records, writers)
 
 
 async def _store_blocks(

@@ -245,8 +245,9 @@ async def _handle_action(notices: _PendingNotices, request: web.Request) -> web.
         return face.redirect_with_warnings(
             request, "/circles", [*confirmations.get(action, ()), *circle.warnings]
         )
+    warnings = [warning for warning in circle.warnings if warning != circle.untold]  # A notice says that.
     # The form has a field in place of the flag.
-    notices[circle.name] = [warning.partition("; --past")[0] for warning in circle.warnings]
+    notices[circle.name] = [warning.partition("; --past")[0] for warning in warnings]
     return redirect_to(
         _circle_address(circle.name, "" if action in ("new", "join", "continue") else "/people")
     )

@@ -24,7 +24,7 @@ def explain_untold(
         person
         for person, added_at in _admission_times(circle, view.me).items()
         if person not in online and last_heard.get(person, 0) < added_at
-        if not _has_written(db, circle.id, person)
+        if not _has_written(db, circle.id, person, since=added_at)
     ]
     if not untold:
         return None
@@ -40,6 +40,6 @@ def _admission_times(circle: AnyCircle, admin: AuthorId) -> dict[AuthorId, int]:
     return {person: seat.time for person, seat in seats if seat.author == admin}
 
 
-def _has_written(db: sqlite3.Connection, circle: str, person: AuthorId) -> bool:
-    query = "SELECT 1 FROM record WHERE ifnull(audience, 'public') = ? AND author = ? AND head AND shown"
-    return db.execute(query, (circle, person)).fetchone() is not None
+def _has_written(db: sqlite3.Connection, circle: str, person: AuthorId, *, since: int) -> bool:
+    query = "SELECT 1 FROM record WHERE author = ? AND time >= ? AND audience = ?"
+    return db.execute(query, (person, since, circle)).fetchone() is not None
