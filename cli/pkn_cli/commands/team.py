@@ -156,7 +156,7 @@ def show(app: App, name: str) -> None:
         app.note(f"its mailbox: {circle.mailbox}")
         print_guest_requests(app, mailbox_state := app.client.call(MAILBOX.of(name)))
         if pending := mailbox_state.pending_removals:
-            app.note(f"the removal of {', '.join(pending)} is not known to have reached another member")
+            app.note(f"the removal of {', '.join(pending)} is pending: no other member is known to have it")
     if circle.older:
         app.note(f"with a pkn before 0.4: {', '.join(map(_member_name, circle.older))}. {OLDER_MEMBERS_MISS}")
         if any(member.reader for member in (circle.owner, *circle.members)):
