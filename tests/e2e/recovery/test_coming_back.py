@@ -53,7 +53,7 @@ async def test_one_notice_leads_to_the_words_and_a_folder(
     assert await home_notices(browser) == []
     await write(anna, "Diary", "private")
     assert await home_notices(browser) == ["safety"]
-    assert "No backup · some of your work is on this computer only" in (await browser.get("/drafts"))[1]
+    assert "No backup · some of your work has no known copy" in (await browser.get("/drafts"))[1]
     assert not [alert for alert in await anna.daemon.faces.report.alerts(thorough=True) if alert.next]
     await browser.send("/backup/later")
     assert "safety" not in await home_notices(browser)
