@@ -26,7 +26,7 @@ def test_trust_shows_name_and_words_and_asks(daemon: FakeDaemon, on_terminal: Te
     assert "“Bea” (unverified)" in shown and "six words that they read out" in shown
     assert "POST" not in [asked.method for asked in daemon.asked]
     assert on_terminal("trust", "bea", typed="y\n")[0] == 0
-    assert daemon.asked[-1].method == "POST"
+    assert f"/v1/people/{BEA}/trust" in [asked.path for asked in daemon.asked if asked.method == "POST"]
 
 
 def test_trust_takes_a_name_that_one_person_claims(daemon: FakeDaemon, on_terminal: Terminal) -> None:
