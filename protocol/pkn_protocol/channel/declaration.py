@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from enum import Flag, auto
-from typing import NamedTuple, TypeVar, dataclass_transform
+from typing import Any, TypeVar, dataclass_transform
 
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import Fields
@@ -36,14 +36,18 @@ class Message:
         return write_map(self)
 
 
-class MessageType(NamedTuple):
-    name: str
-    cls: type[Message]
+@value_class
+class Row:
+    """The codec of one message type: its class, size limit, allowed stage, reader and writer."""
+
+    kind: type[Message]
     most_bytes: int
     stage: Stage
+    read: Callable[[Fields], Message]
+    write: Callable[[Any], dict[str, Value]]
 
 
-MESSAGE_TYPES: list[MessageType] = []
+ROW_BY_NAME: dict[str, Row] = {}
 M = TypeVar("M", bound=Message)
 
 
@@ -53,7 +57,7 @@ def message(name: str, most_bytes: int = KIB, stage: Stage = Stage.OPEN) -> Call
 
     def register(cls: type[M]) -> type[M]:
         cls = value_class(cls)
-        MESSAGE_TYPES.append(MessageType(name, cls, most_bytes, stage))
+        ROW_BY_NAME[name] = Row(cls, most_bytes, stage, cls.from_fields, cls.to_fields)
         return cls
 
     return register

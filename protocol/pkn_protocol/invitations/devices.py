@@ -6,27 +6,26 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.cbor import decode, encode
 from pkn_protocol.records.codec import countersign_device, decode_record, sign_record, verify_record  # noqa: TID251
-from pkn_protocol.records.fields import BadField, Fields, checked_bytes, checked_list
+from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import Device, Record
-from pkn_protocol.records.signing import SigningKey
-from pkn_protocol.values import value_class
+from pkn_protocol.records.schema import integer, list_of, octets, read_map, wire, wire_class, write_map
+from pkn_protocol.records.signing import SIGNATURE_BYTES, SigningKey
 
 PUBLIC_NAME = "this device"
 """The name in every `device` record. These records are public, so the name says nothing about the machine."""
 GUEST_AGENT = "pkn-join/"
 """The prefix of the `agent` (program name) that a machine sends if it connects only to join."""
-_SIGNATURE_BYTES = 64
 _MAX_ADMISSION_RECORDS = 8
 
 
-@value_class
+@wire_class
 class Consent:
     """A device's signed consent to belong to an author, at a `time` in ms since 1970."""
 
-    device: DeviceId
-    time: int
-    countersig: bytes
+    device: DeviceId = wire(octets(KEY_BYTES))
+    time: int = wire(integer(0, 2**48))
+    countersig: bytes = wire(octets(SIGNATURE_BYTES))
 
     @classmethod
     def of(cls, author: AuthorId, device_key: SigningKey, time: int) -> Consent:
@@ -36,15 +35,10 @@ class Consent:
     @classmethod
     def decode(cls, data: bytes) -> Consent:
         """Decode the `data` field of a `join` message. Raises BadEncoding, BadField."""
-        fields = Fields(decode(data, most_bytes=limits.RECORD_BYTES))
-        return cls(
-            DeviceId(fields.bytes("device", KEY_BYTES)),
-            fields.integer("time", 0, 2**48),
-            fields.bytes("countersig", _SIGNATURE_BYTES),
-        )
+        return read_map(cls, Fields(decode(data, most_bytes=limits.RECORD_BYTES)))
 
     def encode(self) -> bytes:
-        return encode({"device": self.device, "time": self.time, "countersig": self.countersig})
+        return encode(write_map(self))
 
     def signed_by(self, author_key: SigningKey) -> Record:
         """Make the `device` record. Raises RecordError if the consent is not for this author."""
@@ -66,8 +60,8 @@ def write_admission(blocks: list[bytes]) -> bytes:
 def read_admission(data: bytes, author: AuthorId, device: DeviceId) -> list[Record]:
     """Decode and verify the records in a `joined` message. Raises BadEncoding, BadField, RecordError."""
     fields = Fields(decode(data, most_bytes=_MAX_ADMISSION_RECORDS * limits.RECORD_BYTES))
-    blocks = checked_list(fields.take("records"), "records", 1, _MAX_ADMISSION_RECORDS)
-    records = [decode_record(checked_bytes(block, "records", 1, limits.RECORD_BYTES)) for block in blocks]
+    blocks = list_of(octets(1, limits.RECORD_BYTES), _MAX_ADMISSION_RECORDS, least=1).take(fields, "records")
+    records = list(map(decode_record, blocks))
     for record in records:
         verify_record(record)
     first_body = records[0].body

@@ -11,13 +11,15 @@ from hashlib import blake2b
 
 from pkn_protocol.invitations.invitation import MAX_ADDRESSES, PIN_BYTES, Address, Invitation
 from pkn_protocol.records.cbor import decode, encode
-from pkn_protocol.records.fields import BadField, Fields, checked_integer, checked_list, checked_text
+from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.limits import AUDIENCE_BYTES
+from pkn_protocol.records.schema import integer, list_of, octets, string, tuple_of
 from pkn_protocol.records.signing import SEED_BYTES, Ed25519Key, verify
 
 _SIGNING_CONTEXT = b"pkn link proof 1"
 _MAX_WELCOME_RECORDS = 1024
 _MAX_HOST_BYTES = 64
+_ADMINS = list_of(tuple_of(string(_MAX_HOST_BYTES), integer(1, 65_535)), MAX_ADDRESSES)
 
 
 def link_key(secret: bytes) -> Ed25519Key:
@@ -61,11 +63,8 @@ def read_welcome(data: bytes, link: Invitation) -> tuple[str, list[bytes]]:
         BadField: a field is invalid, or the circle is not the link's circle.
     """
     circle, fields = _read_circle_fields(data, link)
-    values = checked_list(fields.take("records"), "records", 0, _MAX_WELCOME_RECORDS)
-    blocks = [block for block in values if isinstance(block, bytes)]
-    if len(blocks) != len(values):
-        raise BadField("records: not all are bytes")
-    return circle, blocks
+    blocks = list_of(octets(0, len(data)), _MAX_WELCOME_RECORDS).read(fields.take("records"), "records")
+    return circle, list(blocks)
 
 
 def write_referral(circle: str, admins: Sequence[Address]) -> bytes:
@@ -84,11 +83,8 @@ def read_referral(data: bytes, link: Invitation) -> list[Address]:
         BadEncoding: the data cannot be decoded.
         BadField: a field is invalid, or the circle is not the link's circle.
     """
-    admins = checked_list(_read_circle_fields(data, link)[1].take("admins"), "admins", 0, MAX_ADDRESSES)
-    return [
-        Address(checked_text(host, "admins", _MAX_HOST_BYTES, 1), checked_integer(port, "admins", 1, 65_535))
-        for host, port in (checked_list(pair, "admins", 2, 2) for pair in admins)
-    ]
+    _, fields = _read_circle_fields(data, link)
+    return [Address(host, port) for host, port in _ADMINS.read(fields.take("admins"), "admins")]
 
 
 def _read_circle_fields(data: bytes, link: Invitation) -> tuple[str, Fields]:

@@ -15,7 +15,7 @@ import pytest
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import LARGEST_MESSAGE, Stage, decode_message, encode_message
-from pkn_protocol.channel.declaration import MESSAGE_TYPES
+from pkn_protocol.channel.declaration import ROW_BY_NAME
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.records.cbor import LARGEST_INTEGER, CidLink, decode, encode
 from pkn_protocol.records.fields import Fields
@@ -145,8 +145,7 @@ def disagreements(frames, python):
 
 
 def test_each_type_has_an_example_and_a_name_of_its_own():
-    assert {type(message) for message in EXAMPLES} == {kind.cls for kind in MESSAGE_TYPES}
-    assert len({kind.name for kind in MESSAGE_TYPES}) == len(MESSAGE_TYPES)
+    assert {type(message) for message in EXAMPLES} == {row.kind for row in ROW_BY_NAME.values()}
 
 
 @pytest.mark.slow

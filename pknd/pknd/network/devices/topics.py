@@ -13,9 +13,10 @@ from pkn_protocol.control.people import Found
 from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.cbor import Value, decode, encode
-from pkn_protocol.records.fields import Fields, checked_list, checked_text
+from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, did_key
 from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch
+from pkn_protocol.records.schema import list_of, string
 from pkn_protocol.records.settings import ADDRESS, PETNAME, TRUST, UNSET
 from pkn_protocol.search.filter_types import MAX_FILTER_VALUES
 from pkn_protocol.search.typed_query import read_conditions
@@ -43,9 +44,7 @@ from pknd.storage.store.settings import (
     TEAM_OF_TWO,
     WORDS_FACT,
 )
-from pknd.storage.store.settings import (
-    Setting as StoredSetting,
-)
+from pknd.storage.store.settings import Setting as StoredSetting
 from pknd.storage.store.social.circle_members import participations
 from pknd.storage.store.social.circles import circle_choices, set_circle_choice
 from pknd.storage.store.social.device_names import device_names, set_device_name
@@ -63,12 +62,11 @@ from pknd.storage.store.sources.feeds import (
     put_feed,
     remove_feed,
 )
-from pknd.storage.store.sources.shared_feeds import (
-    follow_feed,
-)
+from pknd.storage.store.sources.shared_feeds import follow_feed
 
 _MAX_TIME_MS = 2**48
 _MAX_TEXT_BYTES = limits.RECORD_BYTES
+_TAG = string(_MAX_TEXT_BYTES, least=0)
 _PETNAME_SUFFIX_CHARS = 4
 _FEED_CHECK_DELAY_MS = 600_000
 """Delay before this device first checks a feed that was added on another device.
@@ -338,12 +336,8 @@ def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
         return
     fields = _decode_fields(value)
     author = fields.optional_bytes("author", KEY_BYTES, KEY_BYTES)
-    tags = fields.take("tags")
-    words = fields.take("words")
     filters = ItemFilter(
-        tags=tuple(
-            checked_text(tag, "tags", _MAX_TEXT_BYTES, 0) for tag in checked_list(tags, "tags", 0, len(value))
-        ),
+        tags=list_of(_TAG, len(value)).read(fields.take("tags"), "tags"),
         author=None if author is None else AuthorId(author),
         kind=fields.optional_text("kind", _MAX_TEXT_BYTES),
         since=fields.optional_integer("since", -_MAX_TIME_MS, _MAX_TIME_MS),
@@ -360,7 +354,7 @@ def _write_watch(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) ->
         filters=filters,
         made=fields.integer("made", 0, _MAX_TIME_MS),
         sections=fields.take("sections") is True,
-        words=None if words is None else checked_text(words, "words", _MAX_TEXT_BYTES, 0),
+        words=fields.optional_text("words", _MAX_TEXT_BYTES, least=0),
     )
     if _watch_digest(watch) != name:
         raise ValueError("a saved search with unknown fields")
@@ -442,13 +436,12 @@ def _write_feed(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> 
         raise ValueError("a feed under another name")
     parse_web_address(url)
     existing = existing or feed_by_url(db, url)
-    tags = checked_list(fields.take("tags"), "tags", 0, len(value))
     feed = replace(
         existing or StoredFeed(0, url, due=added_at + _FEED_CHECK_DELAY_MS),
         first_url=min(first_url, existing.first_url) if existing else first_url,
         url=url,
         title=fields.text("title", _MAX_TEXT_BYTES, least=0),
-        tags=tuple(checked_text(tag, "tags", _MAX_TEXT_BYTES, 0) for tag in tags),
+        tags=list_of(_TAG, len(value)).read(fields.take("tags"), "tags"),
         every=fields.optional_integer("every", _MIN_FEED_INTERVAL_MS, _MAX_TIME_MS),
         added=added_at,
     )

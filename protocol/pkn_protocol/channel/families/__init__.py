@@ -6,12 +6,10 @@ Each subject of `messages` gets a module here, whose table is built from the dec
 import sys
 from types import ModuleType
 
-from pkn_protocol.channel.declaration import MESSAGE_TYPES
-from pkn_protocol.channel.families.table import Row
+from pkn_protocol.channel.declaration import ROW_BY_NAME
 
-for name, cls, most_bytes, stage in MESSAGE_TYPES:
-    subject = cls.__module__.rpartition(".")[2]
+for name, row in ROW_BY_NAME.items():
+    subject = row.kind.__module__.rpartition(".")[2]
     module = sys.modules.setdefault(f"{__name__}.{subject}", ModuleType(f"{__name__}.{subject}"))
-    row = Row(cls, most_bytes, stage, cls.from_fields, cls.to_fields)
     setattr(module, subject.upper(), (*getattr(module, subject.upper(), ()), (name, row)))
     globals()[subject] = module

@@ -4,31 +4,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any, TypeAlias
 
 from pkn_protocol.channel import wire_types
-from pkn_protocol.channel.declaration import KIB, LARGEST_MESSAGE, Message, Stage
+from pkn_protocol.channel.declaration import KIB, LARGEST_MESSAGE, Row, Stage
 from pkn_protocol.channel.messages.records import RECORDS
 from pkn_protocol.channel.wire_types import HASH_BYTES, SCOPE_BYTES
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.ids import KEY_BYTES
-from pkn_protocol.records.schema import BLOCK_ID, RECORD_ID, flag, list_of, listed, string
-from pkn_protocol.values import value_class
+from pkn_protocol.records.schema import BLOCK_ID, FLAG, RECORD_ID, list_of, listed, string
 
 COUNT = wire_types.MAX_COUNT
-
-
-@value_class
-class Row:
-    kind: type[Message]
-    most_bytes: int
-    stage: Stage
-    read: Callable[[Fields], Message]
-    write: Callable[[Any], dict[str, Value]]
-
-
 Table: TypeAlias = tuple[tuple[str, Row], ...]
 
 
@@ -46,6 +33,10 @@ def blocks(fields: Fields, name: str = "blocks") -> Any:
 
 def texts(value: Value, name: str, most: int, most_bytes: int) -> Any:
     return list_of(string(most_bytes), most).read(value, name)
+
+
+def flag(fields: Fields, name: str) -> Any:
+    return FLAG.take(fields, name)
 
 
 def scope(value: Value) -> Any:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from enum import IntEnum
+from typing import Any
 
 from pkn_protocol.channel.declaration import LARGEST_MESSAGE, Message, message
 from pkn_protocol.channel.wire_types import COUNT, HASH, NUMBER, SCOPE, TIME
@@ -77,13 +78,18 @@ _GROUP_NUMBER = integer(0, 2**20)
 _ELEMENT_BYTES = {Form.CODE: 17, Form.SHORT: 8, Form.WHOLE: 32, Form.PRINT: 16}
 
 
-def _check_set(form: Form, data: bytes) -> None:
-    if len(data) % _ELEMENT_BYTES[form]:
-        raise BadField(f"data: {len(data)} bytes are no multiple of {_ELEMENT_BYTES[form]}")
+class _EncodedSet:
+    """The base of the structures whose `data` consists of whole elements of their `form`."""
+
+    __slots__ = ()
+
+    def check(self: Any) -> None:
+        if len(self.data) % _ELEMENT_BYTES[self.form]:
+            raise BadField(f"data: {len(self.data)} bytes are no multiple of {_ELEMENT_BYTES[self.form]}")
 
 
 @message("rows", LARGEST_MESSAGE)
-class Rows(Message):
+class Rows(Message, _EncodedSet):
     """The answer to `Compare` if the two sides differ: the responder's rows (summaries of its records)."""
 
     number: int = wire(NUMBER, key="n")
@@ -93,9 +99,6 @@ class Rows(Message):
     data: bytes = wire(_SET_DATA)
     """The next symbols of the rows' rateless code, or the complete list of rows if `form` is SHORT."""
     more: bool = wire(FLAG, default=False)
-
-    def check(self) -> None:
-        _check_set(self.form, self.data)
 
 
 @message("more_rows")
@@ -108,7 +111,7 @@ class MoreRows(Message):
 
 
 @wire_class
-class Group:
+class Group(_EncodedSet):
     """The sender's record ids for one author and scope, in the periods where the two peers differ."""
 
     scope: bytes = wire(SCOPE)
@@ -119,9 +122,6 @@ class Group:
     form: Form = wire(_FORM)
     data: bytes = wire(_SET_DATA)
     """The ids, encoded as `form` says."""
-
-    def check(self) -> None:
-        _check_set(self.form, self.data)
 
 
 @message("groups", LARGEST_MESSAGE)
@@ -161,15 +161,12 @@ class MoreIds(Message):
 
 
 @wire_class
-class Part:
+class Part(_EncodedSet):
     """Further data of the group with the number `group`, encoded in `form`."""
 
     group: int = wire(_GROUP_NUMBER)
     form: Form = wire(_FORM)
     data: bytes = wire(_SET_DATA)
-
-    def check(self) -> None:
-        _check_set(self.form, self.data)
 
 
 @message("parts", LARGEST_MESSAGE)
@@ -182,7 +179,7 @@ class Parts(Message):
 
 
 @wire_class
-class RowIds:
+class RowIds(_EncodedSet):
     """All record ids of one row (one author, scope and period), if the other side lacks the whole row."""
 
     scope: bytes = wire(SCOPE)
@@ -190,9 +187,6 @@ class RowIds:
     period: int = wire(_PERIOD)
     form: Form = wire(_FORM)
     data: bytes = wire(_SET_DATA)
-
-    def check(self) -> None:
-        _check_set(self.form, self.data)
 
 
 @message("lacks", LARGEST_MESSAGE)

@@ -7,7 +7,7 @@ from enum import IntEnum
 
 from pkn_protocol.channel.declaration import KIB, Message, message
 from pkn_protocol.channel.messages.records import MAX_FETCHED_RECORDS
-from pkn_protocol.channel.wire_types import HASH_BYTES, split_short_ids
+from pkn_protocol.channel.wire_types import HASH_BYTES, split_ids
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.ids import SHORT_BYTES, ShortId
@@ -71,7 +71,7 @@ def _read_announcement_parts(data: bytes) -> Iterator[Announced]:
         end = offset + _PART_HEADER_BYTES + header[0] * SHORT_BYTES
         if len(header) < _PART_HEADER_BYTES or end > len(data) or not header[0]:
             raise BadField("d: a part is cut off, or empty")
-        yield Announced(header[2:], split_short_ids(data[offset + _PART_HEADER_BYTES : end]), header[1])
+        yield Announced(header[2:], split_ids(data[offset + _PART_HEADER_BYTES : end]), header[1])
         offset = end
 
 
@@ -104,9 +104,7 @@ class Graft(Message):
     def from_fields(cls, fields: Fields) -> Graft:
         header_bytes = 1 + HASH_BYTES
         data = fields.bytes("d", header_bytes, header_bytes + MAX_FETCHED_RECORDS * SHORT_BYTES)
-        return Graft(
-            data[1:header_bytes], split_short_ids(data[header_bytes:]), _read_tree_kind(data, Tree.NOBODY)
-        )
+        return Graft(data[1:header_bytes], split_ids(data[header_bytes:]), _read_tree_kind(data, Tree.NOBODY))
 
     def to_fields(self) -> dict[str, Value]:
         return {"d": bytes((self.tree,)) + self.author + b"".join(self.shorts)}

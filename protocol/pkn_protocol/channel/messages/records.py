@@ -6,7 +6,7 @@ from enum import IntEnum
 
 from pkn_protocol.channel.declaration import KIB, Message, message
 from pkn_protocol.channel.messages.handshake import REASON
-from pkn_protocol.channel.wire_types import HASH, RECORD, split_short_ids
+from pkn_protocol.channel.wire_types import HASH, RECORD, split_ids
 from pkn_protocol.records.fields import BadField
 from pkn_protocol.records.ids import SHORT_BYTES, Cid, ShortId
 from pkn_protocol.records.schema import (
@@ -39,7 +39,7 @@ A query travels two hops, and the peer there may answer with the items of a thir
 """
 RECORD_IDS = list_of(RECORD_ID, MAX_FETCHED_RECORDS)
 RECORDS = list_of(RECORD, MAX_FETCHED_RECORDS * 2)
-_SHORT_IDS = converted(octets(SHORT_BYTES, MAX_FETCHED_RECORDS * SHORT_BYTES), split_short_ids, b"".join)
+_SHORT_IDS = converted(octets(SHORT_BYTES, MAX_FETCHED_RECORDS * SHORT_BYTES), split_ids, b"".join)
 
 
 @wire_class

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from pkn_protocol.channel.declaration import KIB, LARGEST_MESSAGE, Message, message
-from pkn_protocol.channel.wire_types import HASH, HASH_BYTES, KEY, MAX_COUNT, TIME, split_bytes
-from pkn_protocol.records.cbor import CidLink, Value
+from pkn_protocol.channel.wire_types import COUNT, HASH, HASH_BYTES, KEY, NUMBER, TIME, split_ids
+from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.schema import RECORD_ID, flag, list_of, listed, tuple_of, wire
+from pkn_protocol.records.schema import FLAG, RECORD_ID, Spread, converted, list_of, octets, tuple_of, wire
 from pkn_protocol.values import value_class
 
 MAX_WANTED_AUTHORS = 16_384
 MAX_LEADS = 1024
 """The most friends that one person names to a peer in `Leads`."""
 MAX_PROOFS = 4096
+_HASHES = converted(octets(0, MAX_WANTED_AUTHORS * HASH_BYTES), split_ids, b"".join)
 _FLOOR = tuple_of(HASH, TIME, RECORD_ID)
 
 
@@ -27,59 +28,33 @@ class WantEntry:
     """The (time, id) of the oldest record that the sender wants of this author. None for all records."""
 
 
+def _read_entries(fields: Fields) -> tuple[WantEntry, ...]:
+    authors = _HASHES.read(fields.rest.get("a", b""), "a")
+    floors = list_of(_FLOOR, MAX_WANTED_AUTHORS - len(authors)).take(fields, "f")
+    return (*map(WantEntry, authors), *(WantEntry(author, (time, cid)) for author, time, cid in floors))
+
+
+def _write_entries(entries: tuple[WantEntry, ...]) -> dict[str, Value]:
+    authors = _HASHES.write(entry.author for entry in entries if entry.floor is None)
+    floors = [_FLOOR.write((entry.author, *entry.floor)) for entry in entries if entry.floor is not None]
+    return {key: value for key, value in (("a", authors), ("f", floors)) if value}
+
+
 @message("w", LARGEST_MESSAGE)
 class Want(Message):
     """The sender's subscription: the list of authors whose records it wants, or a change to that list."""
 
-    number: int
+    number: int = wire(NUMBER, key="n")
     """The version of the list."""
-    base: int
+    base: int = wire(COUNT, key="b", absent=0)
     """The earlier version that this message changes, or 0 if the message has the complete list."""
-    add: tuple[WantEntry, ...]
-    drop: tuple[bytes, ...] = ()
+    add: tuple[WantEntry, ...] = wire(Spread(_read_entries, _write_entries))
+    drop: tuple[bytes, ...] = wire(_HASHES, key="d", default=())
     """The hashes of the authors to remove from the list."""
-    more: bool = False
+    more: bool = wire(FLAG, key="m", default=False)
     """The next message continues this version of the list."""
-    knows_others: bool = False
+    knows_others: bool = wire(FLAG, key="o", default=False)
     """The sender has friends or colleagues who are not in the list."""
-
-    @classmethod
-    def from_fields(cls, fields: Fields) -> Want:
-        without_floor = tuple(map(WantEntry, _read_author_hashes(fields, "a")))
-        with_floor = map(_read_entry_with_floor, listed(fields, "f", MAX_WANTED_AUTHORS - len(without_floor)))
-        return Want(
-            fields.integer("n", 1, MAX_COUNT),
-            fields.optional_integer("b", 0, MAX_COUNT) or 0,
-            (*without_floor, *with_floor),
-            _read_author_hashes(fields, "d"),
-            flag(fields, "m"),
-            flag(fields, "o"),
-        )
-
-    def to_fields(self) -> dict[str, Value]:
-        fields: dict[str, Value] = {"n": self.number}
-        if self.base:
-            fields["b"] = self.base
-        if without_floor := [entry.author for entry in self.add if entry.floor is None]:
-            fields["a"] = b"".join(without_floor)
-        if with_floor := [(entry.author, *entry.floor) for entry in self.add if entry.floor is not None]:
-            fields["f"] = [[author, time, CidLink(lowest_id)] for author, time, lowest_id in with_floor]
-        if self.drop:
-            fields["d"] = b"".join(self.drop)
-        if self.more:
-            fields["m"] = True
-        if self.knows_others:
-            fields["o"] = True
-        return fields
-
-
-def _read_entry_with_floor(value: Value) -> WantEntry:
-    author, time, lowest_id = _FLOOR.read(value, "floor")
-    return WantEntry(author, (time, lowest_id))
-
-
-def _read_author_hashes(fields: Fields, name: str) -> tuple[bytes, ...]:
-    return split_bytes(fields.optional_bytes(name, 0, MAX_WANTED_AUTHORS * HASH_BYTES) or b"", HASH_BYTES)
 
 
 @message("leads", 64 * KIB)
