@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from itertools import pairwise
 from typing import Any
 
 import click
@@ -120,6 +121,13 @@ def _expand_paths(_: click.Context, __: click.Parameter, typed: str | tuple[str,
     return paths[0] if typed and len(paths := system.expand_paths(typed)) == 1 else typed
 
 
+def _refuse_joined_text(ctx: click.Context, args: list[str]) -> None:
+    """Keep click from reading a text such as "-maybe later" as -m "aybe later"."""
+    for before, word in pairwise(["", *args]):
+        if word.startswith("-m") and word != "-m" and not before.startswith("-"):
+            raise click.NoSuchOption(word, ctx=ctx)
+
+
 class PknCommand(click.Command):
     """Command of pkn, with the option `--json` and with help on its output and examples."""
 
@@ -151,6 +159,8 @@ class PknCommand(click.Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         # click drops the `--`, which tells a word from an unknown option.
         ctx.meta["behind_dashes"] = args[args.index("--") + 1 :] if "--" in args else []
+        if not ctx.resilient_parsing and any(parameter.name == "whole_text" for parameter in self.params):
+            _refuse_joined_text(ctx, args[: len(args) - len(ctx.meta["behind_dashes"])])
         extra_words = super().parse_args(ctx, args)
         if (text := ctx.meta.pop("whole_text", None)) is not None:
             if ctx.params["text"] and not ctx.resilient_parsing:

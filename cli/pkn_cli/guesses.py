@@ -43,7 +43,7 @@ GUESSES = (
     ),
     ("pkn", "readers", "pkn show ITEM names the readers of your item, and who has it"),
     ("pkn", "info", "pkn show describes an item, pkn people a person, and pkn status your daemon"),
-    ("pkn", "read print display comments", "show"),
+    ("pkn", "read print display comments inspect", "show"),
     ("pkn", "download", "get"),
     ("pkn", "versions revisions blame", "history"),
     ("pkn", "grep lookup", "query"),
@@ -53,8 +53,8 @@ GUESSES = (
     ("pkn", "drafts", "list --drafts"),
     ("pkn", "tree folders", "list --tree"),
     ("pkn", "recent updates notifications", "news"),
-    ("pkn", "friends contacts users person", "people"),
-    ("pkn", "friend befriend", "pkn invite NAME invites a friend, and pkn trust PERSON trusts one"),
+    ("pkn", "friends contacts users person blocked", "people"),
+    ("pkn", "friend befriend add-friend", "pkn invite NAME invites a friend, and pkn trust trusts one"),
     ("pkn", "unfriend", "untrust"),
     ("pkn", "accept", "join"),
     ("pkn", "invites invitations", "invite list"),
@@ -64,6 +64,8 @@ GUESSES = (
     ("pkn", "init setup login run serve", "up"),
     ("pkn", "quit exit logout shutdown", "down"),
     ("pkn", "ui gui browse browser", "web"),
+    ("pkn", "ps remote", "peers"),
+    ("pkn", "resolve solve", "pkn comment COMMENT --resolve ends a thread"),
     ("pkn", "sync push pull", "your daemon syncs by itself, and pkn status shows what still waits"),
     ("pkn", "ping online", "pkn peers shows who is connected, and pkn connect HOST:PORT tries an address"),
     (" ".join(COMMANDS), "help", "{command} --help"),
@@ -78,17 +80,26 @@ GUESSES = (
     ("config device feed invite questions signoff team trash", "ls all", "{command} list"),
     ("identity service", "list ls", "{command} show"),
     ("identity invite service team", "info view get status details", "{command} show"),
+    ("config", "show info view", "pkn config list shows all settings, and pkn config get KEY one"),
+    ("feed", "show info view", "pkn feed list shows your feeds, and pkn feed read FEED the entries of one"),
+    ("questions trash", "show info view", "pkn {command} lists them, and pkn show ITEM opens one"),
     ("config device feed questions signoff trash", "show info view status", "{command} list"),
     ("device feed invite service", "rm del delete revoke cancel unsubscribe uninstall", "{command} remove"),
     ("invite team", "create make", "{command} new"),
-    ("invite", "add send generate link", "invite new"),
-    ("invite", "accept join use open", "join"),
+    ("invite", "withdraw decline reject expire disable end close clear drop", "invite remove"),
+    ("invite", "add send generate link code", "invite new"),
+    ("invite", "pending check", "invite list"),
+    ("invite", "resend qr", "invite show"),
+    ("invite", "accept join use open redeem", "join"),
     ("invite", "team group", "invite --team"),
     ("team", "members people users who", "team show"),
     ("team", "invite link", "pkn invite --team TEAM makes a link, and pkn team add adds a friend"),
     ("team", "accept", "pkn team join TEAM joins a team, and pkn team accept takes late changes"),
     ("team", "rm del kick", "pkn team remove takes a member out, and pkn team delete ends the team"),
     ("team", "quit exit decline", "team leave"),
+    ("team", "rename edit", "a team keeps its name, but pkn team new NAME makes another"),
+    ("comment", "list ls show", "pkn show ITEM shows an item with its comments"),
+    ("comment", "delete remove rm", "pkn retract COMMENT deletes your comment"),
     ("team", "pages notes", "list --team"),
     ("device", "add new link pair", "device invite"),
     ("feed", "subscribe follow new import", "feed add"),
@@ -102,13 +113,19 @@ GUESSES = (
     # Options that a command does not have, with those that it may have instead.
     ("--", "-n --count --max --number", "--limit"),
     ("--", "--message --body --comment", "--text --note"),
+    ("--", "--public --private --trusted --audience", "--to"),
     ("--", "-t", "--tag --title"),
     # Any other word that the command has no place for. {word} is that word.
     ("config", ANY_WORD, "pkn config get {word} shows a setting, and pkn config set {word} VALUE changes it"),
     ("export", ANY_WORD, "pkn export markdown {word} exports your items as files"),
     ("feed", ANY_WORD, "pkn feed add {word} follows a feed, and pkn feed read {word} lists its entries"),
     ("invite", ANY_WORD, "pkn invite --name {word} invites a person of that name"),
-    ("share", ANY_WORD, "pkn move ITEM --to {word} gives your item, and pkn share --to another's"),
+    ("log", ANY_WORD, "pkn history {word} lists the versions of an item"),
+    (
+        "share",
+        ANY_WORD,
+        "pkn move ITEM --to {word} gives them your item, and pkn share passes on others'",
+    ),
     ("signoff", ANY_WORD, "pkn signoff sign {word} signs a page, and pkn signoff list {word} lists who has"),
     ("status", ANY_WORD, "pkn show {word} shows who has an item"),
     ("team", ANY_WORD, "pkn team show TEAM shows a team"),
@@ -121,7 +138,8 @@ _READING_COMMANDS = ("list", "show", "bookmarks", "doctor", "id", "log", "peers"
 
 def look_up(command: str, word: str) -> str:
     """Return the meaning of a word that was typed after a command, or "" if it is no known guess."""
-    for spelling in (word, word.lower(), word.removesuffix("s"), f"{word}s"):
+    word = word.lower() if command != "--" else word
+    for spelling in (word, word.removesuffix("s"), f"{word}s"):
         for commands, words, meaning in GUESSES:
             if spelling in words.split() and command in commands.split():
                 return meaning.replace("{command}", command)

@@ -98,7 +98,7 @@ class RootGroup(click.Group):
             line = ctx.meta.get(_LINE_KEY)
             # The guess was taken as an argument, as in `pkn peers list`. A real subcommand is no guess.
             is_plain_command = line and not isinstance(self.get_command(ctx, line[0]), click.Group)
-            if is_plain_command and not isinstance(failure, NotRunning):
+            if is_plain_command and not (isinstance(failure, NotRunning) or failure.candidates):
                 failure.hint = guesses.answer(ctx.meta[_LINE_KEY]) or failure.hint
             raise
 

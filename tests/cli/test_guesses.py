@@ -134,6 +134,13 @@ def test_a_guess_that_only_reads_is_run(line: str, meant: str, called: Called, r
         ("list -n 3", "did you mean --limit?"),
         ("comment Kiln -m Thanks a lot", "put all of it in quotes"),
         ("comment Kiln -x", "goes after --"),
+        ("comment Kiln '-maybe later'", "goes after --"),
+        ("invite withdraw", "did you mean pkn invite remove?"),
+        ("invite crate", "did you mean pkn invite new?"),
+        ("invite pkn20sns7582z2", "pkn join pkn20sns7582z2"),
+        ("config show name", "pkn config get KEY"),
+        ("publish -m Oven --public", "did you mean --to?"),
+        ("log Kiln", "pkn history Kiln"),
     ],
 )
 def test_another_guess_is_answered(line: str, answer: str, called: Called, run: Run) -> None:

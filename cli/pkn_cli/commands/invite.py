@@ -55,11 +55,16 @@ class _InviteGroup(DefaultGroup):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         word = "".join(args[:1])
         is_verb = word.lower() in self.commands or look_up("invite", word) or look_up("pkn", word)
-        if ctx.resilient_parsing or is_verb or not word[:1].isalpha() or word.startswith("PKN"):
+        if ctx.resilient_parsing or is_verb or not word[:1].isalpha():
             return super().parse_args(ctx, args)
+        if word.upper().startswith("PKN"):
+            raise click.UsageError(
+                f"that looks like an invitation; to accept it: {typed('join {}', word)}", ctx
+            )
         by_name = f"to invite a person of this name: {typed('invite --name {}', word)}"
         if verb := find_misspelt(word, [*self.commands, "create", "delete", "revoke", "help"], 0.75):
-            raise click.UsageError(f"did you mean {ctx.command_path} {verb}? Or, {by_name}", ctx)
+            meant = f"invite {verb}" if verb in self.commands else look_up("invite", verb)
+            raise click.UsageError(f"did you mean {typed(meant)}? Or, {by_name}", ctx)
         if word.casefold() in {team.name.casefold() for team in ctx.obj.client.call(CIRCLES).circles}:
             link = typed("invite --team {}", word)
             raise click.UsageError(f"{word!r} is a team; to make a link into it: {link}; {by_name}", ctx)

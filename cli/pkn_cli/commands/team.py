@@ -53,7 +53,7 @@ from pkn_protocol.control.circles import (
     SearchesRequest,
 )
 from pkn_protocol.control.mailboxes import DECIDE_GUEST, MAILBOX, GuestDecision, MailboxRequest
-from pkn_protocol.control.people import PERSON
+from pkn_protocol.control.people import PERSON, Trust
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, SET_ROLE, RoleRequest
 from pkn_protocol.naming import PersonName
 
@@ -206,13 +206,15 @@ def _ask_about_past(app: App, name: str, people: tuple[str, ...], called: str | 
     """Ask whether newcomers may read a team's earlier pages."""
     circle = app.client.call(CIRCLE.of(name))
     newcomers = [app.client.call(PERSON.of(person)) for person in people]
-    is_rename = called and newcomers[0].id in {member.id for member in (circle.owner, *circle.members)}
-    if is_rename or not circle.admin:
+    has_past = {member.id: member.past for member in (circle.owner, *circle.members)}
+    is_rename = called and newcomers[0].id in has_past
+    is_refused = not circle.admin or any(person.trust is Trust.BLOCKED for person in newcomers)
+    if is_rename or is_refused or all(has_past.get(person.id) for person in newcomers):
         return False
     names = join_with_and([person_name(person.petname, person.name) or "they" for person in newcomers])
     contents = pages_and_files(circle.pages, circle.files) or "no pages"
     question = f"{circle.name} has {contents} here. May {names} read all that it has already?"
-    return click.confirm(sanitized(question), default=not circle.items, err=True)
+    return click.confirm(sanitized(question), default=False, err=True)
 
 
 @team.command(

@@ -52,7 +52,7 @@ def ago(time_ms: int) -> str:
 
 def describe_absence(age: str) -> str:
     """Say when an absent computer was last connected. "Seen just now" would sound like online."""
-    return f"disconnected {age}" if age == "just now" else f"seen {age}"
+    return f"left {age}" if age == "just now" else f"seen {age}"
 
 
 def _seconds_since(time_ms: int, now_ms: int | None = None) -> float:

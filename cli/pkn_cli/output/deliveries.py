@@ -26,7 +26,7 @@ def note_delivery_state(app: App, undelivered: Undelivered | None) -> None:
     """
     if undelivered is not None and (undelivered.files or undelivered.needs_trust or not undelivered.online):
         nobody = "no reader" if undelivered.stage == HELPER else "no other person"
-        app.note(f"{undelivered.mark}; {undelivered.reason or f'{nobody} has it yet'}")
+        app.note(f"{undelivered.mark}; {undelivered.reason or f'{nobody} is known to have it yet'}")
 
 
 def note_deletions(app: App) -> None:

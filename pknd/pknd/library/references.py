@@ -410,9 +410,9 @@ def id_range(ref: str) -> tuple[bytes, bytes]:
     if not all(char in _BASE32_ALPHABET for char in text):
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
-            f"{ref!r} is not a reference or title",
+            f"nothing here has the whole title {ref!r}",
             Notice(
-                "give the whole title, or a reference of the letters a to z and the digits 2 to 7",
+                "it may have been deleted, and it is not a reference, which has only a to z and 2 to 7",
                 _suggest_search(ref),
             ),
         )

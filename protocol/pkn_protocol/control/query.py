@@ -323,7 +323,7 @@ class QueryResult:
     scope: str = ""
     """The `Scope` of the search, as the request or the setting chose it. Only a final result has it."""
     past_notices: tuple[str, ...] = ()
-    """The `Circle.past_notice` of each searched team that has one. Only a final result has them."""
+    """The `Circle.past_notice` of each searched team that has one, in a final result without a good hit."""
 
     def has_good_hit(self) -> bool:
         """Tell whether the user has probably found the answer, so that advice would only take room."""

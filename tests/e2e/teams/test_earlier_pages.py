@@ -8,7 +8,7 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.page import read_view
 
 pytestmark = pytest.mark.slow
-NOTICE = "cannot read the pages that eng had before you joined; ask Anna for access"
+NOTICE = "cannot read any pages that eng had before you joined; ask Anna for access"
 
 
 @pytest.fixture

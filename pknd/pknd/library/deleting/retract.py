@@ -499,7 +499,9 @@ def _suggest_alternative(stored: StoredRecord, view: PeopleView, state: ItemStat
     if is_admin(state, view):
         trash_option_phrase = "put it into the trash, or " if stored.record.is_item else ""
         return Notice(f"as an admin you can {trash_option_phrase}erase it", NextStep(Step.ERASE_ITEM, item))
-    return NextStep(Step.TRASH_ITEM, item) if stored.record.kind == "page" else "ask its author or an admin"
+    if stored.record.kind == "page":
+        return NextStep(Step.TRASH_ITEM, item)
+    return "ask its author, or an admin to erase it"
 
 
 def _fingerprint_source_files(

@@ -392,5 +392,5 @@ def check_writable(view: PeopleView, audience: str) -> None:
 
 
 def _not_a_member_error(audience: str) -> DomainError:
-    problem = f"you are not in the team {name_in(audience)!r}"
+    problem = f"it would go to the team {name_in(audience)!r}, but you are not in it"
     return DomainError(ErrorCode.CONFLICT, problem, NextStep(Step.LIST_CIRCLES))

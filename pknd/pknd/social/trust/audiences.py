@@ -385,7 +385,7 @@ def past_notice(view: PeopleView, circle: AnyCircle) -> str | None:
     """Tell a member who was added without a team's earlier pages that she cannot read them."""
     if view.me not in circle.people or circle.has_past(view.me):
         return None
-    notice = f"you cannot read the pages that {circle_label(view, circle)} had before you joined"
+    notice = f"you cannot read any pages that {circle_label(view, circle)} had before you joined"
     return f"{notice}; ask {view.join_names(circle.admins)} for access" if circle.admins else notice
 
 

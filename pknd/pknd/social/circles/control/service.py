@@ -172,7 +172,7 @@ class CircleService(SectionCommands, ParticipationCommands):
             warnings = []
         else:
             warnings = [
-                f"{names} can read what comes from now on; --past gives them what is there already, too"
+                f"{names} can read what comes from now on; --past with pkn team add gives earlier pages too"
             ]
         readers = readers_of(self._people.view.circles.get(circle.id)).intersection(people) - circle.people
         if readers:
