@@ -161,6 +161,7 @@ async def test_a_leaver_leaves_the_list_and_ends_the_links(team: Team) -> None:
     anna, bruno, chiara, link = team
     await join(chiara, link)
     await befriend(bruno, chiara)
+    await settle()
     left = await bruno.daemon.social.circles.leave("aero")
     assert not any("connected" in one for one in left.warnings)
     await settle()
