@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from enum import Enum, auto
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.kinds import TEXT_KINDS, Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.steps import NextStep, Step
@@ -65,7 +65,6 @@ from pknd.storage.store.records.items.states import current_version, state_of
 from pknd.storage.store.records.lookup import StoredRecord, earlier_notices, get_record, stored_versions
 
 _EMBEDDED_TYPE_PREFIXES = ("image/", "audio/", "video/")
-_TEXT_KINDS = {Kind.NOTE, Kind.PAGE}
 
 
 class OriginalFate(Enum):
@@ -164,7 +163,7 @@ def plan_audience_change(
     check_writer(people, new_audience)
     kind = Kind(request.kind or version.record.kind)
     is_audience_wider = widens_audience(old_audience, new_audience, people)
-    if kind != version.record.kind and not {kind, Kind(version.record.kind)} <= _TEXT_KINDS:
+    if kind != version.record.kind and not {kind, Kind(version.record.kind)}.issubset(TEXT_KINDS):
         raise DomainError(
             ErrorCode.CONFLICT, f"a {version.record.kind} cannot become a {kind} here", "edit it"
         )

@@ -63,6 +63,7 @@ class NetworkObserver:
 
     async def alerts(self) -> list[Alert]:
         """List the alert about what now keeps people apart, if anything does."""
+        self.checked_facts = None
         stale_before = self._clock() - USER_WAIT_SECONDS
         if any(
             not target.is_blocked or (target.announced_at or 0) < stale_before

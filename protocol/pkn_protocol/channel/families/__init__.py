@@ -4,12 +4,14 @@ Each subject of `messages` gets a module here, whose table is built from the dec
 """
 
 import sys
-from types import ModuleType
+from importlib.machinery import ModuleSpec
+from importlib.util import module_from_spec
 
 from pkn_protocol.channel.declaration import ROW_BY_NAME
 
 for name, row in ROW_BY_NAME.items():
     subject = row.kind.__module__.rpartition(".")[2]
-    module = sys.modules.setdefault(f"{__name__}.{subject}", ModuleType(f"{__name__}.{subject}"))
+    spec = ModuleSpec(f"{__name__}.{subject}", None)
+    module = sys.modules.setdefault(spec.name, module_from_spec(spec))
     setattr(module, subject.upper(), (*getattr(module, subject.upper(), ()), (name, row)))
     globals()[subject] = module

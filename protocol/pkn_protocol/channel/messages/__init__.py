@@ -7,7 +7,12 @@ versions can add fields.
 
 # ruff: noqa: F403
 
+from functools import reduce
+from operator import or_
+from typing import TYPE_CHECKING
+
 from pkn_protocol.aliases import add_aliases
+from pkn_protocol.channel.declaration import ROW_BY_NAME
 from pkn_protocol.channel.declaration import Envelope as Envelope
 from pkn_protocol.channel.declaration import Message as Message
 from pkn_protocol.channel.messages.comparison import *
@@ -21,5 +26,9 @@ from pkn_protocol.channel.messages.records import *
 from pkn_protocol.channel.messages.search import *
 from pkn_protocol.channel.messages.teams import *
 from pkn_protocol.channel.messages.wants import *
+
+if not TYPE_CHECKING:
+    # It was released as a union, from which programs may list the types.
+    Message = reduce(or_, (row.kind for row in ROW_BY_NAME.values()))
 
 add_aliases(globals())

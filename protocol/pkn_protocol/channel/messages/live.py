@@ -28,7 +28,7 @@ from pkn_protocol.records.schema import (
 
 def _check_run(batches: tuple[Batch, ...]) -> tuple[Batch, ...]:
     if sum(batch.size for batch in batches) > drafts.MAX_RUN_BYTES:
-        raise BadField(f"batches: {drafts.MAX_RUN_BYTES} bytes of steps are allowed")
+        raise BadField(f"{drafts.MAX_RUN_BYTES} bytes of steps are allowed")
     return batches
 
 

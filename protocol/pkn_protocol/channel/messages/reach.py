@@ -41,7 +41,7 @@ Endpoint: TypeAlias = tuple[str, int]
 
 def _read_host(packed: bytes) -> str:
     if len(packed) not in (4, 16):
-        raise BadField("address: 4 or 16 bytes are expected")
+        raise BadField("4 or 16 bytes are expected")
     return str(ip_address(packed))
 
 

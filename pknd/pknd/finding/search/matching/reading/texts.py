@@ -1,7 +1,7 @@
 """Loading of the texts of items.
 
 Search needs the texts to check quoted phrases, and to pick the passages to show. A plain `str` is a complete
-text. An incomplete one is a `PartialText`, which only those callers notice that conclude from a missing word.
+text. An incomplete one is a `PartialText`, so a word that it lacks may still be in the item.
 """
 
 from __future__ import annotations
@@ -95,26 +95,25 @@ class ItemTextReader:
 
     def read_text(self, db: sqlite3.Connection, version: AnyRecord) -> str | None:
         """Return the visible text of an item, or None if it is not stored locally."""
-        return self._read(db, version, FIRST_READ_BYTES)
+        return self._read(db, version, in_full=False)
 
-    def _read(self, db: sqlite3.Connection, version: AnyRecord, max_bytes: int) -> str | None:
+    def _read(self, db: sqlite3.Connection, version: AnyRecord, *, in_full: bool) -> str | None:
         """Read the item's recognised words, or else the text that was extracted from it, or else its own."""
         if (recognised_words := searchable_words(db, version.record)).paragraphs:
             return _recognised_text(db, version, recognised_words)
-        if document_of(version.record) and (text := self._read_extracted(db, version, max_bytes)):
+        if document_of(version.record) and (text := self._read_extracted(db, version, in_full=in_full)):
             return text
         if has_page(version.record):
-            return self._read_bookmark(db, version, max_bytes)
-        return self._read_payload(db, version, max_bytes)
+            return self._read_bookmark(db, version, _bytes_to_read(in_full=in_full))
+        return self._read_payload(db, version, in_full=in_full)
 
-    def _read_extracted(self, db: sqlite3.Connection, version: AnyRecord, max_bytes: int) -> str:
+    def _read_extracted(self, db: sqlite3.Connection, version: AnyRecord, *, in_full: bool) -> str:
         if not version.rowid:
             return ""
-        is_first_read = max_bytes == FIRST_READ_BYTES
-        extracted = document_text(db, version.rowid, max_bytes=max_bytes if is_first_read else 0)
+        extracted = document_text(db, version.rowid, max_bytes=0 if in_full else FIRST_READ_BYTES)
         text = extracted.text if extracted else ""
         # The cut may have taken a part of a character.
-        is_cut = is_first_read and len(text.encode()) > max_bytes - 4
+        is_cut = not in_full and len(text.encode()) > FIRST_READ_BYTES - 4
         return self._make_prefix(text, version) if is_cut else text
 
     def _read_bookmark(self, db: sqlite3.Connection, version: AnyRecord, max_bytes: int) -> str:
@@ -125,7 +124,8 @@ class ItemTextReader:
         text = f"{note}\n\n{without_title_heading(web_page or item.excerpt, item.title)}".strip()
         return PartialText(text) if web_page is None else text
 
-    def _read_payload(self, db: sqlite3.Connection, version: AnyRecord, max_bytes: int) -> str | None:
+    def _read_payload(self, db: sqlite3.Connection, version: AnyRecord, *, in_full: bool) -> str | None:
+        max_bytes = _bytes_to_read(in_full=in_full)
         item = version.record.body
         if not isinstance(item, Item) or item.payload is None:
             return None
@@ -136,7 +136,7 @@ class ItemTextReader:
             text = None if source is None else searchable_text(source, item.payload.type)
         if text is None or item.payload.size <= max_bytes:
             return text
-        if max_bytes == MAX_ANALYSED_BYTES:
+        if in_full:
             return PartialText(text)
         prefix = self._make_prefix(text, version)
         # In a transcript, later cues decide which names are speakers.
@@ -161,8 +161,12 @@ class ItemTextReader:
 
     def _make_prefix(self, text: str, version: AnyRecord) -> TextPrefix:
         prefix = TextPrefix(text)
-        prefix.read_all = partial(self._read, version=version, max_bytes=MAX_ANALYSED_BYTES)
+        prefix.read_all = partial(self._read, version=version, in_full=True)
         return prefix
+
+
+def _bytes_to_read(*, in_full: bool) -> int:
+    return MAX_ANALYSED_BYTES if in_full else FIRST_READ_BYTES
 
 
 def _recognised_text(db: sqlite3.Connection, version: AnyRecord, recognised: RecognisedText) -> str:
