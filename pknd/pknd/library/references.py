@@ -311,7 +311,7 @@ def find_previous_version(db: sqlite3.Connection, version: StoredRecord) -> Stor
     if previous is None:
         raise DomainError(
             ErrorCode.CONFLICT,
-            "there is no version before it to compare it with",
+            "this computer has no version before it to compare it with",
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(version.record.item_id)}),
         )
     return _require_visible(db, previous)

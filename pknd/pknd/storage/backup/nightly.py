@@ -100,7 +100,7 @@ class NightlyBackups:
         made_at = last_night.get("made")
         age_ms = self._env.now() - (made_at or last_night.get("since") or self._env.now())
         days = count(age_ms // DAY_MS, "day") if age_ms >= DAY_MS else "less than a day"
-        age = f"the last one is {days} old" if made_at else "there is none in that folder yet"
+        age = f"the last one is {days} old" if made_at else "that folder has no backup yet"
         if (error := self.error) is not None:
             text = f"the nightly backup failed: {error}; {age}"
             alerts.append(AlertKind.BACKUP.fault(text, error.hint or "see the log"))

@@ -167,13 +167,12 @@ class CircleService(SectionCommands, ParticipationCommands):
         await self.change_members(circle, add_members)
         names = self._people.view.join_names(people)
         if request.past:
-            warnings = [f"{names} can read what is in the team already"]
+            warnings = [f"{names} can also read the team's earlier pages"]
         elif is_rename:
             warnings = []
         else:
-            warnings = [
-                f"{names} can read what comes from now on; --past with pkn team add gives earlier pages too"
-            ]
+            advice = "--past with pkn team add gives the earlier pages too"
+            warnings = [f"{names} can read the pages that are written or edited from now on; {advice}"]
         readers = readers_of(self._people.view.circles.get(circle.id)).intersection(people) - circle.people
         if readers:
             warnings.append(f"{self._people.view.join_names(readers)} can only read and comment, as before")

@@ -80,6 +80,8 @@ for (const type of ["click", "submit"]) {
     const leaves = type === "click" ? "a[href^='/']" : "form:not([data-editor], [method=dialog])";
     if (!event.target.closest(leaves)) return;
     event.preventDefault();
+    if (type === "submit")
+      notice.textContent = "Not sent, since pkn does not answer. Press again when it is back.";
     notice.animate({ opacity: [0.2, 1] }, BEAT_MS / 2);
   };
   addEventListener(type, hold, true);
