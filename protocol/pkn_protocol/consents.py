@@ -1,9 +1,6 @@
-"""The settings that tell other people something about the user. Every face loops over `CONSENTS`.
+"""The settings that tell other people something about the user. Every face loops over `CONSENTS`."""
 
-Each is on for an identity that began with it. After an upgrade it is off until the user has answered.
-"""
-
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 
 class Consent(NamedTuple):
@@ -12,6 +9,10 @@ class Consent(NamedTuple):
     """The name in stored keys and in the browser's addresses. Like the next two, it never changes."""
     form_field: str
     device_topic: str
+    default: bool
+    """The value for a new identity. After an upgrade it is off until the user has answered."""
+    occasion: Literal["friend", "helper"]
+    """Whose arrival makes the question matter."""
     label: str
     question: str
     notice: str
@@ -24,6 +25,8 @@ LEADS = Consent(
     code="leads",
     form_field="give",
     device_topic="leads",
+    default=True,
+    occasion="friend",
     label="Name my friends to friends and colleagues",
     question="May pkn name your friends to others, so that they find more notes offline?",
     notice="Your friends can find each other's public notes offline, "
@@ -37,6 +40,8 @@ PARCELS = Consent(
     code="parcels",
     form_field="leave",
     device_topic="helpers",
+    default=True,
+    occasion="helper",
     label="Leave what I write with a helper, for people who are offline",
     question="May {helpers} pass on what you write to people who are offline?",
     notice="pkn leaves parcels for offline readers with helpers, who learn whom you write to.",

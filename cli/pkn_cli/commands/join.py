@@ -134,10 +134,10 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
     if app.json:
         app.print_json(reply)
     elif join_status.circle is not None:
-        _print_team_welcome(app, join_status.circle)
+        _print_team_welcome(app, join_status.circle, may_ask=not yes)
         if join_status.circle.mailbox and place is None:
             offer_mailbox(app, join_status.circle.name, join_status.circle.mailbox)
-        note_team_searches(app, join_status.circle)
+        note_team_searches(app, join_status.circle, may_ask=not yes)
     elif join_status.knocking:
         app.say(GUEST_WAITS)
         app.note(f"your request waits in the mailbox; {typed('join')} shows it")
@@ -145,13 +145,13 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         app.say_wrapped(sanitized(helper_explanation(join_status)))
         app.note(f"your daemon finishes by itself, and trusts nobody until then; {typed('join')} shows it")
     elif join_status.person is not None:
-        _print_new_friend(app, join_status.person)
+        _print_new_friend(app, join_status.person, may_ask=not yes)
     else:
         _print_problems(join_status)
         _note_range(app, join_status)
         if join_status.mailbox:
             app.note(
-                f"this team has a mailbox, which needs no connection: {typed('join LINK --mailbox PLACE')}"
+                f"this team has a mailbox, which needs no connection: {typed('join CODE --mailbox PLACE')}"
             )
             if place := ask_for_mailbox_place(app):
                 _join(app, invitation, name, place, yes=yes)
@@ -166,7 +166,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
         )
 
 
-def _print_new_friend(app: App, friend: Person) -> None:
+def _print_new_friend(app: App, friend: Person, *, may_ask: bool) -> None:
     if is_piped():
         print_person(friend, show_key=False)
     else:
@@ -176,11 +176,11 @@ def _print_new_friend(app: App, friend: Person) -> None:
         "Each of you can read what the other publishes to trusted people, old versions too. "
         f"To undo it: {typed('untrust {}', person_argument(friend.id, friend.petname))}"
     )
-    ask_consents(app)
+    ask_consents(app, may_ask=may_ask)
     note_consents(app)
 
 
-def _print_team_welcome(app: App, circle: Circle) -> None:
+def _print_team_welcome(app: App, circle: Circle, *, may_ask: bool) -> None:
     name = sanitized(circle.name)
     other_members_text = count(len(circle.members) - circle.owner_left, "other person", "other people")
     app.say(f"You are in {name} now, with {other_members_text}")
@@ -189,8 +189,9 @@ def _print_team_welcome(app: App, circle: Circle) -> None:
         app.note("you are a reader there: you can comment and suggest changes, but not publish or edit")
         return
     option = shell_command("--to {}", circle.name)
-    app.note(f"its people read what you publish with {option}; the link made nobody trust anybody")
-    if can_ask() and click.confirm(f"Publish to {name} whenever you name no other readers?", err=True):
+    app.note(f"its people read what you publish with {option}; joining does not make them your friends")
+    question = f"Publish to {name} whenever you name no other readers?"
+    if may_ask and can_ask() and click.confirm(question, err=True):
         app.client.call(SET_SETTING.of("default_audience"), SettingRequest(circle.name))
     else:
         app.note(f"to publish there by default: {typed('config set default_audience {}', circle.name)}")

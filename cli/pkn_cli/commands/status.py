@@ -84,8 +84,8 @@ def status(app: App, review: bool, yes: bool) -> None:
     if sys.stderr.isatty():
         note_defaults(app, state)
         if not all(consent.is_on for consent in state.consents):
-            ask_consents(app, may_ask=not yes)
-            note_consents(app)
+            ask_consents(app, state, may_ask=not yes)
+            note_consents(app, state)
     _print_alerts(app, [alert for alert in alerts if alert not in dangers])
     if (diagnosis := state.diagnosis) and all(alert.code != diagnosis.code for alert in alerts):
         app.note(f"{diagnosis.text}; {diagnosis.next or diagnosis.hint}")

@@ -482,7 +482,7 @@ def join(app: App, name: str, yes: bool) -> None:
         question="Come along?",
     )
     _print_change(app, circle)
-    note_team_searches(app, circle)
+    note_team_searches(app, circle, may_ask=not yes)
 
 
 @team.command(

@@ -60,7 +60,7 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
         app.say(line)
     app.say(sanitized(message or invitation.invitation, lines=True).rstrip())
     if invitation.kind == "device":
-        join_command = shell_command("pkn up --join TEXT")
+        join_command = shell_command("pkn up --join CODE")
         app.note(
             f"on your new computer type: {join_command}; it works once, until "
             f"{format_time(invitation.expires)}"
@@ -70,10 +70,11 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
             app.note("keep pkn running here: this computer dials the server until it has joined")
     elif invitation.circle is not None:
         join_command = shell_command(
-            "pkn join LINK --mailbox PLACE" if invitation.mailbox else "pkn join LINK"
+            "pkn join CODE --mailbox PLACE" if invitation.mailbox else "pkn join CODE"
         )
         app.note(
-            f"each person types: {join_command}; it works many times, until {format_time(invitation.expires)}"
+            f"send this code to each person, who types: {join_command}; it works many times, until "
+            f"{format_time(invitation.expires)}"
         )
         if invitation.reader:
             app.note("they join as readers, who comment and suggest but cannot edit")
@@ -82,9 +83,9 @@ def print_invitation(app: App, invitation: Invitation, *, message: str | None = 
             f"anybody who has it can read all of {sanitized(invitation.circle)}; to end it: {remove_command}"
         )
     else:
-        join_command = shell_command("pkn join TEXT")
+        join_command = shell_command("pkn join CODE")
         app.note(
-            f"send it to one person, who types: {join_command}; it works once, until "
+            f"send this code to one person, who types: {join_command}; it works once, until "
             f"{format_time(invitation.expires)}"
         )
     if explanation := host_explanation(invitation):

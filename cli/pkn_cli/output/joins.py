@@ -47,7 +47,7 @@ def note_waiting_joins(app: App, *, teams_only: bool = False) -> None:
             )
 
 
-def note_team_searches(app: App, team: Circle) -> None:
+def note_team_searches(app: App, team: Circle, *, may_ask: bool = True) -> None:
     if not team.searches or team.team is not None:
         return
     if claim_notice(app.home, "team-searches"):
@@ -55,6 +55,6 @@ def note_team_searches(app: App, team: Circle) -> None:
             "Teams that you start or join answer your searches, and see your name, words and filters; "
             f"more: {typed('team searches {}', team.name)}"
         )
-        app.note(f"So do friends; to search only within your teams: {typed('config set search_scope teams')}")
-    ask_consents(app)
+        app.note(f"Friends get your searches too. To stop that: {typed('config set search_scope teams')}")
+    ask_consents(app, may_ask=may_ask)
     note_consents(app)

@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from pkn_protocol.amounts import join_with_and
-from pkn_protocol.consents import CONSENTS, LEADS, PARCELS
+from pkn_protocol.consents import CONSENTS, LEADS
 from pkn_protocol.control.status import (
     Alert,
     LeadsState,
@@ -96,7 +96,7 @@ class StatusReport(AlertList):
         parcels = self._network.courier.state()
         for setting, consent in CONSENTS.items():
             is_chosen = getattr(self._config.config, setting) is not None
-            if is_chosen or (consent is PARCELS and not parcels.needs_answer):
+            if is_chosen or (consent.occasion == "helper" and not parcels.needs_answer):
                 continue
             is_on = consent in self._people.view.default_consents
             question = consent.question.format(helpers=join_with_and(parcels.helpers))

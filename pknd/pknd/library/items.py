@@ -764,7 +764,8 @@ class Items:
         version, _ = await fetch_for_display(self._env.store, self.contents, ref, timeout_s)
         await self.contents.download(version, timeout_s)
         facts = await self._media_service.metadata(version)
-        if not facts.width or (facts.height or 0) > _MAX_PHOTO_ASPECT * facts.width:
+        short_side, long_side = sorted((facts.width or 0, facts.height or 0))
+        if not short_side or long_side > _MAX_PHOTO_ASPECT * short_side:
             return None
         with contextlib.suppress(LibraryError):  # An alert names it.
             return await self._media_service.scale_picture(version, max_side)

@@ -100,6 +100,41 @@ def test_a_photo_is_uploaded_once_and_shown_smaller(phone: Page) -> None:
     shown, whole = (phone.request.get(source, headers={"Accept": kind}) for kind in ("image/*", "*/*"))
     assert shown.headers["cache-control"] == "no-store"
     assert len(shown.body()) * 3 < len(whole.body())
+    assert b"ICC_PROFILE" in shown.body()
+    download = phone.request.get(source, params={"save": ""}, headers={"Accept": "image/*"})
+    assert download.body() == whole.body()
+
+
+def test_a_refused_text_comes_back_without_a_second_upload(phone: Page) -> None:
+    phone.goto(address(phone, "write?title=Panorama&tags=" + "long" * 100))
+    visual(phone).tap()
+    attach(phone, (4800, 600))
+    expect(phone.locator("[data-draft-state]")).to_have_text("Draft")
+    with phone.expect_response(lambda reply: reply.request.is_navigation_request()) as refusal:
+        phone.locator("button.done").tap()
+    assert refusal.value.status == 422
+    assert int(refusal.value.request.all_headers()["content-length"]) < 100_000
+    visual(phone).wait_for()
+    phone.locator("[name=tags]").evaluate("field => field.value = ''")
+    phone.locator("button.done").tap()
+    phone.wait_for_url("**/items/*")
+    expect(phone.locator(".prose img")).to_have_js_property("naturalWidth", 4800)
+
+
+def test_a_comment_begun_without_an_answer_loses_erased_words(phone: Page, anna: InsideNode) -> None:
+    item = team_page("# Door\n\nThe code is qqsesame.\n", anna)
+    phone.goto(address(phone, f"items/{item}"))
+    phone.context.set_offline(True)
+    phone.get_by_label("Your comment").fill("Is qqsesame right?")
+    phone.wait_for_function("() => JSON.stringify(localStorage).includes('right?')")
+    later = phone.context.new_page()
+    page_address = phone.url
+    phone.close()
+    anna.pkn("retract", "--words", "qqsesame", "--team", "aero", "--yes")
+    later.context.set_offline(False)
+    later.goto(page_address)
+    expect(later.get_by_label("Your comment")).to_have_value("Is [erased] right?")
+    expect(later.get_by_text("Words were erased from this page")).to_be_visible()
 
 
 def test_an_unsent_comment_outlasts_its_tab_without_erased_words(phone: Page, anna: InsideNode) -> None:
@@ -116,7 +151,7 @@ def test_an_unsent_comment_outlasts_its_tab_without_erased_words(phone: Page, an
 
     neighbour.goto(address(neighbour, ""))
     expect(neighbour.locator(".toast")).to_contain_text("A comment was not sent")
-    neighbour.goto(page_address)
+    neighbour.get_by_role("link", name="Open its page").tap()
     expect(neighbour.get_by_label("Your comment")).to_have_value("Is [erased] right?")
     assert "qqsesame" not in all_words(neighbour, "localStorage")
     neighbour.get_by_role("button", name="Comment", exact=True).tap()

@@ -16,7 +16,7 @@ from tests.support.harness import running
 from tests.support.helpers import awake, join_helper, key_of, marks, new_helper, parcels_at, replies
 from tests.support.inside_node import Background, InsideNode, settle
 from tests.support.named_readers import TO_BOTH, reads, whole_files
-from tests.support.page import read_view
+from tests.support.page import browser_of, read_view
 from tests.support.people import Person
 
 pytestmark = pytest.mark.slow
@@ -100,6 +100,11 @@ def test_nothing_is_left_with_a_helper_that_is_only_a_colleague(tmp_path):
 
 
 def test_an_upgraded_home_asks_first_and_the_setting_withdraws(friends):
+    async def send_stray_answers():
+        async with browser_of(anna.inside.daemon) as browser:
+            await browser.send("/machine/leads", leave="true")
+            await browser.send("/machine/parcels")
+
     server, anna, _ = friends
     with awake(anna):
         Background.current().run(anna.inside.env.store.write(ON_BY_DEFAULT[PARCELS].remove))
@@ -109,6 +114,8 @@ def test_an_upgraded_home_asks_first_and_the_setting_withdraws(friends):
         assert parcels_at(server) == 0
         reason = "Server could pass that on, if you turn on the setting leave_parcels"
         assert reason in marks(anna)[0]
+        assert "pass on what you write" not in on_terminal(anna, "invite", typed="y")
+        Background.current().run(send_stray_answers())
         assert "May Server pass on what you write" in read_view(anna, "/notices").text_content()
         assert "learns for whom" in " ".join(on_terminal(anna, "status", typed="y").split())
         settle()

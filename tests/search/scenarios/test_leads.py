@@ -368,6 +368,11 @@ def test_a_terminal_asks_an_upgraded_home_once_but_stops_no_script(tmp_path, typ
         run(carla.inside.daemon.social.people.on_circles_changed(()))
         assert question not in on_terminal(carla, "status", typed="y", is_piped=True)
         assert question not in on_terminal(carla, "trust", did_key(Person("Bea").author), "--yes", typed="y")
+        with running(dora := InsideNode("Dora", tmp_path)):
+            dora.pkn("team", "new", "aero")
+            for kind in ((), ("--team", "aero")):
+                code = dora.run("invite", *kind).stdout.strip()
+                assert "[y/N]" not in on_terminal(carla, "join", code, "--yes", typed="y")
         assert carla.pkn("status")["leads"]["gives"] is None
         assert question in on_terminal(carla, "status", typed=typed)
         assert carla.pkn("status")["leads"]["gives"] is gives

@@ -15,7 +15,7 @@ from pknd.faces.web.face import FACE, browser_port, cookie_name, redirect_to
 from pknd.faces.web.gate import HOST
 from pknd.faces.web.routing import WebRoute, get
 
-_EXTERNALLY_LINKABLE_PATTERN = re.compile(r"/items/bafyrei[a-z2-7]{52}(?:@[0-9]{1,6})?|/bookmarks")
+_EXTERNALLY_LINKABLE_PATTERN = re.compile(r"/items/bafyrei[a-z2-7]{52}(?:@[0-9]{1,6})?|/bookmarks|/write")
 """The paths that other sites may link to.
 
 Opening these views publishes nothing and contacts no site. An item must be named by its id, since a title
@@ -84,5 +84,6 @@ def answer_unknown_browser(request: web.Request) -> web.Response:
 async def _redirect_to_view(request: web.Request) -> web.StreamResponse:
     if not _EXTERNALLY_LINKABLE_PATTERN.fullmatch(path := request.path.removeprefix(_REDIRECT_PATH_PREFIX)):
         raise web.HTTPNotFound
-    query = request.rel_url.raw_query_string
+    # Another site must not choose the readers.
+    query = request.rel_url.without_query_params("to").raw_query_string
     return redirect_to(f"{path}?{query}" if query else path)

@@ -24,7 +24,7 @@ AvifImagePlugin.DEFAULT_MAX_THREADS = 1
 
 
 def make_thumbnail(file: BinaryIO, max_side: int) -> bytes:
-    """Make a JPEG thumbnail of a picture, without metadata and with sides of at most `max_side` pixels."""
+    """Make a JPEG thumbnail with sides of at most `max_side` pixels, and no metadata but its colours."""
     with Image.open(file) as picture:
         picture.draft("RGB", (max_side, max_side))
         picture.thumbnail((max_side, max_side))
@@ -32,7 +32,8 @@ def make_thumbnail(file: BinaryIO, max_side: int) -> bytes:
         thumbnail = orient_and_flatten(picture)
         # Pillow would copy some metadata, such as a JPEG's comment.
         thumbnail.info = {}
-        thumbnail.save(output, "JPEG", quality=_JPEG_QUALITY)
+        profile = picture.info.get("icc_profile") if picture.mode == "RGB" else None
+        thumbnail.save(output, "JPEG", quality=_JPEG_QUALITY, icc_profile=profile)
         return output.getvalue()
 
 

@@ -44,8 +44,9 @@ def write_founding_records(db: sqlite3.Connection, env: Environment, name: str |
             save_rollback(db, Rollback(RECOVERY, time=now))
         else:
             # An earlier identity may have been promised that its friends stay unknown to each other.
-            for flag in ON_BY_DEFAULT.values():
-                flag.put(db, b"")
+            for consent, flag in ON_BY_DEFAULT.items():
+                if consent.default:
+                    flag.put(db, b"")
         own_records.store(record or _sign_device_record(env, now))
     if OWN_STATE.get(db) is None and own_recovery_records(db, keys.author):
         # The recovery records are older than this database, which was rebuilt from parts of another one.

@@ -388,7 +388,7 @@ SETTINGS: dict[str, SettingRule] = {
     **{
         setting: SettingRule(
             _parse_bool,
-            "true; after an upgrade false, until you are asked",
+            "true; after an upgrade false, until you are asked" if consent.default else "false",
             "true or false",
             f"{setting} = false",
             f"{consent.label}. {consent.details}",

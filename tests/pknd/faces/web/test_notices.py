@@ -27,6 +27,21 @@ def test_a_warning_about_readers_stays_beside_the_most_urgent_notice() -> None:
     assert [board.links_of(notice) for notice in board.shown] == [[("1 more notice", "/notices")], []]
 
 
+def test_a_question_keeps_the_notices_above_the_news() -> None:
+    disclosure = PageNotice("leads", Urgency.DISCLOSURE, "pkn names your friends.")
+    reminder = PageNotice("safety", Urgency.DECISION, "There is no backup.", is_reminder=True)
+    question = PageNotice("circle-return", Urgency.DECISION, "A former member asks to come back.")
+    assert NoticeBoard([disclosure, reminder], "/notices").only_discloses
+    assert not NoticeBoard([disclosure, question], "/notices").only_discloses
+
+
+@pytest.mark.slow
+async def test_a_member_is_still_told_who_gets_her_searches(anna, browser: Browser) -> None:
+    await anna.daemon.social.circles.create("aero", CircleRequest())
+    for address in ("/circles", "/people"):
+        assert "answer your searches, and see your name" in (await browser.get(address))[1]
+
+
 @pytest.mark.parametrize("code", ["folder-export-shared", "kept-note-stays", "circle-blocked"])
 def test_a_failed_backup_hides_no_leak_and_a_dispute_stays(code: str) -> None:
     alerts = [

@@ -184,6 +184,20 @@ async def test_a_code_outlasts_previews_and_works_once_for_minutes(anna):
 
 
 @pytest.mark.slow
+async def test_another_app_hands_a_link_to_the_editor_but_chooses_no_readers(anna):
+    app = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document"}
+    shortcut = "/write?text=https%3A%2F%2Fexample.org%2Fa%3Fb%3D1%26c&to=public"
+    async with phone_of(anna) as phone:
+        status, page = await phone.get(shortcut, **app)
+        assert status == 200 and "token" not in page
+        [onward] = html.fromstring(page).xpath("//a[@data-onward]/@href")
+        editor = html.fromstring((await phone.get(onward, **{"Sec-Fetch-Site": "same-origin"}))[1])
+        [fields] = [form.fields for form in editor.forms if "data-editor" in form.attrib]
+        assert fields["text"].strip() == "https://example.org/a?b=1&c" and fields["to"] != "public"
+        assert (await phone.get(shortcut, **app | {"Sec-Fetch-Dest": "iframe"}))[0] == 403
+
+
+@pytest.mark.slow
 async def test_a_removed_computer_pairs_a_phone_for_reading(tmp_path):
     laptop = await removed_laptop(Inside("Anna", tmp_path))
     async with awake(laptop), phone_of(laptop, pairs=False) as phone:

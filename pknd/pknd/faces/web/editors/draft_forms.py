@@ -6,6 +6,7 @@ import asyncio
 import re
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
 from aiohttp import web
@@ -93,11 +94,12 @@ def draft_to_values(draft: PrivateDraft) -> dict[str, str]:
     return values | {**draft.fields, "draft": draft.id, "cause": draft.cause}
 
 
-async def encode_draft_base(face: Face, item: ItemDetail) -> str:
+async def encode_draft_base(face: Face, item: ItemDetail, *, with_text: bool = True) -> str:
     """Encode the text and versions that an edit of an item starts from, for a hidden form field."""
     content = DraftContent(item.title, item.tags, (item.text or "").replace("\r\n", "\n"))
     versions = tuple(map(parse_cid, item.shown or (item.id,)))
-    return encode_base(await face.library.drafts.build_base(parse_cid(item.item), versions, content))
+    base = await face.library.drafts.build_base(parse_cid(item.item), versions, content)
+    return encode_base(base if with_text else replace(base, content=None))
 
 
 async def editor_context(
@@ -138,6 +140,7 @@ async def editor_context(
     context = {
         "values": values,
         "other_drafts": other_drafts,
+        "comment_base": item and await encode_draft_base(face, item, with_text=False),
         "opening": "apart" if requested_id == NEW_DRAFT else "page",
     }
     if not resumable:

@@ -224,7 +224,7 @@ async def handle_editor_form(
         if _wants_json(request):
             # The script now sends the form in the ordinary way.
             await asyncio.to_thread(face.pending_files.remove, form.files)
-            return web.json_response({"returns": True})
+            return web.json_response({"returns": True, "files": [file.name for file in form.files]})
         context["refusal"], status = explain_error(error, request), 422
         context["consent"] = take_question()
         try:

@@ -39,6 +39,8 @@ class PageNotice:
     since: int | None = None
     always_shown: bool = False
     """Whether the notice warns about the readers of the view's pages, or says that pages are missing."""
+    is_reminder: bool = False
+    """Whether a decision stands in nearly every new home, so that nobody waits for it."""
 
     @property
     def is_warning(self) -> bool:
@@ -60,9 +62,10 @@ class NoticeBoard:
 
     @property
     def only_discloses(self) -> bool:
-        """Whether the shown notice is a disclosure, with no warning behind it."""
+        """Whether the shown notice is a disclosure, with no warning or question behind it."""
         is_disclosure = any(notice.urgency is Urgency.DISCLOSURE for notice in self.shown)
-        return is_disclosure and not any(notice.is_warning for notice in self.ranked)
+        asks = any(notice.urgency is Urgency.DECISION and not notice.is_reminder for notice in self.ranked)
+        return is_disclosure and not asks and not any(notice.is_warning for notice in self.ranked)
 
     def links_of(self, notice: PageNotice) -> list[StepLink]:
         """List the links after a shown notice. The first notice counts those that are not shown."""

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from aiohttp import web
 
 from pkn_protocol.alerts import AlertKind, Urgency, urgency_of, without_problems
-from pkn_protocol.consents import CONSENTS, LEADS
+from pkn_protocol.consents import CONSENTS
 from pkn_protocol.control.deliveries import Undelivered, undelivered_words
 from pkn_protocol.control.status import NEWER_RELEASE, Alert, OpenConsent, OpenDefault
 from pkn_protocol.control.steps import NextStep, Notice, Step
@@ -94,9 +94,9 @@ async def _privacy_notices(face: Face) -> list[PageNotice]:
     status = face.services.status
     defaults = await status.exposing_defaults()
     notices = [_defaults_notice(defaults)] if defaults else []
-    notices += map(_consent_notice, status.open_consents())
-    if not face.social.people.view.trusted:
-        notices = [notice for notice in notices if notice.code != LEADS.code]  # She has nobody to name.
+    occasions = ("helper", "friend") if face.social.people.view.trusted else ("helper",)
+    due = (consent for consent in status.open_consents() if CONSENTS[consent.setting].occasion in occasions)
+    notices += map(_consent_notice, due)
     return [notice for notice in notices if not await status.is_dismissed(notice.code)]
 
 
@@ -112,6 +112,7 @@ def _defaults_notice(defaults: Sequence[OpenDefault]) -> PageNotice:
         explanation=" ".join(sentences),
         answers=(Answer("Change…", "change"), Answer("Got it")),
         answer_address="/machine/defaults",
+        is_reminder=True,
     )
 
 

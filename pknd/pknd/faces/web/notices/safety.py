@@ -40,5 +40,6 @@ async def safety_notices(request: web.Request, alert_codes: Collection[str]) -> 
         link=StepLink("Set up a way back", "/backup"),
         answers=tuple(answers),
         answer_address="/backup/later",
+        is_reminder=True,
     )
     return [notice]

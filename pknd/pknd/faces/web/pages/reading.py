@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import aclosing
 from dataclasses import replace
 
 from aiohttp import web
@@ -16,6 +17,7 @@ from pknd.faces.web.common.paging import Paging, requested_page
 from pknd.faces.web.common.trees import load_item_tree
 from pknd.faces.web.common.usual_readers import choose_default_readers
 from pknd.faces.web.common.words import describe_dimensions, informative_tags
+from pknd.faces.web.editors.draft_forms import encode_draft_base
 from pknd.faces.web.face import FACE, ON_PHONE, REVISION, Face, digest, redirect_to
 from pknd.faces.web.news.inbox import mark_item_news_read
 from pknd.faces.web.news.watching import page_watch_button
@@ -130,6 +132,7 @@ async def _show_item(request: web.Request) -> web.StreamResponse:
         threads=await build_threads(face, detail, known_people, text.html),
         model_offer=await offer_for_question(request, detail),
         around=await load_question_context(face, detail),
+        comment_base=await encode_draft_base(face, detail, with_text=False),
         replying=request.query.get("reply"),
         paging=Paging(page, detail.comment_count),
         suggested=await asyncio.to_thread(suggestion_blocks, detail.comments) if has_suggestions else {},
@@ -253,16 +256,17 @@ async def _send_item_content(request: web.Request) -> web.StreamResponse:
     )
     # A download, or a picture that is opened alone, stays whole.
     is_shown_on_phone = ON_PHONE in request.app and request.headers.get("Accept", "").startswith("image/")
-    if is_shown_on_phone and content.media_type == "image/jpeg" and content.size > _MAX_WHOLE_PHOTO_BYTES:
-        copy = await items.scale_photo(ref, _PHONE_PHOTO_PIXELS, timeout_s=_CONTENT_FETCH_TIMEOUT_SECONDS)
-        if copy is not None:
-            await content.chunks.aclose()
-            return _jpeg_response(copy)
+    is_large_photo = content.media_type == "image/jpeg" and content.size > _MAX_WHOLE_PHOTO_BYTES
     is_inline = content.media_type in PICTURE_TYPES or content.media_type.startswith(_INLINE_MEDIA_TYPES)
     security_policy = _CONTENT_POLICY if content.media_type != "application/pdf" else _PDF_SECURITY_POLICY
-    return await send_content(
-        request, content, inline=is_inline and "save" not in request.query, policy=security_policy
-    )
+    async with aclosing(content.chunks):
+        if is_shown_on_phone and is_large_photo and "save" not in request.query:
+            copy = await items.scale_photo(ref, _PHONE_PHOTO_PIXELS, timeout_s=_CONTENT_FETCH_TIMEOUT_SECONDS)
+            if copy is not None:
+                return _jpeg_response(copy)
+        return await send_content(
+            request, content, inline=is_inline and "save" not in request.query, policy=security_policy
+        )
 
 
 async def _send_thumbnail(request: web.Request) -> web.StreamResponse:

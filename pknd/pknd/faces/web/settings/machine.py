@@ -165,14 +165,14 @@ async def _skip_release(request: web.Request) -> web.StreamResponse:
 
 
 async def _answer_notice(code: str, request: web.Request) -> web.StreamResponse:
-    """Save the user's answer to a notice on privacy. Without an answer, the notice is only dismissed."""
+    """Save the user's answer to a notice on privacy. Without one, a notice goes and a question stays."""
     face = request.app[FACE]
     fields = await face.read_form(request)
-    consent = next((consent for consent in CONSENTS.values() if consent.form_field in fields), None)
-    if consent is None:
-        await face.services.status.dismiss(code)
-    else:
+    consent = next((consent for consent in CONSENTS.values() if consent.code == code), None)
+    if consent is not None and consent.form_field in fields:
         await face.social.settings.set(consent.setting, form_field(fields, consent.form_field))
+    elif consent is None or consent in face.social.people.view.default_consents:
+        await face.services.status.dismiss(code)
     return redirect_to("/machine?advanced=1#usual" if "change" in fields else "/")
 
 

@@ -25,6 +25,12 @@ export function ending(form, autosave, together, threads) {
   let isBusy = false;
   let waiting = ""; // the words of a Done that waits for pkn
 
+  function referToStored(/** @type {FormDataEvent} */ { formData }) {
+    const files = autosave.referToStored(formData.getAll("files").map((file) => ["files", file]));
+    formData.delete("files");
+    for (const [name, value] of files) formData.append(String(name), value);
+  }
+
   /** @param {string} address @param {Iterable<(string | File)[]>} fields @param {string} outcome */
   async function send(address, fields, outcome) {
     isBusy = true;
@@ -47,6 +53,9 @@ export function ending(form, autosave, together, threads) {
     if (reply.returns) {
       // The form comes back with the reason, and the daemon keeps its draft.
       autosave.leave("");
+      // A file that the daemon has missed is uploaded again.
+      autosave.files = autosave.files.filter((name) => reply.files?.includes(name));
+      form.addEventListener("formdata", referToStored, { once: true });
       return form.submit();
     }
     alert.textContent = reply.message;

@@ -16,9 +16,10 @@ export function show(/** @type {string} */ words) {
 
 export const clear = () => show("");
 
-/** Show words for as long as it takes to read them. */
-export function say(/** @type {string} */ words) {
+/** Show words for as long as it takes to read them. @param {HTMLAnchorElement} [link] */
+export function say(/** @type {string} */ words, link) {
   show(words);
+  if (link) toast.append(link);
   timer = window.setTimeout(clear, SHOWN_MS + 40 * words.length);
 }
 

@@ -101,7 +101,10 @@ export function restoreWords() {
 export function keepWords(/** @type {Element} */ element) {
   const field = /** @type {Field} */ (element);
   const [key, { form, value }] = [keyOf(field), field];
-  const words = kept.get(key) ?? { action: form.getAttribute("action") ?? "", text: "" };
+  // The daemon may be asleep, so the view tells from which state and time erased words count.
+  const view = /** @type {HTMLElement | null} */ (document.querySelector("[data-comment-base]"));
+  const { commentBase: start, since } = view?.dataset ?? {};
+  const words = kept.get(key) ?? { action: form.getAttribute("action") ?? "", text: "", start, since };
   // The browser's own copy would bring erased words back.
   field.autocomplete = "off";
   if (!kept.has(key)) restoreWords();
@@ -146,8 +149,10 @@ adoptCopies((/** @type {[string, Words][]} */ comments) => {
   }
   save();
   restoreWords();
-  if (!fieldsIn(document).some((field) => comments.some(([key]) => key === keyOf(field))))
-    say("A comment was not sent. It waits on its page.");
+  const [, unseen] = comments.find(([key]) => !fieldsIn(document).some((one) => keyOf(one) === key)) ?? [];
+  if (!unseen) return;
+  const link = { href: unseen.action.replace(/\/\w+$/, "#comments"), textContent: "Open its page" };
+  say("A comment was not sent. ", Object.assign(document.createElement("a"), link));
 }).catch(console.warn);
 onView(restoreWords);
 document.addEventListener("pkn:changed", restoreWords);
