@@ -32,6 +32,7 @@ from pknd.storage.store.records.sync.marks import (
     trust_shown,
     wire_forms,
 )
+from pknd.storage.store.rows import select_from_values
 from pknd.storage.store.social.people import author_of, devices_of, untrust_times
 
 _DELETION_MEMORY_MS = 30 * 24 * 3_600_000
@@ -131,7 +132,7 @@ def _read_readership(
     confirmed |= people.intersection(
         author_of(db, device) for form in forms for device in _receipts(db, view, form.serial)
     )
-    confirmed |= people & _commenters(db, version)
+    confirmed |= _commenters(db, version, people - confirmed)
     parcels = helpers_with(db, (form.serial for form in forms))
     # A helper that has read a note has given its receipt, which only waits for the other readers' keys.
     confirmed |= people & {helper for helper, reader in parcels if reader is None}
@@ -224,13 +225,17 @@ def _unconfirmed(deletions: list[OwnDeletion], mark: Mark | None) -> list[OwnDel
     ]
 
 
-def _commenters(db: sqlite3.Connection, version: Cid) -> set[AuthorId]:
-    """Return the people who have commented on a version, and have announced no loss since."""
+def _commenters(db: sqlite3.Connection, version: Cid, people: Collection[AuthorId]) -> set[AuthorId]:
+    """Find those of some people who have commented on a version, and have announced no loss since."""
     resets = heard_resets(db)
-    rows = db.execute(
-        "SELECT author, time FROM record WHERE kind = 'comment' AND shown"
-        " AND item = (SELECT item FROM record WHERE id = ?1) AND subject = ?1",
-        (version,),
+    rows = select_from_values(
+        db,
+        "SELECT author, time FROM found CROSS JOIN record INDEXED BY record_remark ON author = column1"
+        " WHERE kind IN ('comment', 'rating', 'share', 'tagging') AND kind = 'comment' AND shown"
+        " AND item = (SELECT item FROM record WHERE id = ?) AND subject = ?",
+        [(person,) for person in people],
+        version,
+        version,
     )
     return {author for author, time in rows if time > resets.get(author, 0)}
 
