@@ -19,7 +19,16 @@ DRIVE_C = FOLDER / "prefix" / "drive_c"
 SCRIPTS = DRIVE_C / "pkn env" / "Scripts"
 BASE = DRIVE_C / "python"
 _STAMP = FOLDER / "installed"
-_FOR_TESTS = ("editables", "hatchling", "hypothesis", "pycddl", "pytest", "pytest-asyncio", "pytest-timeout")
+_FOR_TESTS = (
+    "editables",
+    "hatchling",
+    "hypothesis",
+    "mcp",
+    "pycddl",
+    "pytest",
+    "pytest-asyncio",
+    "pytest-timeout",
+)
 _PROGRAMS = {"wine": "wine wine64", "ld": "binutils", "makensis": "nsis", "Xvfb": "xvfb", "npm": "npm"}
 """With Debian's packages."""
 _SECONDS = 900
