@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.reading.texts import TextLoader
+from pknd.finding.search.matching.reading.texts import MISSING_TEXT, LoadedText, TextLoader
 from pknd.storage.store.index.index import _insert_documents
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.lookup import AnyRecord
@@ -33,8 +33,8 @@ WORDS = (
 
 
 def texts(held: Mapping[Cid, str]) -> TextLoader:
-    def text_of(_db: sqlite3.Connection, one: AnyRecord) -> str | None:
-        return held.get(one.record.id)
+    def text_of(_db: sqlite3.Connection, one: AnyRecord) -> LoadedText:
+        return LoadedText(held[one.record.id]) if one.record.id in held else MISSING_TEXT
 
     return text_of
 

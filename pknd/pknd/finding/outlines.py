@@ -11,7 +11,7 @@ from pkn_protocol.file_formats import PAGE_BREAK, PAGE_LABEL_BY_SUFFIX
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.search.believed import document_of
 from pknd.finding.search.matching.reading.exact_matches import is_indexed_text
-from pknd.finding.search.matching.reading.texts import ItemTextReader, load_full_text
+from pknd.finding.search.matching.reading.texts import ItemTextReader, LoadedText
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.html.anchors import normalise_anchor
 from pknd.formats.html.headings import Heading, read_headings
@@ -42,7 +42,8 @@ def _read_sections(db: sqlite3.Connection, files: BlockFiles, version: StoredRec
     web_page = saved_page(db, version.record)
     if web_page and web_page.is_markdown:
         return _divide(web_page.text, read_headings(web_page.text, MARKDOWN))
-    text = load_full_text(db, ItemTextReader(files).read_text(db, version) or "")
+    item_text = ItemTextReader(files).read_text(db, version).in_full(db)
+    text = item_text.content
     payload = body_of(version.record).payload
     document = document_of(version.record)
     if payload and payload.type == "text/markdown":
@@ -52,7 +53,7 @@ def _read_sections(db: sqlite3.Connection, files: BlockFiles, version: StoredRec
     elif text and document and document.suffixes[0] in PAGE_LABEL_BY_SUFFIX:
         headings = _pages(text, PAGE_LABEL_BY_SUFFIX[document.suffixes[0]])
     else:
-        headings = _indexed_headings(db, version, text)
+        headings = _indexed_headings(db, version, item_text)
     return _divide(without_table_marks(text).replace(PAGE_BREAK, "\n"), list(headings))
 
 
@@ -63,14 +64,14 @@ def _pages(text: str, label: str) -> Iterator[Heading]:
         start += len(page) + 1
 
 
-def _indexed_headings(db: sqlite3.Connection, version: StoredRecord, text: str) -> Iterator[Heading]:
+def _indexed_headings(db: sqlite3.Connection, version: StoredRecord, text: LoadedText) -> Iterator[Heading]:
     """Yield the headings that the index has noted. It does not know their levels."""
     passages = passages_of(db, version, with_words=False)
     if passages is None or not is_indexed_text(text, starts := passages.unpack()):
         return
     for number in starts.headings.nonzero()[0].tolist():
         start = starts.chars.item(number)
-        line = text[start : starts.chars.item(number + 1)].partition("\n")[0]
+        line = text.content[start : starts.chars.item(number + 1)].partition("\n")[0]
         title = " ".join(line.lstrip("#").removesuffix("¶").split())
         yield Heading(title, 1, start, f"{title}-{starts.headings.item(number) - 1 or ''}")
 

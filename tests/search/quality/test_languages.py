@@ -16,6 +16,7 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text, make_sketch
 from pknd.finding.search.matching.hits import LocalHit
+from pknd.finding.search.matching.reading.texts import LoadedText
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import AnyRecord
@@ -61,10 +62,10 @@ def db(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sqlite3.Connection]
 
 
 def find(db: sqlite3.Connection, words: str) -> list[LocalHit]:
-    def text_of(_db: sqlite3.Connection, held: AnyRecord) -> str | None:
+    def text_of(_db: sqlite3.Connection, held: AnyRecord) -> LoadedText:
         item = held.record.body
         assert isinstance(item, Item)
-        return CORPORA[item.lang or ""].texts[item.title]
+        return LoadedText(CORPORA[item.lang or ""].texts[item.title])
 
     result = search(db, words, view_of({ANNA.author: 1}), text_of=text_of)
     hits = list(result.hits)

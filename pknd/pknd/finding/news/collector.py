@@ -44,7 +44,12 @@ from pknd.finding.news.saved_searches import NewItems
 from pknd.finding.news.watched_changes import WatchedChanges, WatchEffect
 from pknd.finding.search.matching.judging.answering import is_enclosed
 from pknd.finding.search.matching.matcher import MatcherFactory
-from pknd.finding.search.matching.reading.texts import ItemTextReader, cached_text_loader
+from pknd.finding.search.matching.reading.texts import (
+    MISSING_TEXT,
+    ItemTextReader,
+    LoadedText,
+    cached_text_loader,
+)
 from pknd.library.reading.summaries import SourceDevices, summary_fields, summary_of
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
@@ -309,13 +314,13 @@ class NewsCollector:
         matches.awaited_texts += items.awaited_texts()
         return matches
 
-    def _text_of(self, db: sqlite3.Connection, version: AnyRecord) -> str | None:
+    def _text_of(self, db: sqlite3.Connection, version: AnyRecord) -> LoadedText:
         try:
             return self._texts.read_text(db, version)
         except OSError as error:
             # One unreadable file must not keep the later records from being checked.
             log.failure("news.unreadable", error, record=version.rowid)
-            return None
+            return MISSING_TEXT
 
     def _find_news_reason(
         self,

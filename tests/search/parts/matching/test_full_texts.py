@@ -16,6 +16,7 @@ from pkn_protocol.text.sketch import item_text, make_sketch
 from pknd.finding.search.matching.reading.full_texts import MAX_TEXT_BYTES
 from pknd.finding.search.matching.scoring.text_signals import MAX_RESCORED_HITS, score_full_texts
 from pknd.storage.store.records.admission.ingest import ingest
+from tests.support.indexing import texts
 from tests.support.people import NOW, Person
 from tests.support.searching import begin_search, best_matches
 
@@ -39,7 +40,7 @@ def scores(
     """By summaries, and then by texts."""
     query = parse_query(asked, {"en"})
     hits = best_matches(db, query, limit=200)
-    search = begin_search(db, query, text_of=lambda _db, stored: held.get(stored.record.id))
+    search = begin_search(db, query, text_of=texts(held))
     search.scoring = replace(search.scoring, doubted=frozenset(doubted))
     rescored = zip(hits, score_full_texts(search, hits) or (), strict=True)
     return (

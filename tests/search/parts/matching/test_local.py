@@ -17,7 +17,7 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.hits import LocalHit
-from pknd.finding.search.matching.reading.texts import PartialText
+from pknd.finding.search.matching.reading.texts import Extent, LoadedText
 from pknd.finding.search.matching.views.statistics import statistics_for_peers, statistics_of
 from pknd.storage.store.index.index import IndexReader, index_totals, languages
 from pknd.storage.store.records.admission.ingest import ingest
@@ -152,7 +152,8 @@ def test_of_a_text_that_was_cut_a_phrase_beyond_the_cut_is_not_denied(
 ) -> None:
     record = written(anna, "Long", "a layer, a boundary, and a boundary layer")
     ingest(db, record, now=NOW)
-    (hit,) = find(db, '"boundary layer"', held={record.id: PartialText("a layer, a boundary")})
+    start = LoadedText("a layer, a boundary", Extent.PART)
+    (hit,) = best_matches(db, parse_query('"boundary layer"', {"en"}), text_of=lambda _db, _stored: start)
     assert not hit.confirmed
 
 

@@ -14,6 +14,7 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pknd.finding.search.matching.parsing.query_parsing import suggest_spellings, unknown_words
+from pknd.finding.search.matching.reading.texts import LoadedText, no_text
 from pknd.storage.store.index import index, runs
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
@@ -32,7 +33,7 @@ def known(db: sqlite3.Connection, anna: Person) -> None:
 def suggest(db: sqlite3.Connection, text: str, *langs: str) -> tuple[Suggestion, ...]:
     query = parse_query(text, langs or ("en",))
     words = unknown_words(query, IndexReader(db))
-    return suggested(db, words, langs or ("en",), lambda _db, _held: None)
+    return suggested(db, words, langs or ("en",), no_text)
 
 
 def suggested(db, words, langs, text_of) -> tuple[Suggestion, ...]:
@@ -77,10 +78,10 @@ def test_a_word_that_only_a_text_has_is_seen_there(db: sqlite3.Connection, anna:
     )
     ingest(db, anna.record("note", item), now=NOW)
     words = ("latral",)
-    assert suggested(db, words, ("en",), lambda _db, _held: None) == ()
+    assert suggested(db, words, ("en",), no_text) == ()
 
-    def text(_db: sqlite3.Connection, _held: StoredRecord) -> str:
-        return "about lateral drift"
+    def text(_db: sqlite3.Connection, _held: StoredRecord) -> LoadedText:
+        return LoadedText("about lateral drift")
 
     [found] = suggested(db, words, ("en",), text)
     assert found.instead == "lateral"
@@ -118,5 +119,5 @@ def test_counts_of_many_stems_are_those_of_each(db: sqlite3.Connection) -> None:
 def test_a_suggestion_is_a_bounded_search(db: sqlite3.Connection, anna: Person) -> None:
     ingest(db, anna.note("Boundary"), now=NOW)
     words = [f"boundary{letter}" for letter in "abcfghjk"]
-    found = suggested(db, words, ("en",), lambda _db, _held: None)
+    found = suggested(db, words, ("en",), no_text)
     assert [one.word for one in found] == words[:3]

@@ -18,6 +18,7 @@ from pknd.finding.search.indexing.unread_documents import (
     has_unindexed,
     load_pending_documents,
 )
+from pknd.finding.search.matching.reading.texts import LoadedText
 from pknd.formats.capture.syntax.html import searchable_text
 from pknd.formats.capture.syntax.markdown_stripping import visible_words
 from pknd.storage.store.contents.blocks import put_payloads, set_complete
@@ -113,7 +114,10 @@ def test_texts_in_bulk_are_found_before_their_passages_are_made(
 
     def find(words: str) -> set[int]:
         found = search(
-            db, words, view_of({anna.author: 1}), text_of=lambda _, stored: text_by_row[stored.rowid]
+            db,
+            words,
+            view_of({anna.author: 1}),
+            text_of=lambda _, stored: LoadedText(text_by_row[stored.rowid]),
         )
         return {hit.version.rowid for hit in found.hits}
 

@@ -13,7 +13,7 @@ from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
 from pknd.finding.search.matching.judging.ranking_context import Scoring
 from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
-from pknd.finding.search.matching.reading.texts import no_text
+from pknd.finding.search.matching.reading.texts import LoadedText, no_text
 from pknd.finding.search.presenting.results import Presenter
 from pknd.finding.search.query_state import QueryState
 from pknd.library.reading.summaries import SourceDevices
@@ -55,9 +55,9 @@ def test_texts_are_read_only_for_the_passages_that_are_shown(
 ) -> None:
     found, read = findings("wing", [anna, bruno, chiara], set()), []
 
-    def text_of(_db: sqlite3.Connection, held: AnyRecord) -> str:
+    def text_of(_db: sqlite3.Connection, held: AnyRecord) -> LoadedText:
         read.append(held.record.author)
-        return "A wing lifts."
+        return LoadedText("A wing lifts.")
 
     found = replace(found, scoring=replace(found.scoring, text_of=text_of))
     request, view = QueryRequest("wing", limit=2, each=True), PeopleView(anna.author, {}, {}, {}, {}, {}, {})

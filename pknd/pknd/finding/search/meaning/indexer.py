@@ -163,9 +163,8 @@ def _load_next_batch(db: sqlite3.Connection, store: Store, width: int) -> list[_
 
 
 def _text_of(db: sqlite3.Connection, store: Store, stored: StoredRecord, item: Item) -> str:
-    return without_title_heading(ItemTextReader(store.files).read_text(db, stored) or "", item.title)[
-        :READ_CHARS
-    ]
+    text = ItemTextReader(store.files).read_text(db, stored)
+    return without_title_heading(text.content, item.title)[:READ_CHARS]
 
 
 def _reuse_vectors(db: sqlite3.Connection, store: Store, document: _Document, width: int) -> None:

@@ -181,7 +181,7 @@ class QueryEmbedding:
             ):
                 return keyword_passage
         start = self._offset_of_best_sentence(db, version.rowid) if version.rowid else None
-        if start is None or (text := text_of(db, version)) is None:
+        if start is None or (text := text_of(db, version)).is_missing:
             return keyword_passage
         return passage_at(db, version, text, start, query, keyword_passage, max_chars)
 

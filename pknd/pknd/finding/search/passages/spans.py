@@ -13,7 +13,7 @@ from pkn_protocol.pages.history import body_of
 from pkn_protocol.patterns import lazy_pattern
 from pkn_protocol.records.ids import cid_text
 from pknd.base.memo import Memo
-from pknd.finding.search.matching.reading.texts import ItemTextReader, load_full_text
+from pknd.finding.search.matching.reading.texts import ItemTextReader
 from pknd.finding.search.passages.listings import Listings
 from pknd.finding.search.passages.plain_text import Source
 from pknd.finding.search.passages.sentences import split_sentences
@@ -80,7 +80,7 @@ class Spans:
 
     def _read_text(self, db: sqlite3.Connection, stored: StoredRecord) -> str:
         prefix = ItemTextReader(self._store.files).read_text(db, stored)
-        return load_full_text(db, prefix or "").replace(PAGE_BREAK, "")
+        return prefix.in_full(db).content.replace(PAGE_BREAK, "")
 
 
 def _line_end_near(text: str, position: int) -> int:

@@ -27,7 +27,6 @@ from pknd.finding.search.matching.judging.standing import Standing
 from pknd.finding.search.matching.parsing.accents import with_accent_variants
 from pknd.finding.search.matching.parsing.affixes import with_affixed_forms
 from pknd.finding.search.matching.query_filters import find_obsolete_ids
-from pknd.finding.search.matching.reading.texts import is_searchable
 from pknd.finding.search.matching.scoring.signals import (
     HIT_SIGNALS,
     LIST_SIGNALS,
@@ -275,7 +274,7 @@ class _AnswerRanker:
         # The scan for phrases leaves out the texts of leads.
         if self._state.query.phrases and stored.record.author in self._view.leads:
             return False
-        if not is_searchable(self._state.text_of(self._db, stored)):
+        if not self._state.text_of(self._db, stored).is_searchable:
             return False
         return can_score_whole_text(stored) or self._was_in_index(stored)
 

@@ -24,7 +24,7 @@ from pknd.finding.search.matching.hits import BEST_PART, LocalHit
 from pknd.finding.search.matching.judging.ranking_context import Scoring
 from pknd.finding.search.matching.matcher import Matcher, MatcherFactory, MatchResult
 from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
-from pknd.finding.search.matching.reading.texts import ItemTextReader, cached_text_loader, is_searchable
+from pknd.finding.search.matching.reading.texts import ItemTextReader, cached_text_loader
 from pknd.finding.search.peers.forwarding import Forwarder
 from pknd.finding.search.peers.peer_query import (
     MAX_ANSWER_HITS,
@@ -163,7 +163,7 @@ def answer_query(
     result, passages = find_quoted_matches(matcher, parsed_query, filters, limit, leads)
     items = [hit.version for hit in result.hits]
     ids_with_text = {
-        stored.record.id for stored in items if is_searchable(matcher.text_of(matcher.db, stored))
+        stored.record.id for stored in items if matcher.text_of(matcher.db, stored).is_searchable
     }
     lead_summary_ids = {stored.record.id for stored in items if stored.record.author in leads} - ids_with_text
     # The asker gets a summary's excerpt anyway. As a passage it would hide a better one from another peer.

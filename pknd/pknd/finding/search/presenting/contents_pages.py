@@ -33,7 +33,7 @@ def is_contents_page(db: sqlite3.Connection, state: QueryState, cid: Cid, hits: 
     hit = hits[cid]
     if hit.span is None or hit.media_type != "text/markdown" or hit.remarks or len(hits) < 2:
         return False
-    text = state.text_of(db, state.records[cid])
+    text = state.text_of(db, state.records[cid]).content
     if not (_ENTRY.match(text, hit.span.start, hit.span.end) if text else hit.passage_lines):
         return False
     notes = [

@@ -33,7 +33,7 @@ def drop_original_files(
     originals: set[Cid] = set()
     for hit in hits if file_names else ():
         linked = file_names.keys() & linked_ids(db, hit.version.record)
-        if linked and (line := _ORIGINAL_FILE_LINE.search(text_of(db, hit.version) or "")):
+        if linked and (line := _ORIGINAL_FILE_LINE.search(text_of(db, hit.version).content)):
             originals.update(
                 file_id for file_id in linked if file_names[file_id] == line[1].replace("\\", "")
             )

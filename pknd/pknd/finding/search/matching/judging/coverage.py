@@ -54,7 +54,7 @@ from pknd.finding.search.matching.reading.full_texts import (
     ScannedText,
     indexed_vector,
 )
-from pknd.finding.search.matching.reading.texts import PartialText, TextLoader, TextPrefix
+from pknd.finding.search.matching.reading.texts import Extent, TextLoader
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.storage.store.index.folder_words import folder_of
 from pknd.storage.store.records.lookup import AnyRecord
@@ -196,10 +196,10 @@ class CoverageCheck:
             has_sketch = version.record.author not in self._doubted and counted_sketch(item) is not None
             return has_sketch and not has_page(version.record) and _has_room_for_all(item)
         text = self._text_of(db, version)
-        if isinstance(text, TextPrefix) and item.payload and is_text(item.payload):
+        if text.extent is Extent.START and item.payload and is_text(item.payload):
             # A query reads only the start of a large text, but the index has read on.
             return item.payload.size <= MAX_ANALYSED_BYTES
-        return bool(text) and not isinstance(text, PartialText)
+        return text.is_whole and bool(text.content)
 
     def of(self, db: sqlite3.Connection, version: AnyRecord) -> Coverage:
         return self.examine(db, version).coverage
@@ -242,9 +242,10 @@ class CoverageCheck:
         if vector is not None or self._chars_left <= 0:
             return vector
         # A saved web page has no vector, nor has a text that waits for the index.
-        text = self._text_of(db, version)
-        if text is None or isinstance(text, PartialText):
+        item_text = self._text_of(db, version)
+        if not item_text.is_whole:
             return None
+        text = item_text.content
         self._chars_left -= len(text)
         slot: Slot[TermVector] = _COMPUTED_VECTORS.slot(version.record.id, stamp=hash(text))
         return slot.value or slot.store(term_vector(item_stems(body_of(version.record), text)), len(text))
@@ -368,7 +369,7 @@ class CoverageCheck:
         item = body_of(version.record)
         if not _is_sheet(item):
             return ()
-        lines = (self._text_of(db, version) or "")[:_MAX_HEADER_CHARS].splitlines()
+        lines = self._text_of(db, version).content[:_MAX_HEADER_CHARS].splitlines()
         # A sheet's name or caption may stand above its first row.
         header = next((line for line in lines if any(separator in line for separator in ",;|\t")), "")
         return whole_stems(header, analysed_as(item))

@@ -29,7 +29,7 @@ from pkn_protocol.text.whole import tokens_with
 from pknd.finding.search.matching.hits import AnyHit
 from pknd.finding.search.matching.reading.exact_matches import is_indexed_text
 from pknd.finding.search.matching.reading.full_texts import ScannedText
-from pknd.finding.search.matching.reading.texts import PartialText, TextLoader, indexed_item
+from pknd.finding.search.matching.reading.texts import LoadedText, TextLoader, indexed_item
 from pknd.formats.capture.syntax.excerpts import MARKDOWN
 from pknd.storage.store.index.term_vectors import passages_of, vector_and_passages
 from pknd.storage.store.records.lookup import AnyRecord, StoredRecord
@@ -106,12 +106,12 @@ class SpellingCheck:
         if is_settled and names.isascii() and _is_ascii_note(db, stored):
             return {}
         text = self._text_of(db, stored)
-        self._chars_left -= len(text or "")
-        if text is None or isinstance(text, PartialText):
+        self._chars_left -= len(text.content)
+        if not text.is_whole:
             return {}
         penalties: dict[Term, float] = {}
         # A text without accents can only show that a plain word is intended, which may be known already.
-        is_plain = text.isascii() and names.isascii()
+        is_plain = text.content.isascii() and names.isascii()
         terms = [
             term for term in self._shares if not (is_plain and term.word.isascii() and term in self._intended)
         ]
@@ -119,7 +119,7 @@ class SpellingCheck:
             stems = {*scanned.found.counts, *scanned.names}
             terms = [term for term in terms if not term.stems.isdisjoint(stems)]
             # Most texts have the word just as it was typed.
-            penalties = {term: 0.0 for term in terms if f" {term.word} " in text}
+            penalties = {term: 0.0 for term in terms if f" {term.word} " in text.content}
             terms = [term for term in terms if term not in penalties]
         for term, parts in _parts_by_term(db, stored, text, terms):
             for part in chain(parts, [names]):
@@ -141,19 +141,21 @@ def _is_ascii_note(db: sqlite3.Connection, stored: StoredRecord) -> bool:
 
 
 def _parts_by_term(
-    db: sqlite3.Connection, stored: StoredRecord, text: str, terms: Sequence[Term]
+    db: sqlite3.Connection, stored: StoredRecord, text: LoadedText, terms: Sequence[Term]
 ) -> Iterator[tuple[Term, Iterable[str]]]:
     """Yield each term with the parts of a text that may have it. Of a long text, the index names them."""
-    index_data = vector_and_passages(db, stored) if terms and len(text) > _MAX_WHOLLY_SCANNED_CHARS else None
+    content = text.content
+    is_long = len(content) > _MAX_WHOLLY_SCANNED_CHARS
+    index_data = vector_and_passages(db, stored) if terms and is_long else None
     if index_data is None or not is_indexed_text(text, starts := index_data[1].unpack()):
-        yield from ((term, [text]) for term in terms)
+        yield from ((term, [content]) for term in terms)
         return
     wanted = frozenset(stem for term in terms for stem in term.stems)
     positions, stems = index_data[0].find(wanted, starts.stems.item(0), starts.stems.item(-1))
     all_ends = starts.stems.searchsorted(positions, "right").tolist()
     for term in terms:
         ends = dict.fromkeys(compress(all_ends, map(term.stems.__contains__, stems)))
-        yield term, (text[starts.chars.item(end - 1) : starts.chars.item(end)] for end in ends)
+        yield term, (content[starts.chars.item(end - 1) : starts.chars.item(end)] for end in ends)
 
 
 def _weight_shares(query: Query, statistics: Statistics) -> dict[Term, float]:

@@ -154,7 +154,7 @@ def _find_phrasal_verb(
     for doc in reversed(index.documents_with_any(stems)[-_MAX_READ_TEXTS:].tolist()):
         stored = get_by_rowid(db, doc)
         if stored is not None and isinstance(item := stored.record.body, Item):
-            text = text_of(db, stored) or ""
+            text = text_of(db, stored).content
             if pattern.search(item.title.lower()) or pattern.search(text.lower()):
                 docs.append(doc)
             if (chars_read := chars_read + len(text)) >= _MAX_READ_CHARS:

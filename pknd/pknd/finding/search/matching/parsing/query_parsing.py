@@ -186,7 +186,7 @@ def _searchable_texts(db: sqlite3.Connection, stored: StoredRecord, text_of: Tex
     item = stored.record.body
     if isinstance(item, Item):
         yield from (item.title, *item.tags, item.name or "", item.excerpt)
-        yield (text_of(db, stored) or "")[:_MAX_SCANNED_CHARS]
+        yield text_of(db, stored).content[:_MAX_SCANNED_CHARS]
 
 
 @value_class

@@ -21,7 +21,7 @@ from pkn_protocol.search.query import Query, Term, excluded_parts, wanted_text
 from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.passage_index import PassageIndex, PassageStarts
 from pkn_protocol.text.word_hashes import phrase_hashes
-from pknd.finding.search.matching.reading.texts import PartialText, TextLoader, load_full_text
+from pknd.finding.search.matching.reading.texts import LoadedText, TextLoader
 from pknd.formats.capture.syntax.markdown_stripping import markup_stripper
 from pknd.storage.store.index.term_vectors import passages_of
 from pknd.storage.store.records.lookup import AnyRecord
@@ -147,16 +147,16 @@ def find_passages(
     return None
 
 
-def is_indexed_text(text: str, starts: PassageStarts) -> bool:
+def is_indexed_text(text: LoadedText, starts: PassageStarts) -> bool:
     """Tell whether the passage offsets from the index (`starts`) are valid for `text`.
 
     Only the length of the text is compared. The offsets can be invalid because an import may have indexed the
     text without its byte order mark.
     """
     length: int = starts.chars.item(-1)
-    return len(text) == length or (
-        len(text) < length and isinstance(text, PartialText) and text[:1] != "\ufeff"
-    )
+    if len(text.content) == length:
+        return True
+    return text.is_incomplete and len(text.content) < length and not text.content.startswith("\ufeff")
 
 
 def item_has_pattern(
@@ -168,15 +168,14 @@ def item_has_pattern(
     if passages is not None and pattern.hashes not in passages.words:
         return False
     text = text_of(db, version)
-    if passages is None or text is None or not is_indexed_text(text, starts := passages.unpack()):
+    if passages is None or text.is_missing or not is_indexed_text(text, starts := passages.unpack()):
         return _scan_for_pattern(item, text, pattern)
-    if find_passages(pattern, item, passages, starts, text) or _scan_for_pattern(item, None, pattern):
+    if find_passages(pattern, item, passages, starts, text.content) or _is_in_summary(item, pattern):
         return True
-    if (full_text := load_full_text(db, text)) is not text and find_passages(
-        pattern, item, passages, starts, full_text
-    ):
+    full_text = text.in_full(db)
+    if full_text is not text and find_passages(pattern, item, passages, starts, full_text.content):
         return True
-    return None if isinstance(full_text, PartialText) else False
+    return False if full_text.is_whole else None
 
 
 def check_phrases(
@@ -193,13 +192,17 @@ def check_phrases(
     return next((verdict for verdict in verdicts if not verdict), True)
 
 
-def _scan_for_pattern(item: Item, text: str | None, pattern: ExactPattern) -> bool | None:
+def _is_in_summary(item: Item, pattern: ExactPattern) -> bool:
+    return bool(pattern.occurs_in(item.title) or pattern.occurs_in(item.excerpt))
+
+
+def _scan_for_pattern(item: Item, text: LoadedText, pattern: ExactPattern) -> bool | None:
     """Search an item's title, its excerpt and `text` for `pattern`, without using the index.
 
     Return None instead of False if the text is missing or incomplete, since the missing part might match.
     """
-    if pattern.occurs_in(item.title) or pattern.occurs_in(item.excerpt):
+    if _is_in_summary(item, pattern):
         return True
-    if text and is_in_passages(pattern, item, split_paragraphs(text)):
+    if text.content and is_in_passages(pattern, item, split_paragraphs(text.content)):
         return True
-    return None if text is None or isinstance(text, PartialText) else False
+    return False if text.is_whole else None

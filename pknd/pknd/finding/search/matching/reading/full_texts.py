@@ -147,4 +147,4 @@ def _analyse_text(db: sqlite3.Connection, version: AnyRecord, text_of: TextLoade
     if item.payload is None or not is_text(item.payload):
         return None
     text = text_of(db, version)
-    return None if text is None else text_vector(item, text, markup_stripper(item.payload.type))
+    return None if text.is_missing else text_vector(item, text.content, markup_stripper(item.payload.type))

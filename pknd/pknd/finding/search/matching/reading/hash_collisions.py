@@ -20,11 +20,10 @@ from pknd.finding.search.matching.reading.exact_matches import (
     split_paragraphs,
 )
 from pknd.finding.search.matching.reading.texts import (
-    PartialText,
-    ScannedPages,
+    Extent,
+    LoadedText,
     TextLoader,
     indexed_item,
-    load_full_text,
 )
 from pknd.storage.store.index.folder_words import folder_of
 from pknd.storage.store.index.term_vectors import vector_and_passages
@@ -68,17 +67,19 @@ class CollisionCheck:
         if self._false_match_count >= _MAX_FALSE_MATCHES:
             return False
         text = text_of(db, stored)
-        if text is None and (
+        if text.is_missing and (
             has_page(stored.record) or (item.payload and item.payload.size and counted_sketch(item))
         ):
             return True
-        if isinstance(text, ScannedPages) or (text and any(root in text for root in roots)):
+        if text.extent is Extent.SCANNED_PAGES or (
+            text.content and any(root in text.content for root in roots)
+        ):
             return True
-        is_found = self._item_has_word(db, stored, load_full_text(db, text or ""))
+        is_found = self._item_has_word(db, stored, text.in_full(db))
         self._false_match_count += not is_found
         return is_found
 
-    def _item_has_word(self, db: sqlite3.Connection, stored: StoredRecord, text: str) -> bool:
+    def _item_has_word(self, db: sqlite3.Connection, stored: StoredRecord, text: LoadedText) -> bool:
         item = indexed_item(db, stored)
         lang = analysed_as(item)
         passages = None
@@ -87,10 +88,10 @@ class CollisionCheck:
             if is_indexed_text(text, starts := index.unpack()):
                 positions = vector.find(self._query.stems, starts.stems.item(0), starts.stems.item(-1))[0]
                 ends = set(starts.stems.searchsorted(positions, "right").tolist())
-                passages = [text[starts.chars.item(end - 1) : starts.chars.item(end)] for end in ends]
-        elif isinstance(text, PartialText):
+                passages = [text.content[starts.chars.item(end - 1) : starts.chars.item(end)] for end in ends]
+        elif text.is_incomplete:
             return True
-        passages = split_paragraphs(text) if passages is None else passages
+        passages = split_paragraphs(text.content) if passages is None else passages
         names = " ".join((item.title, *item.tags, item.name or "", item.url or ""))
         pattern = ExactPattern((), b"", partial(self.text_has_word, lang=lang))
         return any(is_in_passages(pattern, item, [passage]) for passage in (names, *passages))

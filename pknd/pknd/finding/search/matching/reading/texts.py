@@ -1,7 +1,6 @@
 """Loading of the texts of items.
 
-Search needs the texts to check quoted phrases, and to pick the passages to show. A plain `str` is a complete
-text. An incomplete one is a `PartialText`, so a word that it lacks may still be in the item.
+Search needs the texts to check quoted phrases, and to pick the passages to show.
 """
 
 from __future__ import annotations
@@ -9,6 +8,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable
 from dataclasses import replace
+from enum import Enum, auto
 from functools import partial
 
 from pkn_protocol.pages.history import body_of
@@ -18,6 +18,7 @@ from pkn_protocol.records.recognised import SPEECH, RecognisedText, recognition_
 from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.titles import without_title_heading
+from pkn_protocol.values import value_class
 from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
 from pknd.formats.capture.syntax.html import cut_after_table, ends_in_table, is_html, searchable_text
@@ -40,46 +41,57 @@ MAX_CACHED_CHARS = 4 * 1024 * 1024
 """Maximum total length of the texts that one query caches in memory."""
 _HTML_TEXTS = Memo(MAX_CACHED_CHARS)
 """A megabyte of tables takes a second to read, and a long text matches one query after another."""
-TextLoader = Callable[[sqlite3.Connection, AnyRecord], str | None]
-"""Function that returns an item's visible text, or None if the text is missing.
-
-Of a long text, it returns only the first `FIRST_READ_BYTES`.
-"""
 
 
-class PartialText(str):
-    """Incomplete text, such as a long document's start. A phrase that it lacks may still be in the item."""
+class Extent(Enum):
+    """How much of an item's text was read. A word that a part lacks may still be in the item."""
 
-    __slots__ = ()
-
-
-class TextPrefix(PartialText):
-    """First `FIRST_READ_BYTES` of a long text. `read_all` loads as much of the text as the index covers."""
-
-    read_all: Callable[[sqlite3.Connection], str | None]
-
-
-class ScannedPages(PartialText):
-    """Text that OCR recognised in the scanned pages of a document whose file is not stored locally.
-
-    The text is incomplete: the document's other pages are known only from its sketch (the published word
-    list).
-    """
-
-    __slots__ = ()
+    WHOLE = auto()
+    START = auto()
+    """The first `FIRST_READ_BYTES` of a long text, whose rest can be read."""
+    SCANNED_PAGES = auto()
+    """What OCR recognised in a document whose file is not here. Only its sketch tells of the other pages."""
+    PART = auto()
+    """Any other part, such as a bookmark's note without its web page."""
+    MISSING = auto()
 
 
-def is_searchable(text: str | None) -> bool:
-    """Tell whether the local `text` of an item is complete enough to search without asking a peer.
+@value_class
+class LoadedText:
+    """The visible text of an item, as far as it was read."""
 
-    It is if it has all the words that any peer could have indexed for the item.
-    """
-    return text is not None and (isinstance(text, TextPrefix) or not isinstance(text, PartialText))
+    content: str
+    extent: Extent = Extent.WHOLE
+    read_all: Callable[[sqlite3.Connection], LoadedText] | None = None
+    """For the start of a long text: reads as much as the index covers."""
+
+    @property
+    def is_whole(self) -> bool:
+        return self.extent is Extent.WHOLE
+
+    @property
+    def is_missing(self) -> bool:
+        return self.extent is Extent.MISSING
+
+    @property
+    def is_incomplete(self) -> bool:
+        return not self.is_whole and not self.is_missing
+
+    @property
+    def is_searchable(self) -> bool:
+        """Tell whether all words that any peer could have indexed are here, so that none need be asked."""
+        return self.is_whole or self.extent is Extent.START
+
+    def in_full(self, db: sqlite3.Connection) -> LoadedText:
+        """Read the rest of a long text. Return any other text as it is."""
+        if self.read_all is None:
+            return self
+        full_text = self.read_all(db)
+        return full_text if full_text.content else self
 
 
-def load_full_text(db: sqlite3.Connection, text: str) -> str:
-    """Load the rest of `text` if it is a `TextPrefix`. Return any other text unchanged."""
-    return (text.read_all(db) or text) if isinstance(text, TextPrefix) else text
+MISSING_TEXT = LoadedText("", Extent.MISSING)
+TextLoader = Callable[[sqlite3.Connection, AnyRecord], LoadedText]
 
 
 class ItemTextReader:
@@ -93,11 +105,11 @@ class ItemTextReader:
         self._for_peers = for_peers
         self._files = files
 
-    def read_text(self, db: sqlite3.Connection, version: AnyRecord) -> str | None:
-        """Return the visible text of an item, or None if it is not stored locally."""
+    def read_text(self, db: sqlite3.Connection, version: AnyRecord) -> LoadedText:
+        """Return the visible text of an item. Of a long one, only the first `FIRST_READ_BYTES` are read."""
         return self._read(db, version, in_full=False)
 
-    def _read(self, db: sqlite3.Connection, version: AnyRecord, *, in_full: bool) -> str | None:
+    def _read(self, db: sqlite3.Connection, version: AnyRecord, *, in_full: bool) -> LoadedText:
         """Read the item's recognised words, or else the text that was extracted from it, or else its own."""
         if (recognised_words := searchable_words(db, version.record)).paragraphs:
             return _recognised_text(db, version, recognised_words)
@@ -107,40 +119,46 @@ class ItemTextReader:
             return self._read_bookmark(db, version, _bytes_to_read(in_full=in_full))
         return self._read_payload(db, version, in_full=in_full)
 
-    def _read_extracted(self, db: sqlite3.Connection, version: AnyRecord, *, in_full: bool) -> str:
+    def _read_extracted(
+        self, db: sqlite3.Connection, version: AnyRecord, *, in_full: bool
+    ) -> LoadedText | None:
         if not version.rowid:
-            return ""
+            return None
         extracted = document_text(db, version.rowid, max_bytes=0 if in_full else FIRST_READ_BYTES)
-        text = extracted.text if extracted else ""
+        if not (extracted and extracted.text):
+            return None
+        text = extracted.text
         # The cut may have taken a part of a character.
         is_cut = not in_full and len(text.encode()) > FIRST_READ_BYTES - 4
-        return self._make_prefix(text, version) if is_cut else text
+        return self._make_prefix(text, version) if is_cut else LoadedText(text)
 
-    def _read_bookmark(self, db: sqlite3.Connection, version: AnyRecord, max_bytes: int) -> str:
+    def _read_bookmark(self, db: sqlite3.Connection, version: AnyRecord, max_bytes: int) -> LoadedText:
         """Read a bookmark's note and its saved web page. Without that page, the excerpt stands in for it."""
         item = body_of(version.record)
         note = read_text(db, self._files, version.record, max_bytes=max_bytes) or ""
         web_page = None if self._for_peers else web_page_text(db, version.record)
         text = f"{note}\n\n{without_title_heading(web_page or item.excerpt, item.title)}".strip()
-        return PartialText(text) if web_page is None else text
+        return LoadedText(text, Extent.PART if web_page is None else Extent.WHOLE)
 
-    def _read_payload(self, db: sqlite3.Connection, version: AnyRecord, *, in_full: bool) -> str | None:
+    def _read_payload(self, db: sqlite3.Connection, version: AnyRecord, *, in_full: bool) -> LoadedText:
         max_bytes = _bytes_to_read(in_full=in_full)
         item = version.record.body
         if not isinstance(item, Item) or item.payload is None:
-            return None
+            return MISSING_TEXT
         if is_html(item.payload.type):
             text = self._read_html(db, version, item.payload, max_bytes)
         else:
             source = read_text(db, self._files, version.record, max_bytes=max_bytes)
             text = None if source is None else searchable_text(source, item.payload.type)
-        if text is None or item.payload.size <= max_bytes:
-            return text
+        if text is None:
+            return MISSING_TEXT
+        if item.payload.size <= max_bytes:
+            return LoadedText(text)
         if in_full:
-            return PartialText(text)
+            return LoadedText(text, Extent.PART)
         prefix = self._make_prefix(text, version)
         # In a transcript, later cues decide which names are speakers.
-        return prefix.read_all(db) if isinstance(text, Transcript) else prefix
+        return prefix.in_full(db) if isinstance(text, Transcript) else prefix
 
     def _read_html(
         self, db: sqlite3.Connection, version: AnyRecord, payload: Payload, max_bytes: int
@@ -159,22 +177,21 @@ class ItemTextReader:
         text = searchable_text(source, payload.type)
         return slot.store(text, len(text))
 
-    def _make_prefix(self, text: str, version: AnyRecord) -> TextPrefix:
-        prefix = TextPrefix(text)
-        prefix.read_all = partial(self._read, version=version, in_full=True)
-        return prefix
+    def _make_prefix(self, text: str, version: AnyRecord) -> LoadedText:
+        return LoadedText(text, Extent.START, partial(self._read, version=version, in_full=True))
 
 
 def _bytes_to_read(*, in_full: bool) -> int:
     return MAX_ANALYSED_BYTES if in_full else FIRST_READ_BYTES
 
 
-def _recognised_text(db: sqlite3.Connection, version: AnyRecord, recognised: RecognisedText) -> str:
+def _recognised_text(db: sqlite3.Connection, version: AnyRecord, recognised: RecognisedText) -> LoadedText:
     if (kind := recognition_kind_of(version.record)) == SPEECH:
-        return transcript_of([Paragraph(*paragraph) for paragraph in recognised.paragraphs])
+        return LoadedText(transcript_of([Paragraph(*paragraph) for paragraph in recognised.paragraphs]))
     if version.rowid and (extracted := document_text(db, version.rowid)):
-        return recognised.to_text(kind, extracted.text)
-    return (ScannedPages if counted_sketch(body_of(version.record)) else str)(recognised.to_text(kind))
+        return LoadedText(recognised.to_text(kind, extracted.text))
+    extent = Extent.SCANNED_PAGES if counted_sketch(body_of(version.record)) else Extent.WHOLE
+    return LoadedText(recognised.to_text(kind), extent)
 
 
 def indexed_item(db: sqlite3.Connection, version: AnyRecord) -> Item:
@@ -188,23 +205,24 @@ def indexed_item(db: sqlite3.Connection, version: AnyRecord) -> Item:
     return replace(item, lang=row[0]) if row and row[0] else item
 
 
-def no_text(_db: sqlite3.Connection, _stored: AnyRecord) -> None:
+def no_text(_db: sqlite3.Connection, _stored: AnyRecord) -> LoadedText:
     """Stand in for a `TextLoader` where no text is to be read."""
+    return MISSING_TEXT
 
 
 def cached_text_loader(text_of: TextLoader) -> TextLoader:
     """Add a cache to the text loader `text_of`, because one search needs the same text several times."""
-    cache: dict[Cid, str] = {}
+    cache: dict[Cid, LoadedText] = {}
     chars_left = MAX_CACHED_CHARS
 
-    def load_text(db: sqlite3.Connection, version: AnyRecord) -> str | None:
+    def load_text(db: sqlite3.Connection, version: AnyRecord) -> LoadedText:
         nonlocal chars_left
         text = cache.get(version.record.id)
         if text is None:
             text = text_of(db, version)
-            if text is not None and len(text) <= chars_left:
+            if not text.is_missing and len(text.content) <= chars_left:
                 cache[version.record.id] = text
-                chars_left -= len(text)
+                chars_left -= len(text.content)
         return text
 
     return load_text
