@@ -228,6 +228,7 @@ def _unconfirmed(deletions: list[OwnDeletion], mark: Mark | None) -> list[OwnDel
 def _commenters(db: sqlite3.Connection, version: Cid, people: Collection[AuthorId]) -> set[AuthorId]:
     """Find those of some people who have commented on a version, and have announced no loss since."""
     resets = heard_resets(db)
+    # SQLite uses the partial index only if the query repeats its list of kinds.
     rows = select_from_values(
         db,
         "SELECT author, time FROM found CROSS JOIN record INDEXED BY record_remark ON author = column1"
