@@ -102,13 +102,13 @@ def stop_mailbox(app: App, team: str, *, for_all: bool, yes: bool) -> Mailbox:
     return stopped
 
 
-def offer_mailbox(app: App, team: str, hint: str) -> None:
+def offer_mailbox(app: App, team: str, hint: str, *, may_ask: bool) -> None:
     """Ask the user, who has just joined a team, for the folder or address of the team's mailbox.
 
     The user stays in the team even if the mailbox cannot be used.
     """
     app.note(f"{team} has a mailbox: {hint}")
-    while place := ask_for_mailbox_place(app):
+    while may_ask and (place := ask_for_mailbox_place(app)):
         try:
             print_mailbox(app, use_mailbox(app, team, MailboxRequest(place)))
             return

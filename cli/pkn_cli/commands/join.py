@@ -136,7 +136,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
     elif join_status.circle is not None:
         _print_team_welcome(app, join_status.circle, may_ask=not yes)
         if join_status.circle.mailbox and place is None:
-            offer_mailbox(app, join_status.circle.name, join_status.circle.mailbox)
+            offer_mailbox(app, join_status.circle.name, join_status.circle.mailbox, may_ask=not yes)
         note_team_searches(app, join_status.circle, may_ask=not yes)
     elif join_status.knocking:
         app.say(GUEST_WAITS)
@@ -153,7 +153,7 @@ def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | Non
             app.note(
                 f"this team has a mailbox, which needs no connection: {typed('join CODE --mailbox PLACE')}"
             )
-            if place := ask_for_mailbox_place(app):
+            if not yes and (place := ask_for_mailbox_place(app)):
                 _join(app, invitation, name, place, yes=yes)
                 return
     is_waiting = join_status.knocking or bool(join_status.left_with)

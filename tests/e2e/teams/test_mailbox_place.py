@@ -6,7 +6,8 @@ import shutil
 
 import pytest
 
-from tests.support.harness import running, wait_for
+from tests.support.chain import on_terminal
+from tests.support.harness import Node, running, wait_for
 from tests.support.inside_node import InsideNode, settle
 from tests.support.released import ReleasedNode
 
@@ -102,3 +103,19 @@ def test_a_member_confirms_his_place_after_two_steps_of_an_admin_on_0_6(tmp_path
         olga.stop()
         assert POSTED not in publish(bruno)
         assert not mailbox(bruno, old)["unconfirmed"] and POSTED in bruno.run("status").stderr
+
+
+@pytest.mark.needs("posix")
+@pytest.mark.parametrize("is_inviter_on", [True, False])
+def test_joining_with_yes_names_the_mailbox_and_does_not_ask_for_it(tmp_path, is_inviter_on):
+    place = tmp_path / "drive"
+    place.mkdir()
+    with running(anna := Node("Anna", tmp_path), bruno := Node("Bruno", tmp_path)):
+        anna.pkn("team", "new", "aero")
+        mailbox(anna, place)
+        link = anna.pkn("invite", "--team", "aero")["invitation"]
+        if not is_inviter_on:
+            anna.stop()
+        shown = on_terminal(bruno, "join", link, "--yes", typed="", check=is_inviter_on)
+        assert "has a mailbox" in shown
+        assert "Enter to skip" not in shown
