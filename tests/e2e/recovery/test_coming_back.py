@@ -139,6 +139,7 @@ async def test_a_download_that_0_13_noted_stops_counting(anna):
     assert (await safety(anna)).only_here.items == 1
 
 
+@pytest.mark.needs("posix")
 async def test_a_drive_that_is_away_is_judged_by_the_age_of_its_backup(anna, tmp_path):
     await anna.daemon.library.identity.recovery_words()
     await write(anna, "Diary", "private")
