@@ -100,6 +100,8 @@ def _advise_on_option(context: click.Context, option: str) -> str:
     names = {name for parameter in context.command.params for name in parameter.opts}
     if meant_options := sorted(names.intersection(guesses.look_up("--", option).split())):
         return f"did you mean {' or '.join(meant_options)}?"
+    if meant_command := guesses.look_up(context.command.name or "", option):
+        return meant_command
     if names.isdisjoint(("text", "value", "petname")):
         return ""
     return f"a text that begins with a hyphen goes after --, as in: {context.command_path} … -- {option}"

@@ -115,6 +115,9 @@ GUESSES = (
     ("--", "--message --body --comment", "--text --note"),
     ("--", "--public --private --trusted --audience", "--to"),
     ("--", "-t", "--tag --title"),
+    # Options that stand for another command.
+    ("trust block", "--list", "pkn people lists the people whom you trust or have blocked"),
+    ("history", "--diff", "pkn diff ITEM shows what has changed"),
     # Any other word that the command has no place for. {word} is that word.
     ("config", ANY_WORD, "pkn config get {word} shows a setting, and pkn config set {word} VALUE changes it"),
     ("export", ANY_WORD, "pkn export markdown {word} exports your items as files"),

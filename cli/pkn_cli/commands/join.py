@@ -83,8 +83,8 @@ def join(
     earlier items too, with their old versions unless you run pkn history ITEM --drop-old. You need not
     compare fingerprints. Undo: pkn untrust.
 
-    A team's link makes you a member instead, and nobody trusts anybody. Undo: pkn team leave. If the link
-    is from a person who has continued your team, you are asked first. A former member waits for an admin.
+    A team's invitation makes you a member instead, and changes no trust. Undo: pkn team leave. If it is
+    from a person who has continued your team, you are asked first. A former member waits for an admin.
 
     If the inviter cannot be reached, the command says why. Your daemon goes on trying until the invitation
     expires, also after a restart. With --mailbox, or with a helper that serves you both, you need no

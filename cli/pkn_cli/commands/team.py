@@ -554,7 +554,7 @@ def _print_circle(app: App, circle: Circle) -> None:
     rows = [[_founder_label(circle), _owner_name(circle), "" if circle.mine else key_ref(circle.owner.id)]]
     rows += [[_role_label(member), _member_name(member), key_ref(member.id)] for member in circle.members]
     if circle.members or not circle.mine:
-        print_table(["", "person", "key"], rows, flexible=1)
+        print_table(["role", "person", "key"], rows, flexible=1)
     for line in filter(None, (circle.past_notice, *section_lines(circle))):
         app.note(line)
     _print_team_continuation_offers(app, circle)

@@ -304,12 +304,16 @@ def find_version(db: sqlite3.Connection, any_version: StoredRecord, ref: str) ->
     return version
 
 
+class NoPreviousVersionError(DomainError):
+    """The earlier versions were dropped, or are from before the user could read the item."""
+
+
 def find_previous_version(db: sqlite3.Connection, version: StoredRecord) -> StoredRecord:
-    """Return the predecessor that a version replaces. Raise DomainError if this machine has none."""
+    """Return the predecessor that a version replaces."""
     parents = (get_record(db, cid) for cid in version.record.replaces)
     previous = next((parent for parent in parents if parent is not None), None)
     if previous is None:
-        raise DomainError(
+        raise NoPreviousVersionError(
             ErrorCode.CONFLICT,
             "this computer has no version before it to compare it with",
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(version.record.item_id)}),
@@ -377,7 +381,8 @@ def _find_first_version(db: sqlite3.Connection, any_version: StoredRecord) -> St
     if first is None:
         raise DomainError(
             ErrorCode.NO_SUCH_ITEM,
-            "its first version is not on this computer; its author may have dropped it",
+            "its first version is not on this computer; its author may have dropped it, "
+            "or it is from before you could read the item",
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(any_version.record.id)}),
         )
     return _require_visible(db, first)

@@ -1,11 +1,17 @@
 """A new member is given a team's earlier pages, or else knows that she cannot read them."""
 
+from urllib.parse import urljoin
+
 import pytest
+from playwright.sync_api import expect
 
 from tests.support.chain import link, on_terminal
+from tests.support.chromium import Visit, chromium
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.page import read_view
+
+__all__ = ["chromium"]
 
 pytestmark = pytest.mark.slow
 NOTICE = "cannot read any pages that eng had before you joined; ask Anna for access"
@@ -59,3 +65,35 @@ def test_a_member_without_the_earlier_pages_is_told_whom_to_ask(office, is_scrip
     anna.pkn("team", "add", "eng", "Bea", "--past")
     settle(30)
     assert not any(NOTICE in screen for screen in screens(bea))
+
+
+def test_a_change_leads_to_the_page_for_a_member_without_its_earlier_versions(office):
+    anna, bea = office
+    anna.pkn("team", "add", "eng", "Bea")
+    settle(30)
+    bea.pkn("team", "join", "eng")
+    bea.publish("# Mine\n\nA first note ends the welcome.\n", "--to", "private")
+    assert "No pages that you can read" in read_view(bea, "/").text_content()
+    anna.pkn("edit", "Kiln", "--append", "Then wait.")
+    settle(30)
+    addresses = read_view(bea, "/inbox").xpath("//main//a[contains(@href, '/items/')]/@href")
+    addresses += read_view(bea, "/circle?name=eng").xpath("//main//a[contains(@href, '/changes')]/@href")
+    assert any("/changes" in address for address in addresses)
+    for address in addresses:
+        shown = read_view(bea, address).text_content()
+        assert "Then wait." in shown
+        assert ("no earlier version" in shown) == ("/changes" in address)
+
+
+def test_an_admin_gives_the_earlier_pages_in_the_browser(chromium, office):
+    anna, bea = office
+    anna.pkn("team", "add", "eng", "Bea")
+    visit = Visit(chromium, anna)
+    page = visit.page
+    page.goto(urljoin(page.url, "/circle/people?name=eng"))
+    page.get_by_role("button", name="Give earlier pages to Bea").click()
+    page.get_by_role("button", name="Let them read everything").click()
+    expect(page.get_by_text("cannot read earlier pages")).to_have_count(0)
+    visit.close()
+    settle(30)
+    assert [hit["title"] for hit in bea.pkn("query", "button")["hits"]] == ["Kiln"]

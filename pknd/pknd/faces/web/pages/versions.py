@@ -25,6 +25,7 @@ from pknd.faces.web.news.inbox import is_seen_by_user, mark_item_news_read
 from pknd.faces.web.pages.differences import parse_diff_blocks
 from pknd.faces.web.pages.formatted import format_changes
 from pknd.faces.web.routing import WebRoute, get, post
+from pknd.library.references import NoPreviousVersionError
 
 _FETCH_SECONDS = 10.0
 
@@ -113,7 +114,12 @@ async def _show_changes(request: web.Request) -> web.StreamResponse:
                 read_version = await items.show(f"{item.item}@{since}", fetch=True, timeout_s=_FETCH_SECONDS)
             read_version = read_version or await items.show_versions(last_read, timeout_s=_FETCH_SECONDS)
             from_ref = read_version.id + FIRST_VERSION * (read_version.id == item.item)
-    changes = await editing_service.compare_versions(ref, from_ref, to_ref, timeout_s=_FETCH_SECONDS)
+    try:
+        changes = await editing_service.compare_versions(ref, from_ref, to_ref, timeout_s=_FETCH_SECONDS)
+    except NoPreviousVersionError:
+        # The inbox and the lists of changes also lead here a member who cannot read the earlier versions.
+        message = "This computer has no earlier version to compare with, so here is the current text."
+        return face.redirect_with_warnings(request, f"/items/{item.item}", [message])
     before = read_version or await items.show_versions([changes.before.id], timeout_s=_FETCH_SECONDS)
     after = item if read_version else await items.show_versions([changes.after.id], timeout_s=_FETCH_SECONDS)
     if read_version or "since" in request.query:
