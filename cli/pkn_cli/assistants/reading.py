@@ -143,6 +143,8 @@ class ReadingTools:
         is_first = version == 1 or not (version or item.replaces)
         if is_first and not since_version:
             return builder.finish(reply | {"hint": "this is its first version, so nothing was changed"})
+        if item.versions == 1 and not (version or since_version):
+            return builder.finish(reply | {"hint": "this computer has no earlier version to compare with"})
         comparison = Comparison(
             before=str(since_version) if since_version else None,
             after=str(version) if version else None,

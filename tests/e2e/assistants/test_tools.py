@@ -312,6 +312,9 @@ def test_it_lists_recent_changes_and_sees_what_a_version_changed(anna: InsideNod
         reply = reader.call("changes", note="Oven", **arguments)
         assert re.findall(r"^\+.* (steam|cool)", reply["diff"], re.MULTILINE) == added
         assert [version["number"] for version in reply["versions"]] == [3, 2, 1] and "hot" not in str(reply)
+    anna.pkn("history", page, "--drop-old", "--yes")
+    settle()
+    assert "no earlier version" in reader.call("changes", note=page)["hint"]
 
 
 def test_its_news_have_the_terminals_order_and_bundles(tmp_path: Path) -> None:

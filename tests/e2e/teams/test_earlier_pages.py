@@ -67,7 +67,7 @@ def test_a_member_without_the_earlier_pages_is_told_whom_to_ask(office, is_scrip
     assert not any(NOTICE in screen for screen in screens(bea))
 
 
-def test_a_change_leads_to_the_page_for_a_member_without_its_earlier_versions(office):
+def test_a_change_leads_to_the_page_for_a_member_without_its_earlier_versions(chromium, office):
     anna, bea = office
     anna.pkn("team", "add", "eng", "Bea")
     settle(30)
@@ -76,13 +76,18 @@ def test_a_change_leads_to_the_page_for_a_member_without_its_earlier_versions(of
     assert "No pages that you can read" in read_view(bea, "/").text_content()
     anna.pkn("edit", "Kiln", "--append", "Then wait.")
     settle(30)
-    addresses = read_view(bea, "/inbox").xpath("//main//a[contains(@href, '/items/')]/@href")
-    addresses += read_view(bea, "/circle?name=eng").xpath("//main//a[contains(@href, '/changes')]/@href")
-    assert any("/changes" in address for address in addresses)
-    for address in addresses:
-        shown = read_view(bea, address).text_content()
-        assert "Then wait." in shown
-        assert ("no earlier version" in shown) == ("/changes" in address)
+    visit = Visit(chromium, bea)
+    page = visit.page
+    page.goto(urljoin(page.url, "/circle?name=eng"))
+    page.get_by_role("link", name="what changed").click()
+    expect(page.get_by_role("main")).to_contain_text("no earlier version")
+    expect(page.get_by_role("main")).to_contain_text("Then wait.")
+    visit.close()
+
+    item = anna.pkn("edit", "Kiln", "--append", "Then go.")["item"]
+    settle(30)
+    oldest = read_view(bea, f"/items/{item}/changes").xpath("//a[contains(., 'Version 2')]/@href")[0]
+    assert "Then go." not in read_view(bea, oldest).text_content()
 
 
 def test_an_admin_gives_the_earlier_pages_in_the_browser(chromium, office):

@@ -564,7 +564,10 @@ class Face:
         self, request: web.Request, template: str, *, status: int = 200, **context: Any
     ) -> web.Response:
         """Render a template as an HTML response, with a form token and any waiting warnings."""
-        if request.headers.get("Sec-Fetch-Mode", "navigate") == "navigate":
+        if (
+            request.headers.get("Sec-Fetch-Mode", "navigate") == "navigate"
+            or IN_PLACE_HEADER in request.headers
+        ):
             context["saved"] = self._flash_messages_by_cookie.pop(request.get(COOKIE, ""), None)
         if "Sec-Fetch-Mode" in request.headers:
             # The random suffix distinguishes this view's forms from all others (sent_forms.py).

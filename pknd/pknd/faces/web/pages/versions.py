@@ -117,7 +117,7 @@ async def _show_changes(request: web.Request) -> web.StreamResponse:
     try:
         changes = await editing_service.compare_versions(ref, from_ref, to_ref, timeout_s=_FETCH_SECONDS)
     except NoPreviousVersionError:
-        # The inbox and the lists of changes also lead here a member who cannot read the earlier versions.
+        # A team's list of changes also links here for a member who cannot read the earlier versions.
         message = "This computer has no earlier version to compare with, so here is the current text."
         return face.redirect_with_warnings(request, f"/items/{item.item}", [message])
     before = read_version or await items.show_versions([changes.before.id], timeout_s=_FETCH_SECONDS)

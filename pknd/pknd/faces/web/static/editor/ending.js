@@ -10,7 +10,7 @@ import { post } from "./unsent.js";
 /** @import { Together } from "./together.js" */
 /** @import { Form } from "./tools.js" */
 
-const LATER = "Nothing is published yet. It is sent when pkn is back. If you write more, send it again then.";
+const LATER = "Nothing is published yet. Your text is sent when pkn is back, if you do not change it.";
 const UNSURE = "pkn did not answer, and your text is still here. Try again when pkn is back.";
 const REFUSED = "pkn did not take the form, and your text is still here. Copy it, and open the page again.";
 
