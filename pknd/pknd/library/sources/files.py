@@ -166,16 +166,10 @@ def digest_of_file(path: Path, parsed: ParsedContent) -> bytes:
     elif parsed.media_type == OLD_WORKBOOK:
         # Likewise, so that it gets no new version for its type.
         parsed = replace(parsed, media_type="application/excel")
-    fields = (
-        parsed.kind,
-        parsed.title,
-        parsed.media_type,
-        parsed.tags,
-        parsed.lang,
-        parsed.dated,
-        parsed.url,
-    )
-    digest.update(repr(fields).encode("utf-8"))
+    # Homes have stored digests of exactly this text, so it must not follow the names of classes.
+    kind = f"<ItemKind.{parsed.kind.name}: {parsed.kind.value!r}>"
+    fields = (parsed.title, parsed.media_type, parsed.tags, parsed.lang, parsed.dated, parsed.url)
+    digest.update(f"({kind}, {', '.join(map(repr, fields))})".encode())
     if parsed.data is not None:
         digest.update(parsed.data)
     elif parsed.path is not None and parsed.is_copied:
