@@ -145,6 +145,8 @@ def test_a_text_that_was_written_apart_joins_when_its_writer_says_so(
             hers.get_by_role("button", name="Add my draft").click()
             expect(visual(his)).to_contain_text("Warm")
             done(his)
+            # Until his version has reached her computer, her Done would publish the same text again.
+            settle()
             done(hers)
             settle()
             wanted = OWN.replace("Oven", "Oven door").replace("end", "end of it all")
