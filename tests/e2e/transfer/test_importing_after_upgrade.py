@@ -39,3 +39,28 @@ def test_a_folder_that_the_newest_release_imported_stays_as_it_is(tmp_path):
         anna.pkn("import", str(folder), "--yes")
         assert {item["id"] for item in anna.pkn("list")["items"]} == versions
         assert "Then wait." in anna.pkn("show", "Kiln")["text"]
+
+
+def test_another_conversion_brings_back_no_trashed_page_and_no_hidden_words(tmp_path):
+    folder = tmp_path / "wiki"
+    folder.mkdir()
+    comment = {
+        "word/_rels/document.xml.rels": documents.related("comments", "comments.xml"),
+        "word/comments.xml": documents.xml(documents.paragraph("Check the sum.")),
+    }
+    (folder / "offer.docx").write_bytes(documents.docx("Pay the cleaner.", comment))
+    (folder / "news.html").write_text('<title>News</title><p>Shown.</p><p style="mso-hide:all">Unseen.</p>')
+    import_words = ("import", str(folder), "--to", "eng", "--kind", "page", "--yes")
+
+    def pages(node):
+        return {item["title"]: item["id"] for item in node.pkn("list", "--kind", "page")["items"]}
+
+    with running(before := ReleasedNode("Anna", tmp_path, NEWEST_RELEASE)):
+        before.pkn("team", "new", "eng")
+        before.pkn(*import_words)
+        [offer] = (page for title, page in pages(before).items() if title != "News")
+        before.pkn("trash", "add", offer)
+        kept_pages = pages(before)
+    with running(anna := InsideNode("Anna", tmp_path)):
+        anna.pkn(*import_words)
+        assert pages(anna) == kept_pages

@@ -234,7 +234,7 @@ FORMER_ADDRESSES = Setting("former-addresses", JSON)  # the web addresses of imp
 SOURCES_MIGRATED = Setting(
     "sources-respelled", BYTES
 )  # empty: the sources of earlier programs are up to date
-CONVERTS_SINCE = Setting("converts-since:0.5", DIGITS)  # these converters' first import; rename with them
+CONVERTS_SINCE = Setting("converts-since:0.14", DIGITS)  # these converters' first import; rename with them
 SHARED_STORE_MAILS = Setting("shared-store-mails", JSON)  # items that an earlier program shared, with folders
 MISREAD_VERSIONS = Setting(
     "misread", JSON

@@ -51,7 +51,7 @@ _CODE_LANGUAGE_CLASS = lazy_pattern(r"(?:language-|lang-|highlight-source-|brush
 _TAGS_KEPT_AS_HTML = ("sub", "sup", "u", "ins", "mark")
 _CHECKBOX = lazy_pattern(r"(?:- )?\[([x ])\]\s+")
 _STRIKETHROUGH_STYLE = lazy_pattern(r"text-decoration[\w-]{0,20}+:[^;]{0,200}line-through")
-_HIDING_STYLE = lazy_pattern(r"display: *none|visibility: *hidden", re.IGNORECASE)
+_HIDING_STYLE = lazy_pattern(r"display: *none|visibility: *hidden|mso-hide: *all", re.IGNORECASE)
 _CELL_BULLETS = {"- [x] ": "☑ ", "- [ ] ": "☐ ", "- ": "• "}
 _CELL_LIST_ITEM = lazy_pattern(r"^( *)(- (?:\[[x ]\] )?|(?=\d+\. ))", re.MULTILINE)
 

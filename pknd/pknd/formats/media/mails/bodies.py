@@ -29,6 +29,7 @@ _STRUCK_STYLE = re.compile(r"text-decoration[\w-]{0,20}+\s?:[^;]{0,200}line-thro
 _CODE_STYLE = re.compile(r"font-family\s?:[^;]{0,200}(?:monospace|courier|consolas|menlo)", re.IGNORECASE)
 _KEEPS_LINES_STYLE = re.compile(r"white-space\s?:\s*+pre", re.IGNORECASE)
 _INVISIBLE_STYLE = re.compile(r"(?<![\w-])opacity\s?:\s*+0(?![.\d]*[1-9])", re.IGNORECASE)
+_OUTLOOK_HIDING_STYLE = re.compile(r"mso-hide: *all", re.IGNORECASE)
 _NO_HEIGHT_STYLE = re.compile(r"(?<![\w-])max-height\s?:\s*+0(?![.\d]*[1-9])", re.IGNORECASE)
 _CLIPPING_STYLE = re.compile(r"overflow\s?:\s*+hidden", re.IGNORECASE)
 _FONT_SIZE = re.compile(r"(?<![\w-])font(?:-size)?\s?:\s*+([^;]*+)", re.IGNORECASE)
@@ -67,6 +68,7 @@ def add_html(parent: Element, source: str) -> None:
     if root is None:
         add_plain_text(parent, visible_text(source))
         return
+    _show_what_only_outlook_hides(root)
     for element in list(root.iter()):
         if not isinstance(element.tag, str) or element.tag in INVISIBLE_ELEMENTS or _is_invisible(element):
             _empty(element)
@@ -97,6 +99,14 @@ def _add_paragraph(parent: Element, lines: list[str]) -> None:
     paragraph = add_element(parent, "p", lines[0])
     for line in lines[1:]:
         add_element(paragraph, "br").tail = CONTROL_CHARS.sub(" ", line)
+
+
+def _show_what_only_outlook_hides(root: Element) -> None:
+    """Newsletters hide their buttons from Outlook alone, which gets a drawing in their place."""
+    for element in root.iter(etree.Element):
+        style, count = _OUTLOOK_HIDING_STYLE.subn("", element.get("style", ""))
+        if count:
+            element.set("style", CONTROL_CHARS.sub(" ", style))
 
 
 def _is_invisible(element: Element) -> bool:
