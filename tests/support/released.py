@@ -75,7 +75,9 @@ def _path(environment: Path, name: str) -> Path:
 @cache
 def _installed(version: str) -> Path:
     """Return a virtual environment with the release. Parallel workers see it whole or not at all."""
-    folder = _REPOSITORY / "build" / "releases" / f"{version}-{zlib.crc32(os.fsencode(sys.executable)):x}"
+    # make puts another Python at the same path when PYTHON names one.
+    interpreter = zlib.crc32(os.fsencode(sys.executable + sys.version))
+    folder = _REPOSITORY / "build" / "releases" / f"{version}-{interpreter:x}"
     if not folder.exists():
         folder.parent.mkdir(parents=True, exist_ok=True)
         with TemporaryDirectory(dir=folder.parent) as scratch:

@@ -171,7 +171,7 @@ class CircleService(SectionCommands, ParticipationCommands):
         elif is_rename:
             warnings = []
         else:
-            advice = "--past with pkn team add gives the earlier pages too"
+            advice = "--past gives the earlier pages too, if you add them again"
             warnings = [f"{names} can read the pages that are written or edited from now on; {advice}"]
         readers = readers_of(self._people.view.circles.get(circle.id)).intersection(people) - circle.people
         if readers:
