@@ -30,6 +30,7 @@ RELEASES = {
     "0.11.0": "d0d0f6341936f082dd8d48433a829f101d025f01",
     "0.12.0": "3ea59cc1c46466d1e1d9dd7feee57085eacd54c0",
     "0.13.0": "8d875cb3700a2fc7d5dbf6c67924e5feff2f1ad4",
+    "0.14.0": "4dae2d4a8ef34672d0020a402ac71f434a5c3d7f",
 }
 NEWEST_RELEASE = list(RELEASES)[-1]
 _REPOSITORY = Path(__file__).parents[2]

@@ -1,1 +1,0 @@
-"""Backward compatibility with circle members who run an earlier release."""
