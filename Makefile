@@ -167,4 +167,4 @@ lock: $(STAMP)
 	$(LOCK) --group site --constraints requirements/dev.txt --only-binary :all: -o requirements/site.txt
 
 clean:
-	rm -rf $(VENV) node_modules pknd/pknd/faces/web/static/built build/wine build/installer build/site .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) node_modules pknd/pknd/frontends/web/static/built build/wine build/installer build/site .mypy_cache .ruff_cache .pytest_cache .hypothesis

@@ -32,7 +32,7 @@ OLDEST_SQLITE = (3, 36, 0)
 TESTED = "requirements/dev.txt"
 """Relative, since uv splits the value of --constraints at spaces."""
 PACKAGES = "Lib/site-packages" if IS_WINDOWS else "lib/*/site-packages"
-BUILT = "pknd/faces/web/static/built"
+BUILT = "pknd/frontends/web/static/built"
 SETUP_KEY = r"Software\Microsoft\Windows\CurrentVersion\Uninstall\pkn"
 OLDEST_UV_ON_WINDOWS = (0, 12, 4)
 """With an older one, each login opens a console."""

@@ -22,9 +22,9 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.matcher import MatcherFactory
-from pknd.finding.search.matching.reading.texts import no_text
-from pknd.finding.search.matching.views.statistics import statistics_of
+from pknd.search.matching.matcher import MatcherFactory
+from pknd.search.matching.reading.texts import no_text
+from pknd.search.matching.views.statistics import statistics_of
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest

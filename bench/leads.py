@@ -31,7 +31,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
 from pkn_protocol.trust.leads import LEADS_DISK_DIVISOR, MAX_LEADS_BYTES
-from pknd.finding.search.unquoted_retry import final_result
+from pknd.search.unquoted_retry import final_result
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import put_payloads
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
@@ -127,7 +127,7 @@ async def _measure(folder: Path, people: int, each: int, note_at_a_tenth: float)
 
 async def _write(home: Inside, written: Iterable[str]) -> None:
     for text in written:
-        await home.daemon.library.items.publish(PublishRequest(text=f"# {text}", audience="private"))
+        await home.daemon.items.service.publish(PublishRequest(text=f"# {text}", audience="private"))
 
 
 async def _make_friends(carla: Inside, people: int, each: int) -> list[str]:
@@ -204,11 +204,11 @@ async def _idle_hour() -> float:
 
 
 async def _query(home: Inside, words: str, prefix: str) -> None:
-    await final_result(home.daemon.finding.queries.query(QueryRequest(prefix + words, scope=Scope.LOCAL)))
+    await final_result(home.daemon.search.queries.query(QueryRequest(prefix + words, scope=Scope.LOCAL)))
 
 
 async def _list(home: Inside, words: str) -> None:
-    await home.daemon.library.items.list_items(ListFilter())
+    await home.daemon.items.service.list_items(ListFilter())
 
 
 async def _in_turns(

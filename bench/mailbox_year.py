@@ -24,7 +24,7 @@ from pkn_protocol.records.payload import stored_size
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.teams.changes import Act, Add, Key, Remove
 from pkn_protocol.teams.log import ChangeLog
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from tests.support.people import NOW, Person
 
 PEOPLE = 15
@@ -62,7 +62,7 @@ class _Year:
         self.devices: dict[AuthorId, list[DeviceId]] = {}
         self.people = [self._person() for _ in range(PEOPLE)]
         self.admin = self.people[0]
-        self.team = Team(ChangeLog(named_circle(self.admin.author, "aero")), {})
+        self.team = LogCircle(ChangeLog(named_circle(self.admin.author, "aero")), {})
         self._change(*(Add(one.author, one.name, admin=one is self.admin) for one in self.people))
         for page in pages:
             self._write(*page)
@@ -104,7 +104,7 @@ class _Year:
             log = log.signed(act, author=self.admin.author, key=self.admin.device, time=self.now)
             self.arrivals[log.changes[-1].id] = self.now
         self.epoch = log.changes[-1].id
-        self.team = Team(log, {**self.team.epochs, self.epoch: self.epoch})
+        self.team = LogCircle(log, {**self.team.epochs, self.epoch: self.epoch})
         self._round(self.admin)
 
     def _write(self, record: int, payload: int) -> None:

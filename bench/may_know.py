@@ -28,15 +28,15 @@ from bench.sizes import sized
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.search.experts import HINT_THRESHOLD, NEWS_THRESHOLD
 from pkn_protocol.search.meaning import MIN_COSINE
-from pknd.finding.search.experts.evidence import find_evidence, parse_question, take_passing
-from pknd.finding.search.matching.matcher import MatcherFactory
-from pknd.finding.search.matching.reading.texts import no_text
-from pknd.finding.search.meaning.indexer import first_passage, split_sentences
-from pknd.finding.search.meaning.ranking import Calibration, QueryEmbedding
-from pknd.finding.search.meaning.vectors import Floats, VectorIndex, pack_vector
 from pknd.formats.capture.syntax.excerpts import excerpt_of
 from pknd.formats.embedding.embedder import Embedder
 from pknd.formats.embedding.models import fingerprint
+from pknd.search.experts.evidence import find_evidence, parse_question, take_passing
+from pknd.search.matching.matcher import MatcherFactory
+from pknd.search.matching.reading.texts import no_text
+from pknd.search.meaning.indexer import first_passage, split_sentences
+from pknd.search.meaning.ranking import Calibration, QueryEmbedding
+from pknd.search.meaning.vectors import Floats, VectorIndex, pack_vector
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.models import english_model

@@ -31,7 +31,7 @@ from bench.wiki_pages import INDEX, LINKS, Pages
 from pkn_protocol.control.invitations import JOIN, JoinRequest
 from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.ids import cid_text
-from pknd.finding.search.first_screen import FIRST_SCREEN_HITS
+from pknd.search.first_screen import FIRST_SCREEN_HITS
 from tests.support.chromium import PROGRAM
 from tests.support.harness import Node, running, wait_for
 

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from pknd.followed_folders.own_thread import run_in_own_thread
 from pknd.storage.store.store import Store
-from pknd.transfer.folders.own_thread import run_in_own_thread
 from tests.support import inside_node, settling
 from tests.support.harness import running
 from tests.support.inside import Inside

@@ -1,7 +1,7 @@
-"""The life of the daemon: open the wings from the bottom up, run their loops, and close them.
+"""The life of the daemon: open the subsystems from the bottom up, run their loops, and close them.
 
-A wing is a subsystem. Its `wiring.py` creates its services from those of the wings below.
-Sometimes a lower wing needs a callback or a service from a higher one. Imports do not show this,
+Each subsystem's `wiring.py` creates its services from those of the subsystems below.
+Sometimes a lower subsystem needs a callback or a service from a higher one. Imports do not show this,
 so the wiring marks each such place with a comment that begins with "Upward".
 """
 
@@ -20,19 +20,19 @@ from pknd.base import (
 from pknd.base.crashes import exit_at_sigterm
 from pknd.base.tasks import STREAKS, Loop, run_with_restarts
 from pknd.base.version import VERSION
-from pknd.faces.control.server import serve_control_api
-from pknd.faces.wiring import FacesWing
-from pknd.finding.wiring import FindingWing
-from pknd.library.wiring import LibraryWing
+from pknd.frontends.control.server import serve_control_api
+from pknd.frontends.wiring import FrontendServices
+from pknd.import_export_wiring import ImportExportServices
+from pknd.items.wiring import ItemServices
 from pknd.network.wiring import open_network
+from pknd.search_wiring import SearchServices
 from pknd.social.wiring import open_social
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.store import Store
-from pknd.storage.wiring import StorageWing
-from pknd.transfer.wiring import TransferWing
+from pknd.storage.wiring import StorageServices
 
 
 async def run(config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
@@ -54,45 +54,45 @@ async def run(config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
 
 
 class Daemon:
-    """One run of the daemon. The wings above `storage` exist once `run` has opened them."""
+    """One run of the daemon. The subsystems above `storage` exist once `run` has opened them."""
 
     def __init__(self, env: Environment, config: ConfigFile, home: Home, stop: asyncio.Event) -> None:
-        self.storage = StorageWing(env, config, home)
+        self.storage = StorageServices(env, config, home)
         self._stop_event = stop
 
     async def run(self) -> None:
-        """Open the wings, serve users and peers until `stop` is called, and close the wings."""
+        """Open the subsystems, serve users and peers until `stop` is called, and close the subsystems."""
         STREAKS.set({})  # All tasks of this daemon inherit the dictionary, and count their failures in it.
-        await self._open_wings()
+        await self._open_subsystems()
         await self._listen_for_peers()
         try:
             await self._serve_until_stopped()
         finally:
-            await self._close_wings()
+            await self._close_subsystems()
 
     def stop(self) -> None:
         """Ask `run` to shut down. This does not wait for it."""
         self._stop_event.set()
 
-    async def _open_wings(self) -> None:
-        """Create each wing from the wings below it."""
+    async def _open_subsystems(self) -> None:
+        """Create each subsystem from the subsystems below it."""
         storage = self.storage
         self.social = await open_social(storage)
         self.network = await open_network(storage, self.social)
-        self.library = LibraryWing(storage, self.social, self.network)
-        self.finding = FindingWing(storage, self.social, self.network, self.library)
-        # Upward: exported feeds are served by the web interface, which the faces wing creates next.
-        self.transfer = TransferWing(
+        self.items = ItemServices(storage, self.social, self.network)
+        self.search = SearchServices(storage, self.social, self.network, self.items)
+        # Upward: exported feeds are served by the web interface, which is created next.
+        self.import_export = ImportExportServices(
             storage,
             self.social,
             self.network,
-            self.library,
-            self.finding,
+            self.items,
+            self.search,
             start_site=self._start_web_interface,
         )
-        # Upward: a user can stop the daemon through a face.
-        self.faces = FacesWing(
-            storage, self.social, self.network, self.library, self.finding, self.transfer, stop=self.stop
+        # Upward: a user can stop the daemon through a front end.
+        self.frontends = FrontendServices(
+            storage, self.social, self.network, self.items, self.search, self.import_export, stop=self.stop
         )
 
     async def _listen_for_peers(self) -> None:
@@ -103,9 +103,9 @@ class Daemon:
         await network.directory.load_saved_peers()
         listen_setting = await config.setting("listen")
         may_wait = listen_setting.source is SettingSource.FILE
-        # Upward: peers' messages go to services of several wings, so the finding wing has the handlers.
+        # Upward: peers' messages go to several subsystems, so the highest of them has the handlers.
         await network.channel.start(
-            config.config.listen, self.finding.peer_handlers, may_wait=may_wait, keeps_port=config.keeps_port
+            config.config.listen, self.search.peer_handlers, may_wait=may_wait, keeps_port=config.keeps_port
         )
         log.event("daemon.listening", address=" ".join(network.directory.listen_addresses()))
 
@@ -113,12 +113,15 @@ class Daemon:
         """Run the control API, the background loops and the web interface."""
         env = self.storage.env
         loops = self.background_loops()
-        async with asyncio.TaskGroup() as tasks, serve_control_api(self.storage.home, self.faces.services):
+        async with (
+            asyncio.TaskGroup() as tasks,
+            serve_control_api(self.storage.home, self.frontends.services),
+        ):
             loop_tasks = [
                 tasks.create_task(run_with_restarts(name, loop, wait_for_room=env.store.room.wait), name=name)
                 for name, loop in loops.items()
             ]
-            await self.faces.start()
+            await self.frontends.start()
             env.store.start_damage_check()
             log.event("daemon.ready", version=VERSION, home=env.home, pid=os.getpid())
             supervisor.report_ready()
@@ -128,25 +131,25 @@ class Daemon:
                 task.cancel()
 
     def background_loops(self) -> dict[str, Loop]:
-        """Return the loops of all wings by name, in the order in which they start."""
+        """Return the loops of all subsystems by name, in the order in which they start."""
         return (
             self.network.loops
-            | self.library.loops
-            | self.finding.loops
+            | self.items.loops
+            | self.search.loops
             | self.storage.loops
-            | self.transfer.loops
-            | self.faces.loops
+            | self.import_export.loops
+            | self.frontends.loops
         )
 
-    async def _close_wings(self) -> None:
+    async def _close_subsystems(self) -> None:
         # Users and peers go first, so that no request reaches a closed service.
-        await self.faces.browser.stop()
+        await self.frontends.browser.stop()
         await self.network.disconnect()
-        await self.finding.close()
-        await self.library.close()
-        await self.transfer.close()
+        await self.search.close()
+        await self.items.close()
+        await self.import_export.close()
         await self.network.close()
 
     async def _start_web_interface(self) -> str:
         """Start the web interface if it is not running, and return its address."""
-        return await self.faces.browser.base_address()
+        return await self.frontends.browser.base_address()

@@ -1,4 +1,4 @@
-"""The settings that tell other people something about the user. Every face loops over `CONSENTS`."""
+"""The settings that tell other people something about the user. Every front end loops over `CONSENTS`."""
 
 from typing import Literal, NamedTuple
 

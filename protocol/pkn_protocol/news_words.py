@@ -1,6 +1,6 @@
 """The wording of news, for the command, the browser and notifications.
 
-Each face adds its own form of names, titles and next steps. It also makes other people's text safe to show.
+Each front end adds its own form of names, titles and next steps. It also escapes other people's text.
 """
 
 from __future__ import annotations

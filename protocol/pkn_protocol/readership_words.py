@@ -1,4 +1,4 @@
-"""Sentences on who has the user's writing, and on trust that is not returned. All faces share them."""
+"""Sentences on who has the user's writing, and on trust that is not returned. All front ends share them."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def has_counted_group(readership: Readership) -> bool:
 
 
 class ReaderWords(NamedTuple):
-    """The sentences in the style of one face, which has its own words for names, times and items."""
+    """The sentences in the style of one front end, which has its own words for names, times and items."""
 
     name: Callable[[PersonName], str]
     ago: Callable[[int], str]

@@ -16,8 +16,8 @@ BROWSER = "tests/support/chromium.py"
 """The file that all tests in a browser run."""
 _TRACED_FOLDERS = ("protocol", "pknd", "cli", "tests/support")
 _ASSET_FOLDERS = {
-    BROWSER: ("pknd/browser", "pknd/pknd/faces/web/static", "pknd/pknd/faces/web/templates"),
-    "pknd/pknd/transfer/exporting/site/export.py": ("pknd/pknd/transfer/exporting/site",),
+    BROWSER: ("pknd/browser", "pknd/pknd/frontends/web/static", "pknd/pknd/frontends/web/templates"),
+    "pknd/pknd/exporting/site/export.py": ("pknd/pknd/exporting/site",),
     "pknd/pknd/storage/store/engine/migration.py": ("pknd/pknd/storage/store/migrations",),
 }
 """Scripts, styles, templates and SQL leave no marks, so each folder counts as a part of one traced file."""

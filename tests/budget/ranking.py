@@ -16,7 +16,7 @@ Function = tuple[str, int]
 
 _ALWAYS = (
     "tests/life/",
-    "tests/pknd/transfer/folders/test_repository_life.py",
+    "tests/pknd/followed_folders/test_repository_life.py",
     "tests/e2e/releases/",
     "tests/e2e/recovery/test_old_state.py",  # It restores the backups of releases.
     # These check the whole repository, so no changed file is nearer to them than another.

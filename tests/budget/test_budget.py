@@ -132,7 +132,7 @@ def test_a_test_changes_with_the_helpers_in_its_folder(tmp_path):
 
 
 def test_a_changed_script_counts_for_the_tests_in_a_browser(tmp_path):
-    script = tmp_path / "pknd/pknd/faces/web/static/inbox.js"
+    script = tmp_path / "pknd/pknd/frontends/web/static/inbox.js"
     for path in (script, tmp_path / BROWSER, tmp_path / "pknd/pknd/main.py"):
         path.parent.mkdir(parents=True, exist_ok=True)
         path.touch()
@@ -184,6 +184,6 @@ def test_a_measured_run_sees_into_a_daemons_process(tmp_path):
     (tmp_path / "test_it.py").write_text(SUITE)
     run_suite(tmp_path, f"--measure={tmp_path}/measured", f"--cpu-times={tmp_path}/times")
     daemon, plain = read_measurements(tmp_path / "measured")
-    assert "pknd/pknd/library/publishing/publisher.py" in daemon.reached
+    assert "pknd/pknd/items/publishing/publisher.py" in daemon.reached
     assert not any(file.startswith("pknd/") for file in plain.reached)
     assert daemon.seconds > plain.seconds

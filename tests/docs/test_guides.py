@@ -87,7 +87,7 @@ def test_a_guide_says_team(guide):
 
 @pytest.mark.parametrize("guide", ["README.md", "docs/team.md"])
 def test_the_steps_in_the_browser_name_real_buttons(guide):
-    templates = (ROOT / "pknd/pknd/faces/web/templates").rglob("*.html")
+    templates = (ROOT / "pknd/pknd/frontends/web/templates").rglob("*.html")
     shown = "".join(path.read_text("utf-8") for path in templates)
     without_code = re.sub(r"```.*?```", "", prose_of(guide), flags=re.DOTALL)
     labels = re.findall(r"\*\*(.+?)\*\*", without_code)

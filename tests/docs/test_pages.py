@@ -15,7 +15,7 @@ PACKAGES = [
 FILES = {"", ".py", ".md", ".cddl", ".mjs", ".txt"}
 """Endings of names in the repository; those of a home, as `keys/author.key`, have others."""
 EXAMPLES = {"NAME.earlier-1.md", "plan-LAPTOP.md", "text/plain", "wiring.py"}
-"""Names of no single file here: users' files, a media type, and the module that each wing has."""
+"""Names of no single file here: users' files, a media type, and the module that each subsystem has."""
 PAGES = sorted(
     str(page.relative_to(ROOT))
     for pattern in ("*.md", "docs/**/*.md", "tests/vectors/*.md")

@@ -17,7 +17,7 @@ async def test_a_peer_with_the_least_publishes_and_gets_what_is_new(tmp_path: Pa
         talk = asyncio.create_task(least.run(daemon.network.channel.port))
 
         await until_so("the note of the other program", lambda: listed_titles(daemon), {least.title})
-        await daemon.library.items.publish(PublishRequest(text="# Tides\n\nTwelfths.", audience="public"))
+        await daemon.items.service.publish(PublishRequest(text="# Tides\n\nTwelfths.", audience="public"))
         await until(
             "the daemon's note to arrive",
             lambda: any(record.get("title") == "Tides" for record in least.records.values()),

@@ -123,7 +123,7 @@ async def furnish(anna: Inside, ben: Inside, site: Site, folder: Path) -> None:
         }
         await Garden(anna, folders.write(folder / name, files)).follow("trusted")
     site.answers["/rss"] = told(FEED, kind="application/rss+xml")
-    await daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
+    await daemon.import_export.feeds.add(AddFeedRequest(site.url("/rss")))
     drive = folder / "drive"
     drive.mkdir()
     await daemon.social.circles.create(CIRCLE, CircleRequest())
@@ -133,14 +133,14 @@ async def furnish(anna: Inside, ben: Inside, site: Site, folder: Path) -> None:
         await befriend(anna, ben)
         await settle(VISIT_SECONDS)
     await settle()
-    await daemon.finding.ongoing_searches.begin(QueryRequest("zeolite"))
+    await daemon.search.ongoing_searches.begin(QueryRequest("zeolite"))
 
 
 async def visit(friend: Inside, host: Inside) -> None:
     async with friend.running():
         await meet(friend, host)
         await settle(VISIT_SECONDS)
-        *_, last = [update async for update in friend.daemon.finding.queries.query(QueryRequest("kiln"))]
+        *_, last = [update async for update in friend.daemon.search.queries.query(QueryRequest("kiln"))]
         assert [hit.title for hit in last.result.hits] == ["The kiln"]
 
 

@@ -26,10 +26,10 @@ def test_no_files_import_each_other_in_a_circle(imports: dict[str, set[str]]) ->
     TopologicalSorter(imports).prepare()  # raises CycleError, which names the files
 
 
-def test_importing_a_wing_loads_none_of_its_parts(imports: dict[str, set[str]]) -> None:
-    wings = [f"pknd.{path.parent.name}" for path in ROOT.glob("pknd/pknd/*/__init__.py")]
-    assert wings
-    assert [wing for wing in wings if imports[wing]] == []
+def test_importing_a_subsystem_loads_none_of_its_parts(imports: dict[str, set[str]]) -> None:
+    subsystems = [f"pknd.{path.parent.name}" for path in ROOT.glob("pknd/pknd/*/__init__.py")]
+    assert subsystems
+    assert [subsystem for subsystem in subsystems if imports[subsystem]] == []
 
 
 def test_each_package_says_its_job() -> None:

@@ -50,9 +50,9 @@ _TOOLS = (
 _FORMATS = ("tests/protocol/text/test_vectors.py", "tests/protocol/records", "tests/docs/test_readme.py")
 _USE = (
     *_FORMATS,
-    "tests/pknd/faces/web/test_pages.py",
-    "tests/pknd/faces/web/test_media.py",
-    "tests/pknd/faces/web/test_sources.py",
+    "tests/pknd/frontends/web/test_pages.py",
+    "tests/pknd/frontends/web/test_media.py",
+    "tests/pknd/frontends/web/test_sources.py",
     "tests/pknd/formats/media/test_reader.py",
     "tests/pknd/formats/html",
     "tests/search/scenarios/test_other_words.py",
@@ -120,7 +120,7 @@ def _install_and_use(python: str, wheel: Path, tmp_path: Path) -> None:
     pkn("up", "--name", "Anna", "--listen", "127.0.0.1:0", "--no-mdns")
     try:
         if shutil.which("npm"):
-            assert list(place.glob("lib/*/site-packages/pknd/faces/web/static/built/editor.js"))
+            assert list(place.glob("lib/*/site-packages/pknd/frontends/web/static/built/editor.js"))
         pkn("publish", "-", text="Wheels alone carry this note.\n")
         assert "Wheels alone" in pkn("query", "carry", "--local")
         page = tmp_path / "saved.html"

@@ -50,7 +50,7 @@ def test_the_path_gets_one_entry_and_ends_as_it_was(path: str) -> None:
 
 def test_the_build_fails_without_the_visual_editor(tmp_path: Path) -> None:
     with zipfile.ZipFile(tmp_path / "pknd.whl", "w") as wheel:
-        wheel.writestr("pknd/faces/web/static/built/missing.txt", "npm was not found")
+        wheel.writestr("pknd/frontends/web/static/built/missing.txt", "npm was not found")
     with pytest.raises(SystemExit, match=r"needs the visual editor.*npm was not found"):
         add_pkn(tmp_path / "pknd.whl", tmp_path / "app")
 

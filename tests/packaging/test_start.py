@@ -172,7 +172,7 @@ def _survives_failed_updates(zoe):
         said = zoe.types(f"{LINE} --without-editor", 1)
     assert "a library is blocked" in said and "your earlier pkn runs again" in said
     assert "Wind tunnel" in zoe.pkn("query tunnel --local")
-    assert zoe.has("pknd/faces/web/static/built/editor.js")
+    assert zoe.has("pknd/frontends/web/static/built/editor.js")
     del zoe.environment["npm_config_offline"], zoe.environment["npm_config_cache"]
 
 

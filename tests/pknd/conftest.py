@@ -61,4 +61,4 @@ async def env(tmp_path: Path) -> AsyncIterator[Environment]:
 @pytest.fixture
 def patient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let the news wait for the gatherer on a busy machine too."""
-    monkeypatch.setattr("pknd.finding.news.service._CATCH_UP_TIMEOUT_SECONDS", 40.0)
+    monkeypatch.setattr("pknd.inbox.service._CATCH_UP_TIMEOUT_SECONDS", 40.0)

@@ -8,10 +8,8 @@ from typing import Any
 
 import pytest
 
-from pknd.library.contents.saved_files import widest_copy_audience
-from pknd.library.sources.planning import SAME_READERS_NOTICE, SAVED_FILE_NOTICE, AudienceRules
-from pknd.transfer.importing.kept_back.item_limits import _stated_limit
-from pknd.transfer.importing.limits import (
+from pknd.importing.kept_back.item_limits import _stated_limit
+from pknd.importing.limits import (
     AtMost,
     Cause,
     NoNewReaders,
@@ -21,6 +19,8 @@ from pknd.transfer.importing.limits import (
     combine,
     keep_as_shared,
 )
+from pknd.items.contents.saved_files import widest_copy_audience
+from pknd.items.sources.planning import SAME_READERS_NOTICE, SAVED_FILE_NOTICE, AudienceRules
 from tests.readers.cast import AUDIENCES, name_of, people, wrong_cells
 from tests.support.people import Person
 

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from pkn_protocol.control.work import ImportRequest
-from pknd.library.links.file_names import FileNameIndex
+from pknd.importing.folder_choices import FolderChoice, FolderChoices, remember_choice
+from pknd.importing.scan import ImportScan
+from pknd.items.links.file_names import FileNameIndex
 from pknd.storage.store.sources.folders import FollowedFolder, follow_folder
-from pknd.transfer.importing.folder_choices import FolderChoice, FolderChoices, remember_choice
-from pknd.transfer.importing.scan import ImportScan
 from tests.readers.cast import AUDIENCES, name_of, wrong_cells
 from tests.support.empty_store import new_database
 

@@ -10,8 +10,8 @@ from pknd.formats.capture.fields.parsing import Field
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.guesses import overrule_guess
 from pknd.formats.capture.notes.texts import _choose_stricter
-from pknd.library.publishing.guessed_lines import list_unagreed
-from pknd.library.publishing.stated_circles import with_stated_audience
+from pknd.items.publishing.guessed_lines import list_unagreed
+from pknd.items.publishing.stated_circles import with_stated_audience
 from tests.readers.cast import name_of, people, read_note
 from tests.support.folders import write
 

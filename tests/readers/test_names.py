@@ -8,7 +8,7 @@ from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.reader_sets import MAX_NAMED_READERS, ReaderSet
 from pknd.base.errors import DomainError
-from pknd.library.publishing.stated_circles import with_stated_audience
+from pknd.items.publishing.stated_circles import with_stated_audience
 from pknd.social.trust.audiences import (
     audience_label,
     find_audience,

@@ -11,7 +11,7 @@ import pytest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.reader_sets import ReaderSet
 from pknd.base.errors import DomainError
-from pknd.library.publishing.attachments import _narrow_audience
+from pknd.items.publishing.attachments import _narrow_audience
 from pknd.social.trust.audiences import (
     check_widening,
     choose_audience,

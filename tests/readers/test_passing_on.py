@@ -9,9 +9,9 @@ import pytest
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
-from pknd.finding.questions.service import _find_allowed_audience
-from pknd.finding.search.peers.responder import _may_read
-from pknd.library.editing.cut import _choose_audience
+from pknd.items.editing.cut import _choose_audience
+from pknd.questions.service import _find_allowed_audience
+from pknd.search.peers.responder import _may_read
 from pknd.social.trust.audiences import audience_label
 from pknd.storage.store.index.catalogue import DocumentGroup
 from pknd.storage.store.records.lookup import StoredRecord

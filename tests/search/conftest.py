@@ -10,5 +10,5 @@ __all__ = ["anna", "bruno", "chiara", "db", "env", "store"]
 @pytest.fixture
 def patient_copies(monkeypatch: pytest.MonkeyPatch) -> None:
     """Beside a release the clock never stops, so a busy friend could pass for a sleeping one."""
-    monkeypatch.setattr("pknd.finding.copies.service._RECORD_TIMEOUT_SECONDS", 10.0)
-    monkeypatch.setattr("pknd.library.contents.reader._OFFLINE_WAIT_SECONDS", 10.0)
+    monkeypatch.setattr("pknd.remote_copies.service._RECORD_TIMEOUT_SECONDS", 10.0)
+    monkeypatch.setattr("pknd.items.contents.reader._OFFLINE_WAIT_SECONDS", 10.0)

@@ -33,8 +33,8 @@ from pkn_protocol.search.patience import PeerCandidate
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS
 from pkn_protocol.search.scoring import relevance_to_score, score_to_relevance
 from pkn_protocol.trust.leads import LEAD_TEXT_BYTES
-from pknd.finding.search.matching.matcher import MatcherFactory
-from pknd.finding.search.matching.reading.texts import no_text
+from pknd.search.matching.matcher import MatcherFactory
+from pknd.search.matching.reading.texts import no_text
 from pknd.storage.store.index.restricted import subset_of
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.lookup import ItemFilter

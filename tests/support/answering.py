@@ -1,7 +1,7 @@
 """The matcher as it serves a peer, on a bare database."""
 
-from pknd.finding.search.matching.matcher import MatcherFactory
-from pknd.finding.search.matching.reading.texts import no_text
+from pknd.search.matching.matcher import MatcherFactory
+from pknd.search.matching.reading.texts import no_text
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.records.lookup import ItemFilter
 from tests.support.people import NOW

@@ -70,7 +70,7 @@ async def visit(*people: Inside, seconds: float = 3) -> None:
 async def publish_file(person: Inside, size: int) -> str:
     file = person.folder.with_name(f"scan-{size}.bin")
     file.write_bytes(os.urandom(size))
-    return (await person.daemon.library.items.publish(PublishRequest(path=str(file), audience=CIRCLE))).item
+    return (await person.daemon.items.service.publish(PublishRequest(path=str(file), audience=CIRCLE))).item
 
 
 async def alerts(daemon: Daemon) -> list[str]:

@@ -16,18 +16,18 @@ PICTURE = '<svg xmlns="http://www.w3.org/2000/svg"><circle r="4"/></svg>'
 
 
 async def write(daemon: Daemon, text: str, audience: str, **more: Any) -> Published:
-    return await daemon.library.items.publish(PublishRequest(text=text, audience=audience, **more))
+    return await daemon.items.service.publish(PublishRequest(text=text, audience=audience, **more))
 
 
 async def change_audience(daemon: Daemon, ref: str, audience: str, **more: Any) -> Published:
-    done = await daemon.library.audience_changer.change(ref, ReadersRequest(audience, confirmed=True, **more))
+    done = await daemon.items.audience_changer.change(ref, ReadersRequest(audience, confirmed=True, **more))
     assert done.published is not None
     return done.published
 
 
 async def lists(daemon: Daemon, *expected: str) -> None:
     await settle()
-    items = (await daemon.library.items.list_items(ListFilter())).items
+    items = (await daemon.items.service.list_items(ListFilter())).items
     assert sorted(f"{one.title}:{one.audience}" for one in items) == sorted(expected)
 
 
@@ -35,6 +35,6 @@ async def imported(daemon: Daemon, folder: Path, audience: str | None, **files: 
     folder.mkdir(exist_ok=True)
     for name, text in files.items():
         (folder / name.replace("_", ".")).write_text(text, "utf-8")
-    steps = daemon.transfer.work.import_paths(ImportRequest((str(folder),), audience))
+    steps = daemon.import_export.work.import_paths(ImportRequest((str(folder),), audience))
     [summary] = [one async for one in steps if isinstance(one, ImportSummary)]
     return summary

@@ -38,7 +38,7 @@ async def friends(folder: Path) -> AsyncIterator[tuple[Daemon, Daemon]]:
 
 
 async def seen(daemon: Daemon, ref: str) -> ItemDetail:
-    return await daemon.library.items.show(ref, fetch=True, timeout_s=20)
+    return await daemon.items.service.show(ref, fetch=True, timeout_s=20)
 
 
 async def text_of(daemon: Daemon, ref: str) -> str | None:
@@ -69,9 +69,7 @@ async def refused(act: Awaitable[object], code: str) -> str:
 
 
 async def hits(daemon: Daemon, words: str) -> tuple[Hit, ...]:
-    return [update async for update in daemon.finding.queries.query(QueryRequest(query=words))][
-        -1
-    ].result.hits
+    return [update async for update in daemon.search.queries.query(QueryRequest(query=words))][-1].result.hits
 
 
 async def finds(daemon: Daemon, words: str, *titles: str) -> None:
@@ -80,7 +78,7 @@ async def finds(daemon: Daemon, words: str, *titles: str) -> None:
 
 
 async def keep(daemon: Daemon, url: str, audience: str | None = None, note: str | None = None) -> Published:
-    return await daemon.library.items.publish(
+    return await daemon.items.service.publish(
         PublishRequest(url=url, audience=audience, text=note, fetch=True)
     )
 

@@ -47,13 +47,13 @@ async def lose_computer(person: Inside) -> RestoreReport:
 
 
 async def status(person: Inside) -> Any:
-    return await person.daemon.faces.report.status()
+    return await person.daemon.frontends.report.status()
 
 
 async def alerts(person: Inside) -> dict[str, str]:
-    return {alert.code: alert.text for alert in await person.daemon.faces.report.alerts(thorough=True)}
+    return {alert.code: alert.text for alert in await person.daemon.frontends.report.alerts(thorough=True)}
 
 
 async def content(person: Inside, item: str) -> bytes:
-    payload = await person.daemon.library.items.contents.payload(item, timeout_s=10)
+    payload = await person.daemon.items.service.contents.payload(item, timeout_s=10)
     return b"".join([chunk async for chunk in payload.chunks])

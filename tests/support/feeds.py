@@ -31,6 +31,6 @@ def read(text: bytes) -> FeedFacts:
 
 
 async def refreshed(daemon: Daemon, *feeds: str) -> RefreshedFeeds:
-    *_, last = [step async for step in daemon.transfer.feeds.refresh(RefreshFeedsRequest(feeds))]
+    *_, last = [step async for step in daemon.import_export.feeds.refresh(RefreshFeedsRequest(feeds))]
     assert isinstance(last, RefreshedFeeds)
     return last

@@ -33,6 +33,6 @@ async def imported(one: Inside, *paths: Path, **request: object) -> dict[str, An
 
 async def items(one: Inside) -> dict[str, list[ItemSummary]]:
     found: dict[str, list[ItemSummary]] = {}
-    for item in (await one.daemon.library.items.list_items(ListFilter(limit=200))).items:
+    for item in (await one.daemon.items.service.list_items(ListFilter(limit=200))).items:
         found.setdefault(item.title, []).append(item)
     return found

@@ -29,24 +29,24 @@ class Garden:
 
     async def follow(self, audience: str | None = None, **more: Any) -> ImportSummary:
         wanted = FollowRequest(str(self.folder), audience, REST, **more)
-        async with aclosing(self.one.daemon.transfer.folders.follow(wanted)) as steps:
+        async with aclosing(self.one.daemon.import_export.folders.follow(wanted)) as steps:
             async for step in steps:
                 if isinstance(step, ImportSummary):
                     return step
         raise AssertionError
 
     async def state(self) -> FollowedFolder:
-        [found] = (await self.one.daemon.transfer.folders.list_folders()).folders
+        [found] = (await self.one.daemon.import_export.folders.list_folders()).folders
         return found
 
     async def items(self) -> dict[str, ItemSummary]:
         return {
             one.title: one
-            for one in (await self.one.daemon.library.items.list_items(ListFilter(limit=200))).items
+            for one in (await self.one.daemon.items.service.list_items(ListFilter(limit=200))).items
         }
 
     async def versions(self, title: str) -> int:
-        return len((await self.one.daemon.library.items.history((await self.items())[title].item)).versions)
+        return len((await self.one.daemon.items.service.history((await self.items())[title].item)).versions)
 
     async def titles(self) -> list[str]:
         return sorted(await self.items())
@@ -71,7 +71,7 @@ class Garden:
 
     async def share(self, name: str) -> None:
         wanted = ShareKeptRequest(str(self.folder), (str(self.folder / name),))
-        async for _ in self.one.daemon.transfer.folders.share_kept(wanted):
+        async for _ in self.one.daemon.import_export.folders.share_kept(wanted):
             pass
 
     async def rests(self) -> None:

@@ -15,10 +15,10 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import ENDED_MOVED, Body, Record
 from pknd.daemon import Daemon
-from pknd.library.deleting.plans import plan_item_erasure
-from pknd.library.publishing.gate import Gate, UnsignedRecord, sign_draft
-from pknd.library.publishing.preconditions import Precondition
-from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
+from pknd.items.deleting.plans import plan_item_erasure
+from pknd.items.publishing.preconditions import Precondition
+from pknd.items.publishing.version_drafts import SignedDraft, UnsignedVersion
+from pknd.items.publishing.write_checks import UnsignedRecord, WriteChecks, sign_draft
 from pknd.storage.store.records.admission.former_members import DELETING_KINDS
 from pknd.storage.store.records.items.states import state_of
 
@@ -26,7 +26,7 @@ from pknd.storage.store.records.items.states import state_of
 async def key_of(daemon: Daemon, audience: str) -> EpochKey:
     """Get the key that would seal a daemon's next record."""
     env, people = daemon.storage.env, daemon.social.people
-    key = await env.store.write(lambda db: Gate(db, env, people.view)._current_key(audience))
+    key = await env.store.write(lambda db: WriteChecks(db, env, people.view)._current_key(audience))
     await people.on_circles_changed(())
     return key
 
@@ -36,10 +36,10 @@ async def forge(daemon: Daemon, *drafts: UnsignedRecord) -> None:
     env = daemon.storage.env
 
     def work(db: sqlite3.Connection) -> list[Record]:
-        gate = Gate(db, env, daemon.social.people.view)
+        checks = WriteChecks(db, env, daemon.social.people.view)
         for record in (sign_draft(env, draft) for draft in drafts):
-            gate.store(record, use_older_keys=record.kind in DELETING_KINDS)
-        return gate.to_announce
+            checks.store(record, use_older_keys=record.kind in DELETING_KINDS)
+        return checks.to_announce
 
     daemon.network.announce(await env.store.write(work))
 
@@ -54,13 +54,13 @@ async def end_as_moved(daemon: Daemon, item: str) -> None:
     """Erase an item as an admin's move does, without its copy and its attachments."""
     store = daemon.storage.env.store
     plan = await store.read(lambda db: plan_item_erasure(db, state_of(db, parse_cid(item))))
-    await daemon.library.items.erasing.write(replace(plan, ended=ENDED_MOVED))
+    await daemon.items.service.erasing.write(replace(plan, ended=ENDED_MOVED))
     await store.erase_traces()
 
 
 async def interrupt_move(daemon: Daemon, item: str, request: ReadersRequest, *, before: str) -> None:
     """Store a move up to the end of the item `before`, as a kill could leave it in releases up to 0.5."""
-    publisher = daemon.library.publisher
+    publisher = daemon.items.publisher
     commit = publisher.commit
 
     def is_stored(one: SignedDraft | UnsignedRecord) -> bool:
@@ -73,10 +73,10 @@ async def interrupt_move(daemon: Daemon, item: str, request: ReadersRequest, *, 
         raise InterruptedError
 
     with patch.object(publisher, "commit", commit_part), pytest.raises(InterruptedError):
-        await daemon.library.audience_changer.change(item, request)
+        await daemon.items.audience_changer.change(item, request)
 
 
 async def publish_unplanned(daemon: Daemon, drafts: list[UnsignedVersion]) -> list[SignedDraft]:
-    return await daemon.library.publisher.publish(
+    return await daemon.items.publisher.publish(
         [replace(one, preconditions=(lambda _: None,)) for one in drafts]
     )

@@ -29,7 +29,7 @@ _CLONE_NEWNET = 0x40000000
 _LOADED_LATE = (
     "sqlite_utils.migrations",
     "pknd.storage.repair",
-    "pknd.faces.web.server",
+    "pknd.frontends.web.server",
     "tomlkit",
 )
 

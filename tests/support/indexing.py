@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.reading.texts import MISSING_TEXT, LoadedText, TextLoader
+from pknd.search.matching.reading.texts import MISSING_TEXT, LoadedText, TextLoader
 from pknd.storage.store.index.index import _insert_documents
 from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.lookup import AnyRecord

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from pkn_protocol.channel import messages as m
-from pknd.finding.search.peers.responder import Responder
+from pknd.search.peers.responder import Responder
 from tests.support.chain import link, publish
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle

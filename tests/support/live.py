@@ -12,7 +12,7 @@ from unittest.mock import patch
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.items import EditRequest, Published
-from pknd.library.live.tab import Event, Tab
+from pknd.items.live.tab import Event, Tab
 from pknd.network.channel.connection import Connection
 from tests.support.inside import Inside
 from tests.support.links import dial
@@ -57,7 +57,7 @@ class Typist:
         self.tab.merge_earlier_draft(draft["key"], self.head, words)
 
     async def done(self) -> Published:
-        live, key = self.person.daemon.library.live, self.last["draft"]["key"]
+        live, key = self.person.daemon.items.live, self.last["draft"]["key"]
         return await live.publish(self.item, key, self.head, EditRequest(text=self.text))
 
     async def listen(self) -> None:
@@ -84,7 +84,7 @@ class Typist:
 @asynccontextmanager
 async def editor(person: Inside, item: str) -> AsyncIterator[Typist]:
     """Open a page's editor. It has the text after the next `settle`."""
-    async with person.daemon.library.live.open_tab(item, f"{next(_numbers):016x}") as tab:
+    async with person.daemon.items.live.open_tab(item, f"{next(_numbers):016x}") as tab:
         typist = Typist(person, item, tab)
         listening = asyncio.create_task(typist.listen())
         try:
@@ -120,7 +120,7 @@ async def apart(side: Sequence[Inside], other_side: Sequence[Inside]) -> AsyncIt
 
 def delay(person: Inside, seconds: float) -> None:
     """Make all that a running daemon says about shared drafts arrive later."""
-    colleagues: Any = person.daemon.library.live.colleagues
+    colleagues: Any = person.daemon.items.live.colleagues
     send, loop, queue = colleagues.send, asyncio.get_running_loop(), list[tuple[Connection, m.Message]]()
 
     def later(connection: Connection, message: m.Message) -> None:

@@ -67,7 +67,7 @@ async def befriend(one: Inside, other: Inside) -> None:
 
 async def write(person: Inside, title: str, audience: str | None = None) -> str:
     request = PublishRequest(text=f"All about {title}.\n", title=title, audience=audience)
-    return (await person.daemon.library.items.publish(request)).id
+    return (await person.daemon.items.service.publish(request)).id
 
 
 def readable(person: Inside) -> set[str]:

@@ -56,7 +56,7 @@ def why_lacking(what: str) -> str | None:
         formats = subprocess.run(listed, capture_output=True).stdout if shutil.which("pandoc") else b""
         return None if b"asciidoc" in formats else "pandoc 3.8.3 or newer is not installed"
     if what == "editor":
-        built = Path(__file__).parents[2] / "pknd/pknd/faces/web/static/built/editor.js"
+        built = Path(__file__).parents[2] / "pknd/pknd/frontends/web/static/built/editor.js"
         # Only a recent Node with npm's packages can have built it.
         return None if built.exists() else "the visual editor is not built: make editor says why"
     if what == "miniupnpd":

@@ -28,10 +28,10 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Record
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.contents.payloads import plan_payload
-from pknd.library.publishing.gate import Gate, UnsignedRecord, sign_draft
-from pknd.library.publishing.storing import store_versions
-from pknd.library.publishing.version_drafts import SignedDraft, UnsignedVersion
+from pknd.items.contents.payloads import plan_payload
+from pknd.items.publishing.storing import store_versions
+from pknd.items.publishing.version_drafts import SignedDraft, UnsignedVersion
+from pknd.items.publishing.write_checks import UnsignedRecord, WriteChecks, sign_draft
 from pknd.storage.store.records.admission.batch import IncomingRecord
 from pknd.storage.store.records.admission.ingest import IngestOutcome
 from tests.support.authoring import seen
@@ -69,7 +69,7 @@ async def old_page(folder: Path, stages: Stages) -> None:
 
 async def _work_on(item: str, title: str, people: list[Member], browser: Browser, measure: Measure) -> None:
     anna, bruno, chiara = people
-    library, marks, tick_view = anna.daemon.library, count(), list[str]()
+    library, marks, tick_view = anna.daemon.items, count(), list[str]()
     other, post = await page(anna, "# Minutes\n"), await _poster(browser)
 
     async def fork() -> None:
@@ -96,8 +96,8 @@ async def _work_on(item: str, title: str, people: list[Member], browser: Browser
             pass
 
     async def trash() -> None:
-        await library.items.retract(item, trash=True)
-        await library.items.edit(item, EditRequest(restore=True))
+        await library.service.retract(item, trash=True)
+        await library.service.edit(item, EditRequest(restore=True))
 
     await measure("showing", look)
     await measure("its history", partial(_view, browser, f"/items/{item}/changes", title))
@@ -113,7 +113,7 @@ async def _work_on(item: str, title: str, people: list[Member], browser: Browser
     await measure("previewing a link", partial(post, "/preview", {"to": CIRCLE, "text": f"See [[{title}]]."}))
     await measure(
         "saving a link",
-        lambda: library.items.edit(other, EditRequest(text=f"# Minutes\n\n[[{title}|{next(marks)}]]\n")),
+        lambda: library.service.edit(other, EditRequest(text=f"# Minutes\n\n[[{title}|{next(marks)}]]\n")),
     )
     await measure("moving", move)
     await measure("into the trash and back", trash)
@@ -135,7 +135,7 @@ async def newcomer(folder: Path, stages: Stages, versions: int) -> None:
 
 async def many_comments(folder: Path, stages: Stages) -> None:
     async with wiki(folder, *TEAM[:2]) as (anna, bruno), browser_of(anna.daemon) as browser:
-        audience, publisher = _circle(anna), bruno.daemon.library.publisher
+        audience, publisher = _circle(anna), bruno.daemon.items.publisher
         for comments, measure in stages.items():
             item = parse_cid(await page(anna, f"# Rota\n\n{_TASKS}"))
             said = (
@@ -153,7 +153,7 @@ async def full_inbox(folder: Path, stages: Stages) -> None:
     """Look around with so many unread mentions."""
     async with wiki(folder, *TEAM[:2]) as (anna, bruno), browser_of(anna.daemon) as browser:
         quiet, marks = await page(anna, "# Quiet\n\nNothing happens.\n"), count()
-        news, newest = anna.daemon.finding.news, list[NewsLine]()
+        news, newest = anna.daemon.search.news, list[NewsLine]()
 
         async def mention(pages: int) -> None:
             texts = (f"# Minutes {next(marks)}\n\n@Anna takes this.\n" for _ in range(pages))
@@ -217,12 +217,12 @@ async def index_page(folder: Path, stages: Stages, links: int) -> None:
         await asyncio.to_thread(_write_files, folder / "wiki", {"overview": text})
 
         async def save() -> None:
-            await anna.daemon.library.items.edit(item, EditRequest(text=f"{text}\nChange {next(marks)}.\n"))
+            await anna.daemon.items.service.edit(item, EditRequest(text=f"{text}\nChange {next(marks)}.\n"))
 
         for pages, measure in stages.items():
             texts = {f"topic-{n}": f"# Topic {n}\n\nAll about {n}.\n" for n in range(done, pages)}
             await asyncio.to_thread(_write_files, folder / "wiki", texts)
-            async for _ in anna.daemon.transfer.work.import_paths(
+            async for _ in anna.daemon.import_export.work.import_paths(
                 ImportRequest((str(folder / "wiki"),), CIRCLE)
             ):
                 pass
@@ -239,7 +239,7 @@ async def write(person: Inside, drafts: list[UnsignedVersion]) -> list[SignedDra
 async def signed_pages(people: list[Member], pages: int, versions: int) -> list[str]:
     """Sign the versions in each writer's name, and store them at the first. Editing would take minutes."""
     anna = people[0]
-    audience, publisher = _circle(anna), anna.daemon.library.publisher
+    audience, publisher = _circle(anna), anna.daemon.items.publisher
     texts = [f"# Rota {versions}-{n}\n\nFirst\n\n{_TASKS}\n@Bruno keeps it.\n\nLast\n" for n in range(pages)]
     firsts = await write(
         anna, [UnsignedVersion(_page(text), audience).with_fields(path="/ops") for text in texts]
@@ -263,14 +263,14 @@ async def signed_pages(people: list[Member], pages: int, versions: int) -> list[
 
     def store(some: list[SignedDraft], db: sqlite3.Connection) -> None:
         # Each writer's own device seals.
-        gates = {one.env.keys.author: Gate(db, one.env, publisher.people) for one in people}
+        gates = {one.env.keys.author: WriteChecks(db, one.env, publisher.people) for one in people}
 
         def store_as_writers(versions: list[IncomingRecord]) -> list[IngestOutcome]:
             runs = groupby(versions, key=lambda version: version.record.author)
             return [outcome for author, run in runs for outcome in gates[author].store_versions(list(run))]
 
-        gate: Any = SimpleNamespace(store_versions=store_as_writers, store_hidden=lambda *_: None)
-        store_versions(db, anna.env, gate, some)
+        checks: Any = SimpleNamespace(store_versions=store_as_writers, store_hidden=lambda *_: None)
+        store_versions(db, anna.env, checks, some)
         sent[:] = [record for one in gates.values() for record in one.to_announce]
 
     sent = list[Record]()

@@ -85,8 +85,8 @@ async def browser(anna: Inside) -> AsyncIterator[Browser]:
 
 @asynccontextmanager
 async def browser_of(daemon: Daemon) -> AsyncIterator[Browser]:
-    with patch("pknd.faces.web.face.Renderer", _renderer):
-        invitation = await daemon.faces.browser.open()
+    with patch("pknd.frontends.web.context.Renderer", _renderer):
+        invitation = await daemon.frontends.browser.open()
     address = invitation.partition("/enter/")[0]
     async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session:
         async with session.get(invitation) as answer:
@@ -107,7 +107,7 @@ def read_view(node: InsideNode, path: str) -> html.HtmlElement:
 
 
 async def published(anna: Inside, text: str, audience: str | None = None) -> str:
-    return (await anna.daemon.library.items.publish(PublishRequest(text=text, audience=audience))).item
+    return (await anna.daemon.items.service.publish(PublishRequest(text=text, audience=audience))).item
 
 
 async def downloaded(browser: Browser, path: str) -> bytes:

@@ -13,7 +13,7 @@ from pkn_protocol.control.query import Hit, QueryRequest, Scope
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.recognised import Paragraph
 from pknd.formats.recognition.steps import RecognitionStep
-from pknd.library.recognition.writing import write_words
+from pknd.items.recognition.writing import write_words
 from pknd.storage.store.records.discussion.recognised import stored_words
 from pknd.storage.store.records.items.states import current_version, state_of
 from tests.support.inside import Inside
@@ -52,7 +52,7 @@ def recording(folder: Path) -> Path:
 
 
 async def publish(person: Inside, file: Path, audience: str) -> str:
-    return (await person.daemon.library.items.publish(PublishRequest(path=str(file), audience=audience))).item
+    return (await person.daemon.items.service.publish(PublishRequest(path=str(file), audience=audience))).item
 
 
 async def recognise(person: Inside, item: str, paragraphs: dict[int, str]) -> None:
@@ -67,13 +67,13 @@ async def recognise(person: Inside, item: str, paragraphs: dict[int, str]) -> No
         for position, text in paragraphs.items():
             yield RecognitionStep([Paragraph(position, text)], position + 1, None)
 
-    await write_words(person.daemon.library.publisher, state, held.record, start, steps(), lambda _: None)
+    await write_words(person.daemon.items.publisher, state, held.record, start, steps(), lambda _: None)
 
 
 async def hits(person: Inside, words: str) -> list[Hit]:
     request = QueryRequest(query=words, scope=Scope.LOCAL)
-    return list([update async for update in person.daemon.finding.queries.query(request)][-1].result.hits)
+    return list([update async for update in person.daemon.search.queries.query(request)][-1].result.hits)
 
 
 async def shown(person: Inside, item: str) -> ItemDetail:
-    return await person.daemon.library.items.show(item, fetch=False, timeout_s=0)
+    return await person.daemon.items.service.show(item, fetch=False, timeout_s=0)

@@ -14,7 +14,7 @@ async def remove_laptop(laptop: Inside, *, at: Inside) -> None:
     request = RemoveDeviceRequest(force=True)
     await at.daemon.network.device_removal.remove_device(laptop.env.keys.device.hex(), request)
     await settle(15)
-    assert (await laptop.daemon.faces.report.status()).removed
+    assert (await laptop.daemon.frontends.report.status()).removed
 
 
 async def removed_laptop(desk: Inside) -> Inside:

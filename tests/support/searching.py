@@ -9,16 +9,16 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.weights import DEFAULT_WEIGHTS
-from pknd.finding.search.matching.hits import LocalHit
-from pknd.finding.search.matching.judging.ranking_context import Scoring
-from pknd.finding.search.matching.judging.standing import Standing
-from pknd.finding.search.matching.matcher import SPARE_MATCHES, MatcherFactory
-from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
-from pknd.finding.search.matching.query_filters import build_filter, parse_words, read_request
-from pknd.finding.search.matching.reading.texts import TextLoader, no_text
-from pknd.finding.search.matching.sources.index_search import IndexSearch
-from pknd.finding.search.matching.views.statistics import statistics_of
-from pknd.finding.search.passages.item_passages import PassageSelector
+from pknd.search.matching.hits import LocalHit
+from pknd.search.matching.judging.ranking_context import Scoring
+from pknd.search.matching.judging.standing import Standing
+from pknd.search.matching.matcher import SPARE_MATCHES, MatcherFactory
+from pknd.search.matching.parsing.query_parsing import ParsedQuery
+from pknd.search.matching.query_filters import build_filter, parse_words, read_request
+from pknd.search.matching.reading.texts import TextLoader, no_text
+from pknd.search.matching.sources.index_search import IndexSearch
+from pknd.search.matching.views.statistics import statistics_of
+from pknd.search.passages.item_passages import PassageSelector
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.store.index.index import IndexReader

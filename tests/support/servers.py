@@ -14,7 +14,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-from pknd.faces.web.phone.certificate import ensure_certificate
+from pknd.frontends.web.phone.certificate import ensure_certificate
 from tests.conftest import REPOSITORY
 from tests.support.harness import START_SECONDS, Node, wait_for
 from tests.support.needs import require

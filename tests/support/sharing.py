@@ -32,7 +32,7 @@ def comments(person: Inside) -> set[str]:
 
 async def note(person: Inside, title: str, audience: str = "trusted") -> str:
     return (
-        await person.daemon.library.items.publish(
+        await person.daemon.items.service.publish(
             PublishRequest(text=f"# {title}\n\ntext", audience=audience)
         )
     ).id

@@ -16,12 +16,12 @@ def titles(person: Inside) -> set[str]:
 
 
 async def listed_titles(daemon: Daemon) -> set[str]:
-    return {item.title for item in (await daemon.library.items.list_items(ListFilter())).items}
+    return {item.title for item in (await daemon.items.service.list_items(ListFilter())).items}
 
 
 async def found_titles(daemon: Daemon, words: str, *, peers: int = 1) -> list[str]:
     """Return the hits in order, once this many peers have answered. With none, search this machine alone."""
     request = QueryRequest(query=words, scope=Scope.EVERYONE if peers else Scope.LOCAL, timeout_ms=30_000)
-    last = [update async for update in daemon.finding.queries.query(request)][-1]
+    last = [update async for update in daemon.search.queries.query(request)][-1]
     assert last.final and last.result.peers_answered == peers
     return [hit.title for hit in last.result.hits]

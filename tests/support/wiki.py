@@ -71,7 +71,7 @@ async def unaware_of(act, people, *away):
 
 
 async def page(person: Inside, text: str, kind: Kind = Kind.PAGE) -> str:
-    made = await person.daemon.library.items.publish(PublishRequest(text=text, kind=kind, audience=CIRCLE))
+    made = await person.daemon.items.service.publish(PublishRequest(text=text, kind=kind, audience=CIRCLE))
     await settle()
     return made.item
 
@@ -81,13 +81,13 @@ async def change(person: Inside, item: str, old: str, new: str) -> Published:
     shown = await seen(person.daemon, item)
     assert shown.text is not None and old in shown.text
     request = EditRequest(text=shown.text.replace(old, new), shown=shown.shown)
-    return await person.daemon.library.items.edit(item, request)
+    return await person.daemon.items.service.edit(item, request)
 
 
 async def drafts(person: Inside) -> tuple[Draft, ...]:
-    return (await person.daemon.library.drafts.list_all()).drafts
+    return (await person.daemon.items.drafts.list_all()).drafts
 
 
 async def erase(admin: Inside, words: str) -> None:
-    async for _ in admin.daemon.library.items.retract_all(RetractRequest(words=words, circle=CIRCLE)):
+    async for _ in admin.daemon.items.service.retract_all(RetractRequest(words=words, circle=CIRCLE)):
         pass

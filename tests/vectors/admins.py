@@ -28,7 +28,7 @@ from pkn_protocol.teams.changes import (
 from pkn_protocol.teams.continuing import carried_over
 from pkn_protocol.teams.disputes import judge_changes
 from pkn_protocol.teams.log import ChangeLog
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from tests.vectors.relayed import TIME
 
 AUTHORS = {name: Ed25519Key.from_seed(name.encode() * 32) for name in "ABCDEF"}
@@ -124,14 +124,14 @@ def played(story: str) -> ChangeLog:
 
 def continued() -> ChangeLog:
     """D continues the circle after E has joined it."""
-    old, me = Team(played("A+E"), {}), PEOPLE["D"]
+    old, me = LogCircle(played("A+E"), {}), PEOPLE["D"]
     seat = Add(me, "D", admin=True, continues=True)
     first = sign_change(seat, circle=CIRCLE, author=me, key=DEVICES["D"], time=TIME)
     return signed(ChangeLog(CIRCLE, first.id).extended([first]), "D", *carried_over(old, me, old.names))
 
 
 def history(name: str, log: ChangeLog) -> dict[str, Any]:
-    team = Team(log, {})
+    team = LogCircle(log, {})
     return {
         "name": name,
         "blocks": [one.block.hex() for one in _after_start(log)],
@@ -142,7 +142,7 @@ def history(name: str, log: ChangeLog) -> dict[str, Any]:
 
 def rules(name: str, changes: list[Change]) -> dict[str, Any]:
     log = founded().extended(changes)
-    team, valid = Team(log, {}), {at: one for at, one in enumerate(changes) if one.id in log}
+    team, valid = LogCircle(log, {}), {at: one for at, one in enumerate(changes) if one.id in log}
     keys = {at: one.id for at, one in valid.items() if isinstance(one.act, Key)}
     return {
         "name": name,

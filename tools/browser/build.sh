@@ -2,7 +2,7 @@
 # `make editor`: bundles the visual editor in a checkout. If that fails, pkn has only the Markdown editor, and
 # the tests in a browser are skipped. With PKN_REQUIRE_EDITOR the script fails instead.
 set -u
-built=pknd/pknd/faces/web/static/built
+built=pknd/pknd/frontends/web/static/built
 installed=node_modules/.package-lock.json
 oldest_node=18
 

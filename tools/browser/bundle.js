@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { build } from "esbuild";
 
-const FOLDER = "pknd/pknd/faces/web/static/built";
+const FOLDER = "pknd/pknd/frontends/web/static/built";
 
 const { metafile } = await build({
   entryPoints: { editor: "pknd/browser/editor/main.ts" },

@@ -17,7 +17,7 @@ from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
-BUILT = "pknd/pknd/faces/web/static/built"
+BUILT = "pknd/pknd/frontends/web/static/built"
 """Its path in the repository, which hatchling maps into the wheel like that of any source."""
 _SOURCES = ("package.json", "package-lock.json", "tsconfig.json", "tools/browser/bundle.js")
 _OLDEST_NODE = 18

@@ -93,7 +93,7 @@ function* inScript(/** @type {string} */ source) {
   );
 }
 
-for (const folder of ["pknd/browser", "pknd/pknd/faces/web/static"]) {
+for (const folder of ["pknd/browser", "pknd/pknd/frontends/web/static"]) {
   for (const file of readdirSync(folder, { recursive: true, encoding: "utf8" })) {
     if (file.startsWith("built") || !/\.(css|js|ts)$/.test(file)) continue;
     const find = file.endsWith(".css") ? inStyles : inScript;

@@ -19,7 +19,7 @@ from tools.installer.tools import UV, WORK, compile_bytecode, run
 
 NATIVE = (".exe", ".dll", ".pyd")
 _HERE = Path(__file__).parent
-_EDITOR = "pknd/faces/web/static/built"
+_EDITOR = "pknd/frontends/web/static/built"
 
 
 def build_setup(target: Path, *, compress: bool = True, signer: str | None = None) -> Path:

@@ -150,7 +150,11 @@ def check_editor() -> Finding:
     """
     daemon_spec = find_spec("pknd")
     build_folder = (
-        Path(daemon_spec.origin or "" if daemon_spec else "").parent / "faces" / "web" / "static" / "built"
+        Path(daemon_spec.origin or "" if daemon_spec else "").parent
+        / "frontends"
+        / "web"
+        / "static"
+        / "built"
     )
     if (build_folder / "editor.js").is_file():
         return Finding("editor", "the visual editor is installed")

@@ -7,7 +7,7 @@ import {
   countLead,
   directionOfLead,
   hasRtlLetters,
-} from "../../pknd/faces/web/static/workplace/direction.js";
+} from "../../pknd/frontends/web/static/workplace/direction.js";
 import { schema } from "./markdown/index.ts";
 import { captionOf } from "./pictures.ts";
 

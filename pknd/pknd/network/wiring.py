@@ -1,7 +1,7 @@
 """Wiring of the services that work with other machines, and their reactions to changes.
 
-`NetworkWing` has four parts, in this order: the steps that create the services, the methods for other
-wings, the wing's own loops, and its reactions to changes.
+`NetworkServices` has four parts, in this order: the steps that create the services, the methods for other
+subsystems, the subsystem's own loops, and its reactions to changes.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ from pknd.network.devices.stray_records import StrayRecords
 from pknd.network.invitations.accepting import JoinService
 from pknd.network.invitations.addresses import own_addresses
 from pknd.network.invitations.admission import InvitationHost, PersonAdmission
-from pknd.network.invitations.hiding import HiddenModeGate
+from pknd.network.invitations.hiding import HiddenModeFilter
 from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.joining import Joiner, PersonAcceptance
 from pknd.network.invitations.leaving import MembershipRequests
@@ -85,11 +85,11 @@ from pknd.social.people.device_removal import DeviceRemoval
 from pknd.social.people.devices import Devices
 from pknd.social.people.recovery_writer import RecoveryWriter
 from pknd.social.people.writing_loops import writing_loop
-from pknd.social.wiring import SocialWing
+from pknd.social.wiring import SocialServices
 from pknd.storage.config.settings import Config
 from pknd.storage.store.records.lookup import get_record
 from pknd.storage.store.social.people import device_record_id
-from pknd.storage.wiring import StorageWing
+from pknd.storage.wiring import StorageServices
 
 MAINTENANCE_SECONDS = 300.0
 _MDNS_RETRY_SECONDS = 10.0
@@ -100,9 +100,9 @@ Their buffers lie in reference cycles, which an idle daemon seldom collects.
 """
 
 
-async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
-    """Create the network wing and load its state. It does not listen yet."""
-    network = NetworkWing(storage, social, await _create_channel(storage))
+async def open_network(storage: StorageServices, social: SocialServices) -> NetworkServices:
+    """Create the network subsystem and load its state. It does not listen yet."""
+    network = NetworkServices(storage, social, await _create_channel(storage))
     await network.ban_list.load()
     # Upward: sync watches the store's rows from now on, so that it can compare without reading them.
     await network.sync.start()
@@ -111,10 +111,10 @@ async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
     return network
 
 
-class NetworkWing:
+class NetworkServices:
     """Container of the services that work with other machines, and of their background loops."""
 
-    def __init__(self, storage: StorageWing, social: SocialWing, channel: Network) -> None:
+    def __init__(self, storage: StorageServices, social: SocialServices, channel: Network) -> None:
         self._env = storage.env
         self._config = storage.config
         self._social = social
@@ -144,7 +144,7 @@ class NetworkWing:
         self._add_listeners(storage)
         self.loops = self._background_loops()
 
-    def _create_record_exchange(self, storage: StorageWing) -> None:
+    def _create_record_exchange(self, storage: StorageServices) -> None:
         """Create the services that talk to connected peers about records, blocks and team changes."""
         env = self._env
         people = self._people
@@ -234,7 +234,7 @@ class NetworkWing:
         self.successors: Successors = Successors(env, people, channel, self.dialer, self.directory)
         self.introducers = Introducers(channel, self.reach, self.directory.remember_manual_peer)
 
-    def _create_content_services(self, storage: StorageWing) -> None:
+    def _create_content_services(self, storage: StorageServices) -> None:
         """Create the services that fetch the contents of items, and limit the disk space that they take."""
         env = self._env
         people = self._people
@@ -286,7 +286,7 @@ class NetworkWing:
     def _create_record_writers(self) -> None:
         """Create the services that write records of the user in the background."""
         self.redating = DateRepairer(self._env, self._people, self.clocks, self.sync)
-        # Upward: this service of the social wing announces its records to peers.
+        # Upward: this service of the social subsystem announces its records to peers.
         self.recovery_writer = RecoveryWriter(self._env, self.sync.announce)
 
     def _create_invitation_services(self) -> None:
@@ -323,12 +323,12 @@ class NetworkWing:
         )
 
     def _create_hidden_mode(self) -> None:
-        """Give the channel the gate that shuts out strangers while the setting `hidden` is on."""
-        self._hiding: HiddenModeGate = HiddenModeGate(
+        """Give the channel the filter that shuts out strangers while the setting `hidden` is on."""
+        self._hiding: HiddenModeFilter = HiddenModeFilter(
             self._env, self._config, self._people, self.host, self.changes, self.reach.memory
         )
         self._neighbours = self._people.view.neighbours
-        self.channel.gate = self._hiding
+        self.channel.stranger_filter = self._hiding
 
     def _remember_initial_settings(self) -> None:
         """Keep the settings as they are at the start, so that the reactions can tell what has changed."""
@@ -355,7 +355,7 @@ class NetworkWing:
         self.seats = MembershipRequests(env, self.channel)
         self.joins = JoinService(env, people, self.joining)
 
-    def _create_mailboxes(self, storage: StorageWing) -> None:
+    def _create_mailboxes(self, storage: StorageServices) -> None:
         """Create the facade of the teams' mailboxes. It loads their code only when a mailbox is used."""
         dependencies = MailboxDependencies(
             env=self._env,
@@ -374,7 +374,7 @@ class NetworkWing:
         self.mailboxes = Mailboxes(dependencies)
 
     def _create_social_services(self) -> None:
-        """Create the services of the social wing that need other machines."""
+        """Create the services of the social subsystem that need other machines."""
         env = self._env
         people = self._people
         social = self._social
@@ -394,7 +394,7 @@ class NetworkWing:
         # Upward: the role commands need the circle commands above.
         social.roles = RoleCommands(env, people, social.circles)
 
-    def _add_listeners(self, storage: StorageWing) -> None:
+    def _add_listeners(self, storage: StorageServices) -> None:
         self.sync.received.add(self._on_records_received)
         self.reach.tor.on_ready = self._on_tor_ready
         # Upward: trust decides whom this machine dials, admits and syncs with.
@@ -434,7 +434,7 @@ class NetworkWing:
         }
 
     async def disconnect(self) -> None:
-        """Stop all traffic with peers and mailboxes. Call this before the higher wings close."""
+        """Stop all traffic with peers and mailboxes. Call this before the higher subsystems close."""
         await self.device_invitations.servers.stop()
         await self.mailboxes.stop()
         await self.discovery.stop()
@@ -444,7 +444,7 @@ class NetworkWing:
         await self.changes.stop()
 
     async def close(self) -> None:
-        """Stop fetching and serving blocks. Call this after the higher wings have closed."""
+        """Stop fetching and serving blocks. Call this after the higher subsystems have closed."""
         try:
             await self.fetcher.stop()
         finally:
@@ -644,7 +644,7 @@ def _log_write_failure(error: BaseException) -> None:
         log.failure("daemon.write_failed", error)
 
 
-async def _create_channel(storage: StorageWing) -> Network:
+async def _create_channel(storage: StorageServices) -> Network:
     """Create the `Network`, which presents this device's record to peers."""
     env = storage.env
     cid = await env.store.read(lambda db: device_record_id(db, env.keys.device))

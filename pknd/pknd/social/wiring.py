@@ -19,10 +19,10 @@ from pknd.storage.config.file import ReadOnlySettings
 from pknd.storage.store.records.admission.void_records import resume_removals
 from pknd.storage.store.settings import DEVICE, OWNER
 from pknd.storage.store.social.people import claimed_names, devices_of
-from pknd.storage.wiring import StorageWing
+from pknd.storage.wiring import StorageServices
 
 
-async def open_social(storage: StorageWing) -> SocialWing:
+async def open_social(storage: StorageServices) -> SocialServices:
     """Start the social subsystem, and load the people whom the user trusts.
 
     First write the records of a new identity, and resume an unfinished device removal or recovery.
@@ -34,13 +34,13 @@ async def open_social(storage: StorageWing) -> SocialWing:
         await env.store.write(lambda db: OWNER.put(db, env.keys.author))
     await env.store.write(lambda db: DEVICE.put(db, env.keys.device))
     await env.store.write(lambda db: resume_removals(db, env.keys.device))
-    social = SocialWing(storage)
+    social = SocialServices(storage)
     await social.recovery.resume()
     await social.people.refresh()
     return social
 
 
-async def _write_founding_records(storage: StorageWing) -> None:
+async def _write_founding_records(storage: StorageServices) -> None:
     env = storage.env
     await _keep_shared_name(storage)
     name = storage.config.config.name
@@ -55,7 +55,7 @@ async def _write_founding_records(storage: StorageWing) -> None:
             await storage.config.unset("name")
 
 
-async def _keep_shared_name(storage: StorageWing) -> None:
+async def _keep_shared_name(storage: StorageServices) -> None:
     """Keep a name such as that of `--name Server` from renaming the user on all their computers."""
     me = storage.env.keys.author
 
@@ -67,15 +67,15 @@ async def _keep_shared_name(storage: StorageWing) -> None:
         storage.config.ignore_imposed_name()
 
 
-class SocialWing:
+class SocialServices:
     """Container of the services for people, circles, recovery and the user's settings."""
 
     circles: CircleService
-    """The circle commands. The network wing creates them, because they talk to peers."""
+    """The circle commands. The network subsystem creates them, because they talk to peers."""
     roles: RoleCommands
-    """The role commands. The network wing creates them too, because they need `circles`."""
+    """The role commands. The network subsystem creates them too, because they need `circles`."""
 
-    def __init__(self, storage: StorageWing) -> None:
+    def __init__(self, storage: StorageServices) -> None:
         env = storage.env
         config = storage.config
         self.people = People(env, max_disk=storage.max_disk, give_leads=lambda: config.config.give_leads)

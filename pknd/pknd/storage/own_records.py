@@ -1,4 +1,4 @@
-"""The one door by which the user's own records enter the store.
+"""The only way in which the user's own records enter the store.
 
 A record is signed by `sign_own`, and sealed and stored by `OwnRecords`. A refusal raises, so the transaction
 is rolled back, and only stored records are announced. ruff forbids signing and sealing elsewhere.
@@ -14,8 +14,8 @@ from dataclasses import replace
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import Value
-from pkn_protocol.records.circles import EpochKey, seal_record  # noqa: TID251 - the door itself
-from pkn_protocol.records.codec import sign_record  # noqa: TID251 - the door itself
+from pkn_protocol.records.circles import EpochKey, seal_record  # noqa: TID251 - the one place that signs and seals
+from pkn_protocol.records.codec import sign_record  # noqa: TID251 - the one place that signs and seals
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Body, Record
 from pknd.base.errors import ComputerRemoved, DomainError

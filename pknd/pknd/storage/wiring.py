@@ -21,7 +21,7 @@ from pknd.storage.home import Home
 from pknd.storage.store.changes import Topic
 
 
-class StorageWing:
+class StorageServices:
     """The storage subsystem's services and background loops."""
 
     def __init__(self, env: Environment, config: ConfigFile, home: Home) -> None:
@@ -33,7 +33,7 @@ class StorageWing:
         self.backups = NightlyBackups(env, config)
         self.safety = SafetyReport(env, config, self.backups)
         config.check_backup_folder = self.safety.check_new_folder
-        # Upward: the network, library and finding wings add their reactions to these listeners.
+        # Upward: the network, items and search subsystems add their reactions to these listeners.
         self.config_changed = Listeners[[Config]](lambda _: env.store.changes.notify(Topic.SETTINGS))
         """Reactions that must be done before a change of a setting is confirmed."""
         config.on_change = self.config_changed.notify

@@ -12,11 +12,11 @@ from collections.abc import Collection
 from pkn_protocol.mailbox.catalogue import CatalogueEntry
 from pkn_protocol.mailbox.files import Cover, FileKind
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 
 
 def is_place_abandoned(
-    team: Team,
+    team: LogCircle,
     entries: Collection[CatalogueEntry],
     confirmed_move: Cid | None,
     device: DeviceId | None = None,
@@ -37,7 +37,9 @@ def is_place_abandoned(
     return device_wrote_before_move or has_move_notice(team, entries) or not later_letters
 
 
-def is_place_confirmed(team: Team, entries: Collection[CatalogueEntry], confirmed_update: Cid | None) -> bool:
+def is_place_confirmed(
+    team: LogCircle, entries: Collection[CatalogueEntry], confirmed_update: Cid | None
+) -> bool:
     """Tell whether the admin who last changed the mailbox's setting uses this storage location.
 
     `entries` are the location's files. `confirmed_update` is the id of a change for which the location has
@@ -48,7 +50,7 @@ def is_place_confirmed(team: Team, entries: Collection[CatalogueEntry], confirme
     return team.log[update].by in devices_since_update(team, entries)
 
 
-def devices_since_update(team: Team, entries: Collection[CatalogueEntry]) -> set[DeviceId]:
+def devices_since_update(team: LogCircle, entries: Collection[CatalogueEntry]) -> set[DeviceId]:
     """Find the devices that have written a letter among `entries` since the mailbox's last update."""
     log = team.log
     update = team.mailbox_update
@@ -60,18 +62,18 @@ def devices_since_update(team: Team, entries: Collection[CatalogueEntry]) -> set
     }
 
 
-def has_move_notice(team: Team, entries: Collection[CatalogueEntry]) -> bool:
+def has_move_notice(team: LogCircle, entries: Collection[CatalogueEntry]) -> bool:
     """Tell whether the files `entries` include an admin's notice of the mailbox's last move."""
     notices = (entry.cover for entry in entries if entry.kind is FileKind.NOTICE and entry.cover)
     return any(cover.heads == (team.last_mailbox_move,) and cover.author in team.admins for cover in notices)
 
 
-def members_who_followed(team: Team, entries: Collection[CatalogueEntry]) -> set[AuthorId]:
+def members_who_followed(team: LogCircle, entries: Collection[CatalogueEntry]) -> set[AuthorId]:
     """Return the members who have written a letter among `entries` since the mailbox's last move."""
     return {cover.author for cover in _letters_after_move(team, entries)}
 
 
-def _letters_after_move(team: Team, entries: Collection[CatalogueEntry]) -> list[Cover]:
+def _letters_after_move(team: LogCircle, entries: Collection[CatalogueEntry]) -> list[Cover]:
     log = team.log
     move = team.last_mailbox_move
     return [

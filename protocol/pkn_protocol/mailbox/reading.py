@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.teams.changes import Change, Lost, Remove
 from pkn_protocol.teams.disputes import is_disputed
 from pkn_protocol.teams.log import ChangeLog
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 
 ADMIN_REMOVAL_WAIT_MS = 5 * MINUTE_MS
 """The wait before the removal of an admin is applied, so that the removed admin's own letter can arrive."""
@@ -49,7 +49,7 @@ class LetterOrder(NamedTuple, Generic[L]):
     """The time before which no letter may be applied, or 0."""
 
 
-def cover_secrets(teams: Iterable[Team]) -> set[bytes]:
+def cover_secrets(teams: Iterable[LogCircle]) -> set[bytes]:
     """Return the secrets that decrypt the metadata (covers) of these teams' files.
 
     They are the public keys of invitation links, and the ids of the first changes in the teams' logs. A log
@@ -100,13 +100,13 @@ def files_to_check(entries: Iterable[CatalogueEntry], device: DeviceId, now: int
     ]
 
 
-def letter_state_hash(teams: Iterable[Team]) -> bytes:
+def letter_state_hash(teams: Iterable[LogCircle]) -> bytes:
     """Hash the heads of the teams' logs. A letter is worth reading again only when this hash changes."""
     return derive_key(b"logs", *sorted(head for team in teams for head in team.log.heads))
 
 
 def letters_to_reread(
-    entries: Iterable[CatalogueEntry], teams: Collection[Team], now: int
+    entries: Iterable[CatalogueEntry], teams: Collection[LogCircle], now: int
 ) -> list[CatalogueEntry]:
     """List the letters to read again, since a team's log has changed and may now accept more (rule 1)."""
     team_logs_hash = letter_state_hash(teams)
@@ -148,7 +148,7 @@ def order_letters(stored_log: ChangeLog, letters: Sequence[L], now: int) -> Lett
     if not new_changes:
         return LetterOrder([[letter] for letter in letters])
     merged_log = stored_log.extended(new_changes.values())
-    team = Team(merged_log, {})
+    team = LogCircle(merged_log, {})
     removals = {change: act for change, act in merged_log.admin_acts(Remove) if change.id not in stored_log}
     if wait_end_time := _removal_wait_end(team, removals, letters, now):
         return LetterOrder([], wait_end_time)
@@ -277,7 +277,7 @@ def parts_to_fetch(snapshot: MailboxSnapshot) -> list[Cid]:
 
 
 def _removal_wait_end(
-    team: Team, removals: Mapping[Change, Remove], letters: Sequence[OpenLetter], now: int
+    team: LogCircle, removals: Mapping[Change, Remove], letters: Sequence[OpenLetter], now: int
 ) -> int:
     """Return the time until which new removals of admins must wait, or 0 if none waits."""
     first_seen = [

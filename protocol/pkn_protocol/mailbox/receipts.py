@@ -14,7 +14,7 @@ from pkn_protocol.mailbox.snapshot import MailboxSnapshot, SignedFile
 from pkn_protocol.mailbox.writing import RETENTION_MS, posted_records
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.log import ChangeLog
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 
 
 def plan_receipt(
@@ -230,7 +230,7 @@ def unanswered_knocks(snapshot: MailboxSnapshot) -> list[tuple[str, Cover, Knock
     ]
 
 
-def is_recently_expired(team: Team, link: bytes, now: int) -> bool:
+def is_recently_expired(team: LogCircle, link: bytes, now: int) -> bool:
     """Tell whether an invitation link has expired recently, and is not suspended.
 
     Join requests for such a link are not refused, but wait for an admin's command.

@@ -14,7 +14,7 @@ from pkn_protocol.mailbox.bodies import MailboxReceipt
 from pkn_protocol.mailbox.catalogue import CatalogueEntry, FileStatus, PackContents
 from pkn_protocol.mailbox.files import Cover, FileKind
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from pkn_protocol.values import value_class
 
 
@@ -34,7 +34,7 @@ class LocalRecord(NamedTuple):
 class MailboxLocalState:
     """A machine's knowledge of one circle. Times are in ms since 1970."""
 
-    team: Team
+    team: LogCircle
     me: AuthorId
     device: DeviceId
     now: int

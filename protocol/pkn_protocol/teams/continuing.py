@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.changes import READER, Act, Add, Follows, Former, OldEpoch, SetMailbox
-from pkn_protocol.teams.team import AnyCircle, Team, readers_of
+from pkn_protocol.teams.team import AnyCircle, LogCircle, readers_of
 
 
 def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str]) -> Iterator[Act]:
@@ -22,9 +22,9 @@ def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str
     yield from (
         Former(person, names.get(person, "")) for person in sorted((old.former | old.admins) - {founder})
     )
-    if isinstance(old, Team) and old.followed_team_id:
+    if isinstance(old, LogCircle) and old.followed_team_id:
         yield Follows(old.followed_team_id)
-    if isinstance(old, Team) and old.mailbox_hint:
+    if isinstance(old, LogCircle) and old.mailbox_hint:
         yield SetMailbox(old.mailbox_hint)
     for person in sorted(old.people - old.admins - {founder}):
         readable = set(old.readable_by(person))
@@ -35,7 +35,7 @@ def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str
         yield Add(person, names.get(person, ""), past=old.has_past(person), first=first, role=role)
 
 
-def may_offer(new: Team, held: AnyCircle | None, person: AuthorId) -> bool:
+def may_offer(new: LogCircle, held: AnyCircle | None, person: AuthorId) -> bool:
     """Tell whether a person may be invited to follow `new`, a continuation (new beginning) of a circle.
 
     `held` is the circle as it is stored now, if it is known. A removed member must not be able to lure

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.changes import Add, Change, Remove
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle, LogCircle
 
 _SAME_COMMAND_WINDOW_MS = 60_000
 """Two changes that are at most this far apart in time may have been written by the same command."""
@@ -14,7 +14,7 @@ _SAME_COMMAND_WINDOW_MS = 60_000
 
 def followed_team(circle: AnyCircle | None) -> str | None:
     """Return the audience of the team that a section belongs to, or None if the circle is not a section."""
-    return circle.followed_team_id if isinstance(circle, Team) else None
+    return circle.followed_team_id if isinstance(circle, LogCircle) else None
 
 
 def people_due_for_removal(section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:
@@ -52,13 +52,13 @@ def is_added_by_team_admin(section: AnyCircle, team: AnyCircle, person: AuthorId
 
 def people_added_since(section: AnyCircle, admin: AuthorId, time: int) -> set[AuthorId]:
     """Find the people whom an admin added to a section after a time, in ms since 1970."""
-    if not isinstance(section, Team) or section.followed_team_id is None:
+    if not isinstance(section, LogCircle) or section.followed_team_id is None:
         return set()
     seats = section.log.acts(Add)
     return {add.person for seat, add in seats if seat.author == admin and seat.time > time} & section.people
 
 
-def find_repeated_removals(section: Team, team_removals: Iterable[tuple[Change, Remove]]) -> list[Cid]:
+def find_repeated_removals(section: LogCircle, team_removals: Iterable[tuple[Change, Remove]]) -> list[Cid]:
     """Find the removals from a section that were written by the same commands as `team_removals`."""
     return [
         change.id

@@ -120,7 +120,7 @@ def test_a_document_does_not_become_the_users_by_becoming_a_page(people, tmp_pat
     file = ben.pkn("publish", str(tmp_path / "terms.docx"), "--to", "sales")["item"]
     settle()
     converted = Background.current().run(
-        anna.inside.daemon.library.items.documents.convert_stored_file(file, {})
+        anna.inside.daemon.items.service.documents.convert_stored_file(file, {})
     )
     assert writers(client, cid_text(converted.record.id)) == WITH_BEN
     page = anna.pkn("publish", str(tmp_path / "terms.docx"), "--to", "private", "--kind", "page")["item"]

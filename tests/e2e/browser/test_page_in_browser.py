@@ -12,8 +12,8 @@ from playwright.sync_api import Browser, expect
 import pkn_client
 from pkn_protocol.control.items import PAGE_LENGTH
 from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest
-from pknd.faces.web.common import paging
-from pknd.library.remarks import comment_pages
+from pknd.frontends.web.common import paging
+from pknd.items.remarks import comment_pages
 from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running

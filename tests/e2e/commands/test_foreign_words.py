@@ -98,7 +98,7 @@ async def test_escapes_in_what_others_wrote_never_reach_the_terminal(tmp_path: P
             await liar.push(link, records)
             first = cid_text(records[0].id)
             await settle()
-            assert len((await daemon.library.items.show(first, fetch=True, timeout_s=20)).comments) == 1
+            assert len((await daemon.items.service.show(first, fetch=True, timeout_s=20)).comments) == 1
             for words in (
                 ("query", "turbulence", "--everyone"),
                 ("list",),

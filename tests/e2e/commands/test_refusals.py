@@ -23,7 +23,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import VerifyRequest, VerifySummary
 from pkn_protocol.records.ids import did_key
-from pknd.library.contents.verifier import Verifier
+from pknd.items.contents.verifier import Verifier
 from pknd.main import EXIT_HOME_IN_USE
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.store import Store
@@ -50,8 +50,8 @@ def written(tmp_path_factory: pytest.TempPathFactory) -> Path:
     async def write() -> Path:
         ada = Inside("Ada", folder)
         async with ada.running() as daemon:
-            await daemon.library.items.publish(PublishRequest(text=f"# Hedges\n\n{KEPT}", audience="public"))
-            await daemon.library.items.publish(PublishRequest(text="# Gates\n\nThe quince gate squeaks."))
+            await daemon.items.service.publish(PublishRequest(text=f"# Hedges\n\n{KEPT}", audience="public"))
+            await daemon.items.service.publish(PublishRequest(text="# Gates\n\nThe quince gate squeaks."))
         return ada.folder
 
     return settling.run(write())
@@ -109,10 +109,10 @@ def is_whole(ada: Node, *, titles: tuple[str, ...] = ("Gates", "Hedges")) -> Non
         inside = Inside("Ada", ada.home.parent)
         async with inside.running() as daemon:
             items = {
-                item.title: item.id for item in (await daemon.library.items.list_items(ListFilter())).items
+                item.title: item.id for item in (await daemon.items.service.list_items(ListFilter())).items
             }
             assert sorted(items) == sorted(titles)
-            shown = await daemon.library.items.show(items["Hedges"], fetch=False, timeout_s=1)
+            shown = await daemon.items.service.show(items["Hedges"], fetch=False, timeout_s=1)
             assert shown.text is not None and KEPT in shown.text
             *_, summary = [step async for step in Verifier(inside.env).run(VerifyRequest())]
             assert isinstance(summary, VerifySummary)
@@ -165,8 +165,8 @@ async def test_a_damaged_database_without_a_backup_is_put_aside_and_peers_give_b
             await b.network.channel.dial("127.0.0.1", a.network.channel.port)
             await settle()
             assert await listed_titles(b) == {"Hedges"}
-            [item] = (await b.library.items.list_items(ListFilter())).items
-            assert (await b.library.items.show(item.id, fetch=True, timeout_s=20)).text is not None
+            [item] = (await b.items.service.list_items(ListFilter())).items
+            assert (await b.items.service.show(item.id, fetch=True, timeout_s=20)).text is not None
         spoil(ada.home / DATABASE_NAME)
         line = await asyncio.to_thread(refused, ada)
         assert "is damaged" in line and "repair --yes" in line
@@ -175,7 +175,7 @@ async def test_a_damaged_database_without_a_backup_is_put_aside_and_peers_give_b
             await a.network.channel.dial("127.0.0.1", b.network.channel.port)
             await settle()
             assert "Hedges" in await listed_titles(a)
-            shown = await a.library.items.show(item.id, fetch=True, timeout_s=20)
+            shown = await a.items.service.show(item.id, fetch=True, timeout_s=20)
             assert shown.text is not None and KEPT in shown.text
 
 

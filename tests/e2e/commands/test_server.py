@@ -159,7 +159,7 @@ async def test_a_tunnel_on_another_port_has_its_own_cookie_and_origin(tmp_path: 
         Inside("Server", tmp_path).running() as daemon,
         aiohttp.ClientSession(cookie_jar=jar, headers={"Host": tunnel}) as session,
     ):
-        invitation = await daemon.faces.browser.open()
+        invitation = await daemon.frontends.browser.open()
         site = invitation.partition("/enter/")[0]
 
         async def status(url: str, **headers: str) -> int:

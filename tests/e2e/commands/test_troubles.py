@@ -82,7 +82,7 @@ def test_a_failing_loop_slows_down_and_is_told_until_it_works(tmp_path, monkeypa
 
 
 def test_a_failing_check_is_an_alert_itself(anna):
-    anna.inside.daemon.faces.report.add_check(lambda: asyncio.to_thread(int, "x"))
+    anna.inside.daemon.frontends.report.add_check(lambda: asyncio.to_thread(int, "x"))
     told(anna, "check-failed")
 
 
@@ -142,9 +142,9 @@ async def test_an_own_computer_is_missed_after_a_month(tmp_path):
         async with laptop.running():
             await settling.settle()
         await settling.settle()
-        assert await daemon.faces.report.alerts() == ()
+        assert await daemon.frontends.report.alerts() == ()
         anna.offset = 40 * 86_400_000
-        [alert] = await daemon.faces.report.alerts()
+        [alert] = await daemon.frontends.report.alerts()
         assert (alert.code, alert.next) == ("device-unseen", "")
 
 

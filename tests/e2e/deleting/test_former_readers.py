@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 async def named(author: Inside, item: str) -> dict[str, bool]:
     """Retract an item; return the people who are named, and whether each is reachable."""
     return {
-        one.name: one.reachable for one in (await author.daemon.library.items.retract(item)).former_readers
+        one.name: one.reachable for one in (await author.daemon.items.service.retract(item)).former_readers
     }
 
 
@@ -52,7 +52,7 @@ async def test_a_retraction_reaches_former_readers_and_gives_them_nothing_else(t
             await settle()
             assert titles(chiara) == set(audiences)
             for item in second:
-                await a.library.items.retract(item)
+                await a.items.service.retract(item)
             await settle()
             assert titles(chiara) == set()
             assert keys_at(chiara) == keys
@@ -69,7 +69,7 @@ async def test_members_pass_retractions_on_to_a_former_member_and_take_none_from
         await settle()
         assert b.social.people.view.circles and x.social.people.view.circles
         his, hers = await note(bruno, "His", "team"), await note(xenia, "Hers", "team")
-        comment = await b.library.remarks.comment(his, CommentRequest("Rash words."))
+        comment = await b.items.remarks.comment(his, CommentRequest("Rash words."))
         await settle()
         assert titles(anna) == titles(bruno) == titles(xenia) == {"His", "Hers"}
         assert rows(xenia, comments)
@@ -79,7 +79,7 @@ async def test_members_pass_retractions_on_to_a_former_member_and_take_none_from
         await settle()
         assert not (b.social.people.view.circle_only_people or x.social.people.view.circles)
         assert await named(xenia, hers) == {"Anna": False, "Bruno": False}
-        await b.library.items.retract(comment.id)
+        await b.items.service.retract(comment.id)
         await settle()
         assert not rows(xenia, comments)
         assert await named(bruno, his) == {"Xenia": True}

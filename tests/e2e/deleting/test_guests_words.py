@@ -37,23 +37,23 @@ async def friends(tmp_path: Path) -> AsyncIterator[list[Member]]:
 
 async def publish(person: Inside, audience: str) -> str:
     request = PublishRequest(text=TEXT, kind=Kind.PAGE, audience=audience)
-    item = (await person.daemon.library.items.publish(request)).item
+    item = (await person.daemon.items.service.publish(request)).item
     await settle()
     return item
 
 
 async def comment(person: Inside, item: str, text: str) -> None:
-    await person.daemon.library.remarks.comment(item, CommentRequest(text))
+    await person.daemon.items.remarks.comment(item, CommentRequest(text))
     await settle()
 
 
 async def retract(person: Inside, item: str) -> None:
-    await person.daemon.library.items.retract(item)
+    await person.daemon.items.service.retract(item)
     await settle(RESCUE_SECONDS)
 
 
 async def kept_texts(person: Inside) -> list[str]:
-    items = (await person.daemon.library.items.list_items(ListFilter())).items
+    items = (await person.daemon.items.service.list_items(ListFilter())).items
     copies = [item for item in items if item.title.endswith("(kept)") and item.audience == "private"]
     return [str((await seen(person.daemon, copy.item)).text) for copy in copies]
 
@@ -99,7 +99,7 @@ async def test_a_guest_keeps_none_of_the_authors_words_after_old_versions_were_d
     await change(ben, item, "The end.", "Keep them warm.")
     await settle()
     await change(ann, item, "quinoa", "millet")
-    await ann.daemon.library.items.old_versions.drop(item)
+    await ann.daemon.items.service.old_versions.drop(item)
     await settle(RESCUE_SECONDS)
     assert not await kept_texts(ben)
     await retract(ann, item)
@@ -116,18 +116,18 @@ async def test_a_guest_keeps_a_public_file_only_if_she_uploaded_it(friends, tmp_
     anns_file.write_bytes(bytes(range(256)) + b"quinoa")
     bens_file.write_bytes(bytes(range(256)) + b"worms")
     request = PublishRequest(path=str(anns_file), kind=Kind.PAGE, audience="public")
-    item = (await ann.daemon.library.items.publish(request)).item
+    item = (await ann.daemon.items.service.publish(request)).item
     await settle()
     edit = EditRequest(path=str(bens_file)) if has_uploaded else EditRequest(tags=("fish",))
-    await ben.daemon.library.items.edit(item, edit)
+    await ben.daemon.items.service.edit(item, edit)
     await comment(ben, item, "Keep them warm.")
-    await ann.daemon.library.items.edit(item, EditRequest(tags=("pets",)))
-    await ann.daemon.library.items.old_versions.drop(item)
+    await ann.daemon.items.service.edit(item, EditRequest(tags=("pets",)))
+    await ann.daemon.items.service.old_versions.drop(item)
     await settle(RESCUE_SECONDS)
     await retract(ann, item)
 
     assert "Keep them warm." in "".join(await kept_texts(ben))
-    items = (await ben.daemon.library.items.list_items(ListFilter())).items
+    items = (await ben.daemon.items.service.list_items(ListFilter())).items
     copies = [parse_cid(copy.item) for copy in items if copy.kind == Kind.FILE]
     assert [read_file(ben, copy) for copy in copies] == [bens_file.read_bytes()] * has_uploaded
     assert not await has_on_disk(ben, b"quinoa") and not await has_on_disk(ben, b"Zebrafish")

@@ -43,23 +43,23 @@ async def test_a_retracted_word_is_in_no_file_block_backup_or_log_of_anybody(
             await trust(one, other, name)
         await b.network.channel.dial("127.0.0.1", a.network.channel.port)
         await c.network.channel.dial("127.0.0.1", b.network.channel.port)
-        short = await a.library.items.publish(
+        short = await a.items.service.publish(
             PublishRequest(text="# Xylotomist\n\nquagswagging", audience="public")
         )
         lines = "".join(f"{number} sesquipedal steps\n" for number in range(LARGE_LINES))
-        large = await a.library.items.publish(PublishRequest(text="# Steps\n\n" + lines, audience="public"))
-        sealed = await a.library.items.publish(PublishRequest(text="# Zugzwanger\n\nfloccinaucical"))
-        await a.library.items.publish(PublishRequest(text="# Staying\n\nperseverant", audience="public"))
+        large = await a.items.service.publish(PublishRequest(text="# Steps\n\n" + lines, audience="public"))
+        sealed = await a.items.service.publish(PublishRequest(text="# Zugzwanger\n\nfloccinaucical"))
+        await a.items.service.publish(PublishRequest(text="# Staying\n\nperseverant", audience="public"))
         everything = {"Xylotomist", "Steps", "Zugzwanger", "Staying"}
         await settle()
         assert await listed_titles(b) == everything
         assert await listed_titles(c) == everything - {"Zugzwanger"}
         for daemon in (b, c):
             for item in (short, large):
-                shown = await daemon.library.items.show(item.id, fetch=True, timeout_s=20)
+                shown = await daemon.items.service.show(item.id, fetch=True, timeout_s=20)
                 assert shown.text is not None
-        assert (await b.library.items.show(sealed.id, fetch=True, timeout_s=20)).text is not None
-        await a.library.items.edit(short.id, EditRequest(text="# Xylotomist again\n\nquagswagging twice"))
+        assert (await b.items.service.show(sealed.id, fetch=True, timeout_s=20)).text is not None
+        await a.items.service.edit(short.id, EditRequest(text="# Xylotomist again\n\nquagswagging twice"))
         await settle()
         assert await listed_titles(c) == {"Xylotomist again", "Steps", "Staying"}
         for person in (ann, ben, cat):
@@ -75,7 +75,7 @@ async def test_a_retracted_word_is_in_no_file_block_backup_or_log_of_anybody(
             assert not holding(cat, word)
 
         for item in (short, large, sealed):
-            await a.library.items.retract(item.id)
+            await a.items.service.retract(item.id)
         await settle()
         for person in (ann, ben, cat):
             assert await listed_titles(person.daemon) == {"Staying"}

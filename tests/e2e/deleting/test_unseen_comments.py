@@ -22,12 +22,12 @@ NOTE = "# Roof\n\nThe zinc offer is cheapest.\n"
 
 
 async def comment(machine: Inside, item: str, text: str, **more) -> str:
-    return (await machine.daemon.library.remarks.comment(item, CommentRequest(text, **more))).id
+    return (await machine.daemon.items.remarks.comment(item, CommentRequest(text, **more))).id
 
 
 async def kept_text(machine: Inside) -> str:
     names = [title for title in titles(machine) if title.endswith("(kept)")]
-    details = [await machine.daemon.library.items.show(name, fetch=True, timeout_s=5) for name in names]
+    details = [await machine.daemon.items.service.show(name, fetch=True, timeout_s=5) for name in names]
     assert all(detail.audience == "private" for detail in details)
     return "".join(detail.text or "" for detail in details)
 
@@ -38,7 +38,7 @@ async def test_only_the_unseen_comment_is_kept(tmp_path: Path, monkeypatch, act:
     laptop = another_machine(desk)
     async with desk.running():
         await join(laptop, desk)
-        item = (await desk.daemon.library.items.publish(PublishRequest(text=NOTE, audience="trusted"))).id
+        item = (await desk.daemon.items.service.publish(PublishRequest(text=NOTE, audience="trusted"))).id
         async with laptop.running():
             await meet(laptop, desk)
             await settle()
@@ -50,14 +50,14 @@ async def test_only_the_unseen_comment_is_kept(tmp_path: Path, monkeypatch, act:
         await comment(laptop, item, "It includes scaffolding.", quote="zinc offer")
     async with desk.running() as daemon:
         await settle(seconds=60)
-        await daemon.library.items.edit(edited, EditRequest(text="Other words."))
-        await daemon.library.items.retract(deleted)
+        await daemon.items.service.edit(edited, EditRequest(text="Other words."))
+        await daemon.items.service.retract(deleted)
         if act == "retract as 0.12":
             monkeypatch.setattr(seen_versions, "_MAX_SEEN_REMARKS", -1)
         if act == "narrow":
-            await daemon.library.audience_changer.change(item, ReadersRequest("private", confirmed=True))
+            await daemon.items.audience_changer.change(item, ReadersRequest("private", confirmed=True))
         else:
-            await daemon.library.items.retract(item)
+            await daemon.items.service.retract(item)
         async with laptop.running():
             await meet(laptop, desk)
             await settle(seconds=30)

@@ -14,7 +14,7 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import parse_cid
-from pknd.transfer.feeds import refresher
+from pknd.feeds import refresher
 from tests.support.authoring import PAGE, hits, keep, seen
 from tests.support.feed_texts import entry, rss
 from tests.support.feeds import refreshed
@@ -36,9 +36,9 @@ def feed(count: int) -> bytes:
 
 async def entries(machine: Inside) -> dict[str, str]:
     """Map titles to items, and check that no list has an entry twice."""
-    found = (await machine.daemon.transfer.feeds.list_entries(EntryFilter())).entries
+    found = (await machine.daemon.import_export.feeds.list_entries(EntryFilter())).entries
     items = {one.item.title: one.item.item for one in found}
-    listed = (await machine.daemon.library.items.list_items(ListFilter())).items
+    listed = (await machine.daemon.items.service.list_items(ListFilter())).items
     assert sorted(one.item for one in listed) == sorted(items.values()) and len(found) == len(items)
     assert all((one.item.feed, one.enclosures) == ("Wind", 1) for one in found)
     return items
@@ -53,11 +53,11 @@ async def test_each_version_keeps_its_article_on_both_machines(tmp_path: Path) -
         site.answers["/t"] = told(b"<p>You have used up your free articles. Subscribe to go on.</p>")
         again = await keep(anna, url, note="Worth a second look")
         assert "much shorter" in again.warnings[0]
-        asked = await anna.library.items.publish(PublishRequest(url=url, fetch=True, replace_page=True))
+        asked = await anna.items.service.publish(PublishRequest(url=url, fetch=True, replace_page=True))
         await join(laptop, desk)
         async with laptop.running() as other:
             await settle()
-            await other.library.items.edit(f"{first.item}@1", EditRequest(restore=True))
+            await other.items.service.edit(f"{first.item}@1", EditRequest(restore=True))
             await settle()
             for one in (anna, other):
                 texts = [(await seen(one, f"{first.item}@{n}")).page_text or "" for n in (1, 2, 3, 4)]
@@ -75,31 +75,31 @@ async def test_machines_that_read_a_feed_apart_show_each_entry_once(tmp_path: Pa
             await join(laptop, desk)
             async with laptop.running():
                 await settle()
-                await desk.daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
+                await desk.daemon.import_export.feeds.add(AddFeedRequest(site.url("/rss")))
                 await settle()
                 assert await entries(laptop) == await entries(desk)
-                assert (await laptop.daemon.finding.news.news(limit=9, bundled=True)).total == 2
+                assert (await laptop.daemon.search.news.news(limit=9, bundled=True)).total == 2
                 assert (await refreshed(laptop.daemon)).new == 0
             site.answers["/rss"] = feed(5)
             await refreshed(desk.daemon)
         async with laptop.running():
             assert (await refreshed(laptop.daemon)).new == 3
             own = await entries(laptop)
-            await laptop.daemon.library.remarks.comment(own["Entry 3"], CommentRequest("Tell Ben"))
+            await laptop.daemon.items.remarks.comment(own["Entry 3"], CommentRequest("Tell Ben"))
             async with desk.running():
                 await meet(desk, laptop)
                 await settle()
                 assert await entries(laptop) == own and len(await entries(desk)) == 5
                 assert (await entries(desk))["Entry 3"] == own["Entry 3"]
-                await laptop.daemon.library.items.retract(own["Entry 4"])
+                await laptop.daemon.items.service.retract(own["Entry 4"])
                 await settle()
                 await refreshed(desk.daemon)
                 assert "Entry 4" not in await entries(desk)
-                await desk.daemon.transfer.feeds.remove("Wind", entries=True)
+                await desk.daemon.import_export.feeds.remove("Wind", entries=True)
                 await settle()
                 for one in (desk.daemon, laptop.daemon):
-                    assert not (await one.transfer.feeds.list_feeds()).feeds
-                    [left] = (await one.library.items.list_items(ListFilter())).items
+                    assert not (await one.import_export.feeds.list_feeds()).feeds
+                    [left] = (await one.items.service.list_items(ListFilter())).items
                     assert (left.title, left.feed) == ("Entry 3", "Wind")
 
 
@@ -112,7 +112,7 @@ async def test_a_later_merge_on_another_machine_hides_no_edit_of_a_comment(
     async def comment(machine: Inside) -> None:
         await refreshed(machine.daemon)
         entry = (await entries(machine))["Entry 1"]
-        await machine.daemon.library.remarks.comment(entry, CommentRequest("First thought"))
+        await machine.daemon.items.remarks.comment(entry, CommentRequest("First thought"))
         await settle()
 
     async def comments(machine: Inside):
@@ -128,7 +128,7 @@ async def test_a_later_merge_on_another_machine_hides_no_edit_of_a_comment(
             await join(laptop, desk)
             async with laptop.running():
                 await settle()
-                await desk.daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
+                await desk.daemon.import_export.feeds.add(AddFeedRequest(site.url("/rss")))
                 await settle()
             site.answers["/rss"] = feed(2)
             await comment(desk)
@@ -142,7 +142,7 @@ async def test_a_later_merge_on_another_machine_hides_no_edit_of_a_comment(
                     await settle(seconds=60)
         async with desk.running():
             for moved in await comments(desk):
-                await desk.daemon.library.items.edit(moved.id, EditRequest(text="Second thought"))
+                await desk.daemon.items.service.edit(moved.id, EditRequest(text="Second thought"))
         async with laptop.running():
             assert [moved.text for moved in await comments(laptop)] == ["First thought"] * 2
             async with desk.running():
@@ -161,9 +161,9 @@ async def test_deleting_one_copy_while_another_machine_merges_loses_nothing_else
 
     async def work(machine: Inside, word: str) -> None:
         await refreshed(machine.daemon)
-        item, library = (await entries(machine))["Entry 1"], machine.daemon.library
+        item, library = (await entries(machine))["Entry 1"], machine.daemon.items
         text = (await seen(machine.daemon, item)).text
-        await library.items.edit(item, EditRequest(text=f"{text}\n\nEdited for {word}"))
+        await library.service.edit(item, EditRequest(text=f"{text}\n\nEdited for {word}"))
         await library.remarks.comment(item, CommentRequest(f"Tell {word}"))
         await library.remarks.tag(item, TagRequest((word,)))
         words[item] = word
@@ -173,7 +173,7 @@ async def test_deleting_one_copy_while_another_machine_merges_loses_nothing_else
         pass
 
     async def listed(machine: Inside):
-        items = (await machine.daemon.library.items.list_items(ListFilter())).items
+        items = (await machine.daemon.items.service.list_items(ListFilter())).items
         return [await seen(machine.daemon, one.item) for one in items if one.title.startswith("Entry 1")]
 
     async with serving() as site:
@@ -182,7 +182,7 @@ async def test_deleting_one_copy_while_another_machine_merges_loses_nothing_else
             await join(laptop, desk)
             async with laptop.running():
                 await settle()
-                await desk.daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
+                await desk.daemon.import_export.feeds.add(AddFeedRequest(site.url("/rss")))
                 await settle()
             site.answers["/rss"] = feed(2)
             await work(desk, "ben")
@@ -196,12 +196,12 @@ async def test_deleting_one_copy_while_another_machine_merges_loses_nothing_else
                     for item in words:
                         assert "Edited" in ((await seen(desk.daemon, item)).text or "")
                 gone, other = sorted(words, key=parse_cid, reverse=deleted == "ended")
-                await laptop.daemon.library.items.retract(gone)
-                await laptop.daemon.library.remarks.comment(other, CommentRequest("After the deletion"))
+                await laptop.daemon.items.service.retract(gone)
+                await laptop.daemon.items.remarks.comment(other, CommentRequest("After the deletion"))
         async with desk.running():
             await settle(seconds=60)
             [merged] = await listed(desk)
-            await desk.daemon.library.remarks.comment(merged.item, CommentRequest("After the merge"))
+            await desk.daemon.items.remarks.comment(merged.item, CommentRequest("After the merge"))
             async with laptop.running():
                 await meet(desk, laptop)
                 for _ in range(2):
@@ -209,7 +209,7 @@ async def test_deleting_one_copy_while_another_machine_merges_loses_nothing_else
                 for machine in (desk, laptop):
                     shown = await listed(machine)
                     [entry] = [one for one in shown if one.title == "Entry 1"]
-                    in_feed = (await machine.daemon.transfer.feeds.list_entries(EntryFilter())).entries
+                    in_feed = (await machine.daemon.import_export.feeds.list_entries(EntryFilter())).entries
                     assert entry.item in [one.item.item for one in in_feed]
                     assert f"Edited for {words[other]}" in (entry.text or "")
                     assert words[other] in [one.tag for one in entry.tags_by]
@@ -218,7 +218,7 @@ async def test_deleting_one_copy_while_another_machine_merges_loses_nothing_else
                     assert "After the merge" in " ".join([*comments, *(one.text or "" for one in shown)])
                 # A deletion that knows of everything brings nothing back.
                 for one in await listed(laptop):
-                    await laptop.daemon.library.items.retract(one.item)
+                    await laptop.daemon.items.service.retract(one.item)
                 await settle(seconds=120)
                 assert await listed(desk) == await listed(laptop) == []
 
@@ -229,7 +229,7 @@ async def test_work_on_one_entry_on_unconnected_machines_ends_up_in_one_item(tmp
 
     async def work(machine: Inside, word: str, stars: int) -> dict[str, str]:
         await refreshed(machine.daemon)
-        own, library = await entries(machine), machine.daemon.library
+        own, library = await entries(machine), machine.daemon.items
         first = await library.remarks.comment(own["Entry 1"], CommentRequest(f"Tell {word}"))
         await library.remarks.comment(first.id, CommentRequest(f"Told {word}"))
         await library.remarks.rate(own["Entry 1"], stars)
@@ -237,7 +237,7 @@ async def test_work_on_one_entry_on_unconnected_machines_ends_up_in_one_item(tmp
         for title in ("Entry 2", "Entry 3" if word == "ben" else "Entry 4"):
             text = (await seen(machine.daemon, own[title])).text
             edited = f"{word}\n\n{text}" if word == "ben" else f"{text}\n\n{word}"
-            await library.items.edit(own[title], EditRequest(text=edited))
+            await library.service.edit(own[title], EditRequest(text=edited))
         await library.remarks.comment(own["Entry 4" if word == "ben" else "Entry 3"], CommentRequest(word))
         await settle()
         return own
@@ -271,7 +271,7 @@ async def test_work_on_one_entry_on_unconnected_machines_ends_up_in_one_item(tmp
             await join(laptop, desk)
             async with laptop.running():
                 await settle()
-                await desk.daemon.transfer.feeds.add(AddFeedRequest(site.url("/rss")))
+                await desk.daemon.import_export.feeds.add(AddFeedRequest(site.url("/rss")))
                 await settle()
             site.answers["/rss"] = feed(5)
             former = [await work(desk, "ben", 2)]
@@ -289,7 +289,7 @@ async def test_work_on_one_entry_on_unconnected_machines_ends_up_in_one_item(tmp
 
 async def test_only_the_entries_that_were_shown_count_as_seen(tmp_path: Path) -> None:
     async with serving() as site, Inside("Anna", tmp_path).running() as anna:
-        site.answers["/rss"], news, feeds = feed(12), anna.finding.news, anna.transfer.feeds
+        site.answers["/rss"], news, feeds = feed(12), anna.search.news, anna.import_export.feeds
         await feeds.add(AddFeedRequest(site.url("/rss")))
         found = await news.news(limit=50, bundled=True)
         await news.mark_seen(found.upto, entries=[line.item.item for line in found.lines])
@@ -324,5 +324,5 @@ async def test_an_upgrade_keeps_articles_and_entries(tmp_path: Path, release: st
                 for one in (anna, other):
                     await refreshed(one)
                     assert (await seen(one, item)).page_text == text and "syzygy" in text
-                    assert (await one.transfer.feeds.list_entries(EntryFilter())).total == 3
-                    assert len((await one.library.items.list_items(ListFilter())).items) == 4
+                    assert (await one.import_export.feeds.list_entries(EntryFilter())).total == 3
+                    assert len((await one.items.service.list_items(ListFilter())).items) == 4

@@ -27,16 +27,16 @@ async def test_the_writer_sees_both_edits_until_she_edits_again(tmp_path):
     laptop = another_machine(desk)
     async with desk.running() as ann:
         note = await write(ann, "# Pump\n\nIt leaks.", "public")
-        comment = await ann.library.remarks.comment(note.id, CommentRequest("Try a seal."))
+        comment = await ann.items.remarks.comment(note.id, CommentRequest("Try a seal."))
         await join(laptop, desk)
         async with laptop.running() as other:
             await meet(laptop, desk)
             assert await said(other, note.id) == "Try a seal."
     async with laptop.running() as other:
-        await other.library.items.edit(comment.id, EditRequest(text="Try a seal of cork."))
+        await other.items.service.edit(comment.id, EditRequest(text="Try a seal of cork."))
     desk.offset += 60_000
     async with desk.running() as ann, friend.running() as ben:
-        await ann.library.items.edit(comment.id, EditRequest(text="Try a seal of rubber."))
+        await ann.items.service.edit(comment.id, EditRequest(text="Try a seal of rubber."))
         async with laptop.running() as other:
             await meet(laptop, desk)
             await befriend(desk, friend)
@@ -44,6 +44,6 @@ async def test_the_writer_sees_both_edits_until_she_edits_again(tmp_path):
             assert await said(ann, note.id) == await said(other, note.id) == both
             assert await said(ben, note.id) == "Try a seal of rubber."
 
-            await ann.library.items.edit(comment.id, EditRequest(text="Try any seal."))
+            await ann.items.service.edit(comment.id, EditRequest(text="Try any seal."))
             for daemon in (ann, other, ben):
                 assert await said(daemon, note.id) == "Try any seal."

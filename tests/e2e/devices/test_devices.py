@@ -65,7 +65,7 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
         await a.social.people.block(somebody(1))
         await a.social.circles.create("garden", CircleRequest(("Bruno",)))
         await a.social.circles.create("former", CircleRequest(()))
-        await a.finding.news.save_search("nuts", WatchRequest("walnut"))
+        await a.search.news.save_search("nuts", WatchRequest("walnut"))
         await desk.config.set("lang", "de")
         await desk.config.set("max_disk", "1 GiB")
         audiences = ("public", "trusted", "private", "garden", "former", "Bruno")
@@ -87,7 +87,7 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
 
             for audience in ("private", "trusted", "garden", "Bruno"):
                 await write(laptop, f"More {audience}", audience)
-            await second.finding.news.remove_search("nuts")
+            await second.search.news.remove_search("nuts")
             await laptop.config.unset("lang")
             await second.network.devices.rename_device("this", "zinnia")
             await settle()
@@ -119,18 +119,18 @@ async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -
     async with desk.running() as a:
         await a.social.people.untrust("Bruno")
         await a.social.people.trust(somebody(1), petname="Max")
-        await a.finding.news.save_search("birds", WatchRequest("swift"))
-        await a.finding.news.save_search("same", WatchRequest("oak"))
-        await a.library.items.edit(diary, EditRequest(text="Monday.\n\nAll about Diary.\n"))
-        await a.library.items.retract(old)
+        await a.search.news.save_search("birds", WatchRequest("swift"))
+        await a.search.news.save_search("same", WatchRequest("oak"))
+        await a.items.service.edit(diary, EditRequest(text="Monday.\n\nAll about Diary.\n"))
+        await a.items.service.retract(old)
         await write(desk, "After the quarrel")
     laptop.offset = 20 * DAY
     async with laptop.running() as second:
         await second.social.people.trust("Bruno", petname="Bru")
         await second.social.people.trust(somebody(2), petname="Max")
-        await second.finding.news.save_search("birds", WatchRequest("heron"))
-        await second.finding.news.save_search("same", WatchRequest("oak"))
-        await second.library.items.edit(diary, EditRequest(text="All about Diary.\n\nFriday.\n"))
+        await second.search.news.save_search("birds", WatchRequest("heron"))
+        await second.search.news.save_search("same", WatchRequest("oak"))
+        await second.items.service.edit(diary, EditRequest(text="All about Diary.\n\nFriday.\n"))
         await write(laptop, "On the way")
     desk.offset = laptop.offset = bruno.offset = 40 * DAY
     people = {"Bru": "none", **{f"Max {somebody(n)[-4:]}": "trusted" for n in (1, 2)}}
@@ -144,7 +144,7 @@ async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -
         assert watches(desk) == watches(laptop) == {"birds": "swift", "birds-2": "heron", "same": "oak"}
         assert "Old" not in titles(laptop)
         for one in (desk, laptop):
-            assert len((await one.daemon.library.items.history(diary)).versions) == 3
+            assert len((await one.daemon.items.service.history(diary)).versions) == 3
         async with bruno.running():
             before = keys_at(bruno)
             await write(laptop, "Later")
@@ -188,7 +188,7 @@ async def test_an_old_backup_catches_up_and_undoes_nothing(tmp_path: Path, age: 
     laptop = another_machine(desk)
     async with desk.running() as a:
         await a.social.people.trust(somebody(1), petname="Max")
-        await a.finding.news.save_search("nuts", WatchRequest("walnut"))
+        await a.search.news.save_search("nuts", WatchRequest("walnut"))
         await desk.config.set("default_audience", "public")
         if age == "after the join":
             await join(laptop, desk)
@@ -200,7 +200,7 @@ async def test_an_old_backup_catches_up_and_undoes_nothing(tmp_path: Path, age: 
             await meet(laptop, desk)
             await a.social.people.untrust("Max")
             await a.social.people.trust(somebody(2), petname="Nora")
-            await a.finding.news.remove_search("nuts")
+            await a.search.news.remove_search("nuts")
             await desk.config.set("default_audience", "private")
             await write(desk, "Since the backup")
             await settle()
@@ -265,7 +265,7 @@ async def test_a_removed_machine_gets_nothing_new_and_its_thief_leaves_no_trust_
         await a.network.device_removal.remove_device(
             laptop.env.keys.device.hex(), RemoveDeviceRequest(force=True)
         )
-        await a.finding.news.save_search("nuts", WatchRequest("walnut"))
+        await a.search.news.save_search("nuts", WatchRequest("walnut"))
         await write(desk, "After", "private")
     async with laptop.running() as stolen, third.running():
         await meet(laptop, third)

@@ -44,13 +44,13 @@ def vaults(folder: Path, **texts: str) -> tuple[Path, Path]:
 
 
 async def bring_in(machine: Inside, folder: Path) -> None:
-    async for _ in machine.daemon.transfer.work.import_paths(ImportRequest((str(folder),))):
+    async for _ in machine.daemon.import_export.work.import_paths(ImportRequest((str(folder),))):
         pass
 
 
 async def duplicates(machine: Inside, *, retract: bool) -> Duplicates:
     *_, found = [
-        step async for step in machine.daemon.library.duplicates.find_duplicates(DuplicatesRequest(retract))
+        step async for step in machine.daemon.items.duplicates.find_duplicates(DuplicatesRequest(retract))
     ]
     assert isinstance(found, Duplicates)
     return found
@@ -141,8 +141,8 @@ async def test_duplicates_of_imports_apart_go_unless_something_would_be_lost(tmp
             items = {
                 Path(one.path).stem: one.item for one in (await duplicates(laptop, retract=False)).duplicates
             }
-            await second.library.remarks.comment(items["Elm"], CommentRequest("Rare now."))
-            await second.library.items.edit(items["Fir"], EditRequest(text="# Fir\n\nThin.\n"))
+            await second.items.remarks.comment(items["Elm"], CommentRequest("Rare now."))
+            await second.items.service.edit(items["Fir"], EditRequest(text="# Fir\n\nThin.\n"))
             assert (await duplicates(desk, retract=True)).retracted == 0
             found = await duplicates(laptop, retract=True)
             assert {Path(one.path).stem for one in found.duplicates if not one.kept} == {"Oak", "Ash"}
@@ -162,7 +162,7 @@ async def test_own_contents_do_not_count_against_the_room_for_others(tmp_path: P
         await join(laptop, desk)
         async with laptop.running():
             await laptop.config.set("max_disk", "16 MiB")
-            await a.library.items.publish(
+            await a.items.service.publish(
                 PublishRequest(str(tmp_path / "film.bin"), title="Film", audience="private")
             )
             await settle()

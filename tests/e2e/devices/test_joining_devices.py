@@ -79,7 +79,7 @@ async def test_bad_invitations_say_why_and_change_nothing(tmp_path: Path) -> Non
                 await b.network.joins.join(JoinRequest(good.invitation))
             with pytest.raises(DomainError, match="belong to another person"):
                 await a.network.device_invitations.invite_device(
-                    InviteDeviceRequest(words=await b.library.identity.recovery_words())
+                    InviteDeviceRequest(words=await b.items.identity.recovery_words())
                 )
         with pytest.raises(DomainError, match="another identity"):
             await join(bruno, desk, good.invitation)

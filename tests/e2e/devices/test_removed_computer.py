@@ -42,11 +42,11 @@ async def remove(at: Inside, device: bytes) -> None:
 
 
 async def says_removed(computer: Inside) -> bool:
-    return (await computer.daemon.faces.report.status()).removed
+    return (await computer.daemon.frontends.report.status()).removed
 
 
 async def earlier_key_alerts(computer: Inside) -> list[Alert]:
-    return [alert for alert in await computer.daemon.faces.report.alerts() if alert.code == "earlier-key"]
+    return [alert for alert in await computer.daemon.frontends.report.alerts() if alert.code == "earlier-key"]
 
 
 def own_blocks(person: Inside, kind: str) -> list[bytes]:
@@ -141,7 +141,7 @@ async def test_home_warns_of_a_deletion_that_others_refuse_and_leads_to_the_cure
         await remove(desk, laptop.env.keys.device)
     form_address = f"/devices/{laptop.env.keys.device.hex()}/remove"
     async with awake(laptop) as daemon:
-        await daemon.library.items.retract(item)
+        await daemon.items.service.retract(item)
     type_words(laptop, desk, new_key=True)
     async with desk.running(), awake(laptop) as daemon, browser_of(daemon) as browser:
         await dial(daemon, desk.daemon)
@@ -187,7 +187,7 @@ async def test_a_told_computer_comes_to_rest_with_a_comment_that_it_cannot_pass_
                 item = await note(laptop, "Rota")
             await remove(desk, laptop.env.keys.device)
     async with awake(bruno):
-        await bruno.daemon.library.remarks.comment(item, CommentRequest("Thanks."))
+        await bruno.daemon.items.remarks.comment(item, CommentRequest("Thanks."))
         grants = own_blocks(bruno, "grant")
         sealed = own_blocks(bruno, "sealed")
     async with awake(laptop) as daemon:

@@ -10,8 +10,8 @@ import pytest
 
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.routes import all_routes
-from pknd.faces.control.removed_computer import works_when_removed
-from pknd.faces.web import server
+from pknd.frontends.control.removed_computer import works_when_removed
+from pknd.frontends.web import server
 from pknd.storage.home import open_home
 from tests.support.apart import awake
 from tests.support.inside import Inside
@@ -135,4 +135,4 @@ async def test_no_invitation_is_used_up(tmp_path: Path) -> None:
                 await carla.daemon.network.joins.join(JoinRequest(own_link, yes=True))
                 await settle(120)
                 assert not (opinions(laptop) or opinions(bruno))
-                assert not await daemon.faces.report.alerts()
+                assert not await daemon.frontends.report.alerts()

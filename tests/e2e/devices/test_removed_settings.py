@@ -27,7 +27,7 @@ async def test_a_refused_name_is_not_kept_and_spoils_no_other_setting(tmp_path: 
     assert "Mallory" not in (laptop.folder / "config.toml").read_text()
     type_words(laptop, desk, new_key=True)
     async with awake(laptop) as daemon:
-        assert (await daemon.library.identity.identity()).name == "Anna"
+        assert (await daemon.items.identity.identity()).name == "Anna"
 
 
 async def test_a_name_that_was_set_while_it_was_off_is_not_kept(tmp_path: Path) -> None:
@@ -38,4 +38,4 @@ async def test_a_name_that_was_set_while_it_was_off_is_not_kept(tmp_path: Path) 
         assert (await daemon.social.settings.setting("name")).value == "Anna"
     type_words(laptop, desk, new_key=True)
     async with awake(laptop) as daemon:
-        assert (await daemon.library.identity.identity()).name == "Anna"
+        assert (await daemon.items.identity.identity()).name == "Anna"

@@ -70,7 +70,7 @@ async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(
             await settle()  # time passes before the theft
 
             await note(laptop, "Forged", "public")
-            await thief.library.items.retract(erased)
+            await thief.items.service.retract(erased)
             await thief.social.people.vouch("Chiara", withdraw=False)
             laptop.offset = -60_000
             await note(laptop, "Dated back")
@@ -132,7 +132,7 @@ async def test_the_only_machine_is_stolen_and_a_backup_brings_back_what_no_frien
         lost = laptop.now()
         async with laptop.running() as thief:
             await thief.social.people.trust(did_key(MALLORY), petname="Mallory")
-            await thief.library.items.retract(erased)
+            await thief.items.service.retract(erased)
             await settle()
             assert titles(bruno) == {"Shared"}
             assert state_is_kept(laptop, bruno)
@@ -200,7 +200,7 @@ async def test_an_edit_spreads_a_note_that_was_written_under_a_thiefs_key(tmp_pa
             assert MALLORY in a.social.people.view.readers(garden)
         honest = await note(desk, "Meanwhile", "garden")
         await remove(desk, laptop, since=lost)
-        await a.library.items.edit(honest, EditRequest(text="# Again"))
+        await a.items.service.edit(honest, EditRequest(text="# Again"))
         async with bruno.running() as b:
             await dial(b, a)
             await settle()
@@ -223,12 +223,12 @@ async def test_the_thief_of_a_joined_machine_keeps_no_hold_on_a_circle(tmp_path:
             await note(laptop, "Beds", "garden")
             await settle()
             assert titles(desk) == titles(laptop) == titles(bruno) == {"His", "Beds"}
-            await thief.library.remarks.comment(his, CommentRequest("kind"))
+            await thief.items.remarks.comment(his, CommentRequest("kind"))
             await settle()
             assert comments(desk) == comments(chiara) == {"kind"}
             lost = desk.now()
             await settle()  # time passes before the theft
-            await thief.library.remarks.comment(his, CommentRequest("rude"))
+            await thief.items.remarks.comment(his, CommentRequest("rude"))
             await thief.social.circles.add("garden", CircleRequest((did_key(MALLORY),)))
             await settle()
             assert all(MALLORY in one.social.people.view.readers(garden) for one in (a, b))
@@ -279,14 +279,14 @@ async def test_a_machine_reports_its_own_removal(tmp_path: Path) -> None:
             await settle()
             assert titles(desk) == {"Here"}
         await remove(desk, laptop)
-        assert not (await a.faces.report.status()).removed
+        assert not (await a.frontends.report.status()).removed
         me = desk.env.keys.author
         removal = desk.env.store.read_blocking(lambda db: list(records_of_kind(db, "retraction", me)))
     async with laptop.running() as removed:
         await removed.network.sync.ingest_bundle([one.record.block for one in removal], me)
         await settle()
         assert knows_of_removal(laptop, laptop)
-        assert (await removed.faces.report.status()).removed
+        assert (await removed.frontends.report.status()).removed
 
 
 @pytest.mark.slow
@@ -300,8 +300,8 @@ async def test_bad_input_changes_nothing(tmp_path: Path) -> None:
             assert a.social.people.view.names[a.social.people.view.me] == "Desk"
         await settle()
         assert not a.network.sync.peers()
-        words, device = await a.library.identity.recovery_words(), desk.env.keys.device.hex()
-        await a.library.identity.remove_author_secret()
+        words, device = await a.items.identity.recovery_words(), desk.env.keys.device.hex()
+        await a.items.identity.remove_author_secret()
         for ref, request, said in (
             ("this", RemoveDeviceRequest(words=words), "cannot remove itself"),
             ("attic", RemoveDeviceRequest(words=words), "no device of yours"),

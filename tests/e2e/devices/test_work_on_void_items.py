@@ -58,23 +58,23 @@ async def theft(tmp_path: Path) -> AsyncIterator[Theft]:
 
 async def publish(person: Inside, audience: str, kind: Kind = Kind.PAGE) -> str:
     request = PublishRequest(text=TEXT, kind=kind, audience=audience)
-    item = (await person.daemon.library.items.publish(request)).item
+    item = (await person.daemon.items.service.publish(request)).item
     await settle()
     return item
 
 
 async def comment(person: Inside, item: str, text: str) -> None:
-    await person.daemon.library.remarks.comment(item, CommentRequest(text))
+    await person.daemon.items.remarks.comment(item, CommentRequest(text))
     await settle()
 
 
 async def listed_texts(person: Inside) -> dict[str, str]:
-    items = (await person.daemon.library.items.list_items(ListFilter())).items
+    items = (await person.daemon.items.service.list_items(ListFilter())).items
     return {item.item: str((await seen(person.daemon, item.item)).text) for item in items}
 
 
 async def kept_texts(person: Inside) -> list[str]:
-    items = (await person.daemon.library.items.list_items(ListFilter())).items
+    items = (await person.daemon.items.service.list_items(ListFilter())).items
     copies = [item for item in items if item.title.endswith("(kept)") and item.audience == "private"]
     return [str((await seen(person.daemon, copy.item)).text) for copy in copies]
 
@@ -122,7 +122,7 @@ async def test_no_copy_is_made_if_an_edit_keeps_the_page_in_the_lists(theft: The
 async def test_an_edit_is_kept_if_only_the_removed_computer_had_allowed_edits(theft: Theft) -> None:
     desk, laptop, ben, _ = theft
     item = await publish(desk, CIRCLE, Kind.NOTE)
-    await laptop.daemon.library.items.edit(
+    await laptop.daemon.items.service.edit(
         item, EditRequest(text=f"{TEXT}\nSend me money.\n", kind=Kind.PAGE)
     )
     await settle()

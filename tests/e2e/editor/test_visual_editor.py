@@ -12,7 +12,7 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, FilePayload, Page, expect
 
-from pknd.faces.web.editors import editor
+from pknd.frontends.web.editors import editor
 from tests.support.chromium import PASTE, Visit, go
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running

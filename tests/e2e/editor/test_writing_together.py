@@ -32,7 +32,7 @@ MOVE_CARET = """WebSocket = class extends WebSocket {
 
 
 def own_text(node: InsideNode, item: str) -> str:
-    showing = node.inside.daemon.library.items.show(item, fetch=True, timeout_s=10, hidden=True)
+    showing = node.inside.daemon.items.service.show(item, fetch=True, timeout_s=10, hidden=True)
     return Background.current().run(showing).text or ""
 
 
@@ -290,7 +290,7 @@ def test_five_tabs_outlive_a_killed_host_and_a_split(chromium: Browser, tmp_path
         first = Visit(chromium, host).page
         go(first, f"{first.url}items/{item}/edit")
         caret_behind(first, "The end")
-        wait_for("the host", lambda: bool(insides[0].daemon.library.live.current_writers(item)))
+        wait_for("the host", lambda: bool(insides[0].daemon.items.live.current_writers(item)))
         pages = [tabs.enter_context(tab(chromium, one, f"items/{item}/edit")) for one in others]
         for page, place in zip(pages, ("The end", "Oven", "The end", "Friday"), strict=True):
             caret_behind(page, place)

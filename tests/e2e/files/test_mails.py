@@ -54,7 +54,7 @@ def received(reader: InsideNode) -> list[str]:
     ids = [cid_text(Cid(record)) for (record,) in rows]
 
     async def read(ref: str) -> bytes:
-        content = await reader.inside.daemon.library.items.contents.payload(ref, timeout_s=30)
+        content = await reader.inside.daemon.items.service.contents.payload(ref, timeout_s=30)
         return b"".join([chunk async for chunk in content.chunks])
 
     contents = b"".join(Background.current().run(read(ref)) for ref in ids)

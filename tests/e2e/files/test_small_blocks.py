@@ -99,7 +99,7 @@ async def test_a_wrong_block_ends_the_connection(tmp_path: Path) -> None:
 async def test_a_friend_gets_what_they_may_see_and_what_fits_and_a_stranger_nothing(tmp_path: Path) -> None:
     async with with_friend(tmp_path) as (ann, _, link), linked(Liar("stranger"), ann.daemon) as other:
         for number, audience in enumerate(["private", *["public"] * 4]):
-            await ann.daemon.library.items.publish(
+            await ann.daemon.items.service.publish(
                 PublishRequest(text=f"{number}\n" + "tide " * 12_000, audience=audience)
             )
         cids = complete(ann)

@@ -30,7 +30,7 @@ async def publish(
 ) -> str:
     path.parent.mkdir(exist_ok=True)
     path.write_bytes(data)
-    return (await daemon.library.items.publish(PublishRequest(str(path), audience=to, folder=folder))).item
+    return (await daemon.items.service.publish(PublishRequest(str(path), audience=to, folder=folder))).item
 
 
 async def transcripts(daemon: Daemon, item: str) -> list[str]:
@@ -42,7 +42,7 @@ async def test_a_friend_finds_words_at_their_time(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
         words = await publish(ann, tmp_path / "talk.en.vtt", VTT.encode())
         talk = await publish(ann, tmp_path / "talk.wav", sound())
-        await ann.library.items.edit(talk, EditRequest(title="All hands"))
+        await ann.items.service.edit(talk, EditRequest(title="All hands"))
         assert await transcripts(ben, talk) == ["talk.en.vtt"]
         await settle()
         for daemon in (ann, ben):
@@ -54,7 +54,7 @@ async def test_a_friend_finds_words_at_their_time(tmp_path: Path) -> None:
         assert recording.spoken == transcript.spoken and recording.spoken[1].speaker == "Anna"
         assert (transcript.text, transcript.recordings[0].item) == (VTT, talk)
         assert recording.duration_ms == 200_000
-        await ben.library.remarks.comment(words, CommentRequest("Why?", quote="Anna: So we agree"))
+        await ben.items.remarks.comment(words, CommentRequest("Why?", quote="Anna: So we agree"))
 
 
 @pytest.mark.slow
@@ -115,9 +115,7 @@ async def test_only_files_with_the_same_readers_folder_and_name_join(tmp_path: P
         assert await transcripts(ann, talk) == [] and not (await seen(ann, words)).recordings
 
         async def give(item: str, audience: str) -> str:
-            changed = await ann.library.audience_changer.change(
-                item, ReadersRequest(audience, confirmed=True)
-            )
+            changed = await ann.items.audience_changer.change(item, ReadersRequest(audience, confirmed=True))
             assert changed.published is not None
             return changed.published.item
 
@@ -193,14 +191,14 @@ async def test_a_film_that_is_elsewhere_shows_its_length(
             await one.social.people.trust(did_key(other.social.people.view.me), petname="Friend")
         await ben.network.channel.dial("127.0.0.1", anna.daemon.network.channel.port)
         talk = await publish(ben, tmp_path / "talk.wav", sound(750))
-        page = await ben.library.items.publish(
+        page = await ben.items.service.publish(
             PublishRequest(text=f"# Notes\n\n![](pkn:{talk})\n\n1:10, 13:00")
         )
         await settle()
         _, shown = await browser.get(f"/items/{page.item}")
         assert 'data-length="12:30"' in shown and 'preload="none"' in shown
         assert '<a href="#t=70">1:10</a>, 13:00' in shown
-        assert [step async for step in anna.daemon.library.items.fetch(talk, timeout_s=20)]
+        assert [step async for step in anna.daemon.items.service.fetch(talk, timeout_s=20)]
         assert 'preload="metadata"' in (await browser.get(f"/items/{page.item}"))[1]
 
 

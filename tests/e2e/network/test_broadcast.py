@@ -63,7 +63,7 @@ async def test_a_record_comes_in_full_hardly_more_than_once(
             await in_step(one, peers=size - 1)
         for number in range(count):
             author = daemons[number % len(daemons)]
-            await author.library.items.publish(
+            await author.items.service.publish(
                 PublishRequest(text=f"# Note {number}\n\ntext", audience="public")
             )
             await settle()

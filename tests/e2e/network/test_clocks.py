@@ -37,9 +37,9 @@ async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -
         await here.social.people.trust(did_key(there.social.people.view.me), petname="Right")
         await there.social.people.trust(did_key(here.social.people.view.me), petname="Wrong")
         await here.network.channel.dial("127.0.0.1", there.network.channel.port)
-        published = await here.library.items.publish(PublishRequest(text="# Tides\n\nTwelfths."))
+        published = await here.items.service.publish(PublishRequest(text="# Tides\n\nTwelfths."))
         assert any("3 h 0 min" in warning and "clock" in warning for warning in published.warnings)
-        private = await here.library.items.publish(
+        private = await here.items.service.publish(
             PublishRequest(text="# Diary\n\nMine.", audience="private")
         )
         assert private.warnings == ()
@@ -54,7 +54,7 @@ async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -
         # The clock is set right: what was written before is not hidden, and there is nothing left to tell.
         wrong.offset = 0
         assert here.network.clocks.offset_ms() is None
-        listed = await here.library.items.list_items(ListFilter())
+        listed = await here.items.service.list_items(ListFilter())
         assert {item.title for item in listed.items} == {"Tides", "Diary"}
 
 
@@ -88,33 +88,33 @@ async def test_a_clock_that_was_a_year_behind_catches_up_once_it_is_right(tmp_pa
 @pytest.mark.slow
 async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_path: Path) -> None:
     async def seen(person: Inside) -> tuple[str | None, str | None, list[str], int]:
-        items = person.daemon.library.items
+        items = person.daemon.items.service
         shown = await items.show(rota, fetch=False, timeout_s=1)
         versions = (await items.history(rota)).versions
         return shown.text, shown.folder, [one.text for one in shown.comments], len(versions)
 
     async def move(person: Inside, folder: str) -> None:
-        assert [one async for one in person.daemon.library.collections.move(MoveRequest(folder, rota))]
+        assert [one async for one in person.daemon.items.collections.move(MoveRequest(folder, rota))]
 
     async with open_office(tmp_path, admin=False, guest=False) as office:
         anna, bruno, chiara, _ = office.people
         request = PublishRequest(text="# Rota\n\nMonday.\n", audience="aero", kind=Kind.PAGE, folder="ops")
-        rota = (await anna.daemon.library.items.publish(request)).item
+        rota = (await anna.daemon.items.service.publish(request)).item
         old = await write(bruno, "Old", "aero")
         await settle()
         await office.stop(anna, bruno, chiara)
         bruno.offset = YEAR
         await office.start(bruno)
-        library = bruno.daemon.library
+        library = bruno.daemon.items
         await move(bruno, "lab")
-        await library.items.edit(rota, EditRequest(text="# Rota\n\nTuesday.\n"))
+        await library.service.edit(rota, EditRequest(text="# Rota\n\nTuesday.\n"))
         await library.remarks.comment(rota, CommentRequest("Moved."))
-        await library.items.retract(old)
+        await library.service.retract(old)
         await write(bruno, "Nettles", "aero")
         bruno.offset = 0
-        await library.items.edit(rota, EditRequest(text="# Rota\n\nFriday.\n"))
+        await library.service.edit(rota, EditRequest(text="# Rota\n\nFriday.\n"))
         await settle()
-        [alert] = await bruno.daemon.faces.report.alerts()
+        [alert] = await bruno.daemon.frontends.report.alerts()
         assert "“Rota”, a deletion, “Nettles”" in alert.text and "clock" in alert.next
         async with browser_of(bruno.daemon) as browser:
             assert "dated over a day ahead" in (await browser.get("/"))[1]
@@ -122,7 +122,7 @@ async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_pat
         await office.start(anna)
         await meet(anna, bruno)
         await settle()
-        assert not await bruno.daemon.faces.report.alerts()
+        assert not await bruno.daemon.frontends.report.alerts()
         assert readable(anna) == readable(bruno) == {"Handbook", "Rota", "Nettles"}
         assert await found_titles(bruno.daemon, "nettles", peers=0) == ["Nettles"]
         assert await seen(anna) == await seen(bruno) == ("# Rota\n\nFriday.\n", "/lab", ["Moved."], 4)
@@ -163,7 +163,7 @@ async def test_later_changes_outlast_the_repair_of_what_they_follow(tmp_path: Pa
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
         item = await page(anna, "# Rota\n\nMonday.\n")
         await anna.stop()
-        items, remarks = bruno.daemon.library.items, bruno.daemon.library.remarks
+        items, remarks = bruno.daemon.items.service, bruno.daemon.items.remarks
         bruno.offset = YEAR
         await change(bruno, item, "Monday.", "Tuesday.")
         said = (await remarks.comment(item, CommentRequest("Rude."))).id
@@ -175,16 +175,16 @@ async def test_later_changes_outlast_the_repair_of_what_they_follow(tmp_path: Pa
         await anna.start()
         await meet(anna, bruno)
         await settle()
-        assert not await bruno.daemon.faces.report.alerts()
+        assert not await bruno.daemon.frontends.report.alerts()
         assert "ask Anna" in ((await items.show(item, fetch=False, timeout_s=1, hidden=True)).text or "")
         for one in (anna, bruno):
-            shown = await one.daemon.library.items.show(item, fetch=False, timeout_s=1)
+            shown = await one.daemon.items.service.show(item, fetch=False, timeout_s=1)
             assert [comment.text for comment in shown.comments] == ["Polite."]
             assert rows(one, "SELECT value FROM rating") == {(5,)}
-        await anna.daemon.library.remarks.comment(item, CommentRequest("Thanks.", shown.comments[0].id))
+        await anna.daemon.items.remarks.comment(item, CommentRequest("Thanks.", shown.comments[0].id))
         await items.retract(shown.comments[0].id)
         await settle()
-        shown = await anna.daemon.library.items.show(item, fetch=False, timeout_s=1)
+        shown = await anna.daemon.items.service.show(item, fetch=False, timeout_s=1)
         assert [comment.text for comment in shown.comments if comment.text] == ["Thanks."]
 
 

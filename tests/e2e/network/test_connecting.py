@@ -96,7 +96,7 @@ async def test_two_that_dial_each_other_at_once_have_one_connection(tmp_path: Pa
             assert at_ann.peer.transcript == at_ben.peer.transcript
             assert at_ann.outbound is not at_ben.outbound
             for daemon, name in ((a, f"Ann {number}"), (b, f"Ben {number}")):
-                await daemon.library.items.publish(PublishRequest(text=f"# {name}\n\ntext"))
+                await daemon.items.service.publish(PublishRequest(text=f"# {name}\n\ntext"))
                 published.add(name)
             await settling.settle()
             assert await listed_titles(a) == await listed_titles(b) == published

@@ -53,7 +53,7 @@ def by_name(inviter, made):
 
 
 async def bypasses(daemon):
-    return [alert.text for alert in await daemon.faces.report.alerts() if alert.code == "proxy-bypassed"]
+    return [alert.text for alert in await daemon.frontends.report.alerts() if alert.code == "proxy-bypassed"]
 
 
 async def link(anna):
@@ -67,7 +67,7 @@ async def link(anna):
 async def test_joining_records_and_files_go_through_the_proxy(anna, proxy, tmp_path, scheme):
     bruno, invitation = Inside("Bruno", tmp_path), await link(anna)
     (path := tmp_path / "film.bin").write_bytes(random.Random(1).randbytes(1_200_000))
-    await anna.daemon.library.items.publish(PublishRequest(path=str(path), title="Film", audience="aero"))
+    await anna.daemon.items.service.publish(PublishRequest(path=str(path), title="Film", audience="aero"))
     async with bruno.running() as daemon:
         shown = (await bruno.config.set("proxy", proxy.url(scheme))).value
         # A script saves the value, and sets it again later.

@@ -79,12 +79,12 @@ async def test_a_second_meeting_sends_no_record_whatever_clocks_floors_and_expir
             await daemon.social.people.trust(did_key(vera.party.author), petname="Vera")
         of_vera = [vera.note(f"Vera's {number}", time=ann.now() - number) for number in range(3)]
         await hear(ann, vera, of_vera)
-        items = a.library.items
+        items = a.items.service
         for number in range(6):
             await items.publish(PublishRequest(text=f"# Note {number}\n\ntext", audience="public"))
         gone = await items.publish(PublishRequest(text="# Gone\n\ntext", audience="public"))
         await items.publish(PublishRequest(text="# Sealed\n\ntext"))
-        await b.library.items.publish(
+        await b.items.service.publish(
             PublishRequest(text="# Of Ben's, from ten minutes ahead", audience="public")
         )
         keys = ann.env.keys

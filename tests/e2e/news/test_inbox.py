@@ -15,7 +15,7 @@ from pkn_protocol.control.remarks import CommentRequest, Remark
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key, parse_cid
 from pknd.base.errors import DomainError
-from pknd.library.remarks.verdicts import YEAR_MS
+from pknd.items.remarks.verdicts import YEAR_MS
 from pknd.storage.store.records.lookup import get_record
 from tests.support.inside import Inside
 from tests.support.machines import meet
@@ -35,7 +35,7 @@ async def office(tmp_path: Path) -> AsyncIterator[Office]:
 @pytest.fixture
 async def page(office: Office) -> AsyncIterator[Browser]:
     """Chiara's page."""
-    invitation = await office.people[2].daemon.faces.browser.open()
+    invitation = await office.people[2].daemon.frontends.browser.open()
     async with (
         aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session,
         session.get(invitation),
@@ -51,23 +51,23 @@ async def reaches(written: Published | Remark, *readers: Inside) -> str:
 
 
 async def write(who: Inside, text: str, kind: Kind = Kind.PAGE, to: str = "aero") -> Published:
-    return await who.daemon.library.items.publish(PublishRequest(text=text, kind=kind, audience=to))
+    return await who.daemon.items.service.publish(PublishRequest(text=text, kind=kind, audience=to))
 
 
 async def edit(who: Inside, ref: str, text: str) -> Published:
-    return await who.daemon.library.items.edit(ref, EditRequest(text=text))
+    return await who.daemon.items.service.edit(ref, EditRequest(text=text))
 
 
 async def say(who: Inside, ref: str, text: str = "", mark: str | None = None) -> Remark:
-    return await who.daemon.library.remarks.comment(ref, CommentRequest(text, mark=mark))
+    return await who.daemon.items.remarks.comment(ref, CommentRequest(text, mark=mark))
 
 
 async def show(who: Inside, ref: str) -> ItemDetail:
-    return await who.daemon.library.items.show(ref, fetch=True, timeout_s=10)
+    return await who.daemon.items.service.show(ref, fetch=True, timeout_s=10)
 
 
 async def inbox(who: Inside, *, seen: bool = False) -> list[tuple[str, str, int]]:
-    news = await who.daemon.finding.news.news(limit=100, bundled=True, seen=seen)
+    news = await who.daemon.search.news.news(limit=100, bundled=True, seen=seen)
     return [
         ((one.comment or one.item).author_name, "mention" if one.mention else one.remark, one.count)
         for one in news.lines
@@ -80,7 +80,7 @@ async def verdicts(who: Inside, ref: str) -> list[tuple[str, str]]:
 
 
 async def titles(who: Inside, wanted: ListFilter) -> list[str]:
-    return [one.title for one in (await who.daemon.library.items.list_items(wanted)).items]
+    return [one.title for one in (await who.daemon.items.service.list_items(wanted)).items]
 
 
 @pytest.mark.slow
@@ -104,14 +104,14 @@ async def test_a_mention_is_told_once_and_kept(office: Office, page: Browser) ->
     await reaches(await edit(bruno, said, "Which minute, @Chiara?"), chiara)
     assert await inbox(chiara) == []
     assert "Which minute" in (await page.get("/inbox"))[1]
-    await bruno.daemon.library.items.retract(said)
+    await bruno.daemon.items.service.retract(said)
     await settle()
     assert await inbox(chiara, seen=True) == [("Anna", "mention", 1)]
 
     for number in range(7):
         await reaches(await write(anna, f"# Minutes {number}\n\n@Chiara was there."), chiara)
     assert await inbox(chiara) == [("Anna", "mention", 7)]
-    assert await chiara.daemon.finding.news.count_unread() == 1
+    assert await chiara.daemon.search.news.count_unread() == 1
 
     checklist = await reaches(await write(anna, "# Checklist\n\nA tpyo."), bruno, chiara)
     await reaches(await edit(bruno, checklist, "# Checklist\n\nA typo."), chiara)

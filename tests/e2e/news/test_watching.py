@@ -30,24 +30,24 @@ from tests.support.wiki import CIRCLE, change, wiki
 async def write(who: Inside, title: str, folder: str) -> str:
     text = f"# {title}\n\nOne apple.\n\nSome words between.\n\nOne pear.\n"
     asked = PublishRequest(text=text, kind=Kind.PAGE, audience=CIRCLE, folder=folder)
-    return (await who.daemon.library.items.publish(asked)).item
+    return (await who.daemon.items.service.publish(asked)).item
 
 
 async def move(who: Inside, to: str, *, item: str | None = None, folder: str | None = None) -> None:
-    async for _ in who.daemon.library.collections.move(MoveRequest(to, item, folder, CIRCLE)):
+    async for _ in who.daemon.items.collections.move(MoveRequest(to, item, folder, CIRCLE)):
         pass
 
 
 async def delete(who: Inside, item: str, *, for_good: bool = False) -> None:
     asked = RetractRequest((item,), trash=not for_good, others=for_good)
-    async for _ in who.daemon.library.items.retract_all(asked):
+    async for _ in who.daemon.items.service.retract_all(asked):
         pass
 
 
 async def told(who: Inside) -> set[tuple[object, ...]]:
     """Read the news of the watches, and mark all as seen."""
     await settle()
-    feed = who.daemon.finding.news
+    feed = who.daemon.search.news
     news = await feed.news(limit=100, bundled=False)
     assert await feed.count_unread(bundled=False) == sum(one.personal for one in news.lines)
     await feed.mark_seen(news.upto)
@@ -62,14 +62,14 @@ async def told(who: Inside) -> set[tuple[object, ...]]:
 
 async def watched(who: Inside) -> set[tuple[str | None, str]]:
     await settle()
-    found = await who.daemon.finding.watch_list.list_watches()
+    found = await who.daemon.search.watch_list.list_watches()
     return {(one.circle, one.title if one.item else one.folder) for one in found}
 
 
 @pytest.mark.slow
 async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
-        watching = bruno.daemon.finding.watch_list
+        watching = bruno.daemon.search.watch_list
         rota, lamps = await write(anna, "Rota", "ops/night"), await write(anna, "Lamps", "ops")
         menu, other = await write(anna, "Menu", "canteen"), await write(anna, "Other", "canteen")
         await settle()
@@ -88,7 +88,7 @@ async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(t
             await settle()
         keys = await write(anna, "Keys", "ops")
         await change(anna, keys, "apple", "key")
-        await anna.daemon.library.remarks.comment(menu, CommentRequest("Soup?"))
+        await anna.daemon.items.remarks.comment(menu, CommentRequest("Soup?"))
         await change(bruno, lamps, "apple", "lamp")
         assert await told(bruno) == {("Rota", 1), ("Keys", "published"), ("Menu", "comment")}
 
@@ -99,7 +99,7 @@ async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(t
         await delete(anna, lamps)
         moves = {("Keys", "moved-out"), ("Other", "moved-in"), ("Menu", "refiled")}
         assert await told(bruno) == {("Rota", 4), ("Lamps", "trashed"), *moves}
-        await anna.daemon.library.items.edit(lamps, EditRequest(restore=True))
+        await anna.daemon.items.service.edit(lamps, EditRequest(restore=True))
         await change(anna, keys, "pear", "door")
         assert await told(bruno) == {("Lamps", "restored")}
 
@@ -122,7 +122,7 @@ async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(t
             await told(laptop)
             await change(anna, other, "plum", "nut")
             assert await told(laptop) == await told(bruno) == {("Other", 4)}
-            await laptop.daemon.finding.watch_list.stop_watching(WatchedRequest(folder="site/running"))
+            await laptop.daemon.search.watch_list.stop_watching(WatchedRequest(folder="site/running"))
             assert await watched(bruno) == {(CIRCLE, "Menu")}
         assert await watched(anna) == set()
 
@@ -130,7 +130,7 @@ async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(t
 @pytest.mark.slow
 async def test_the_count_follows_a_block_and_the_trash_and_names_no_editor_as_author(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno", "Carl") as (anna, bruno, carl):
-        feed = bruno.daemon.finding.news
+        feed = bruno.daemon.search.news
 
         async def entries() -> set[tuple[str, object]]:
             await settle()
@@ -139,10 +139,10 @@ async def test_the_count_follows_a_block_and_the_trash_and_names_no_editor_as_au
             return {(one.item.title, one.event or one.changed) for one in lines}
 
         (file := tmp_path / "map.bin").write_bytes(bytes(range(256)))
-        drawn = await anna.daemon.library.items.publish(PublishRequest(path=str(file), audience=CIRCLE))
+        drawn = await anna.daemon.items.service.publish(PublishRequest(path=str(file), audience=CIRCLE))
         await settle()
-        await bruno.daemon.finding.watch_list.start_watching(WatchedRequest(circle=CIRCLE))
-        await anna.daemon.library.items.edit(drawn.item, EditRequest(title="Map"))
+        await bruno.daemon.search.watch_list.start_watching(WatchedRequest(circle=CIRCLE))
+        await anna.daemon.items.service.edit(drawn.item, EditRequest(title="Map"))
         # A file has no difference to lead to.
         assert await told(bruno) == {("Map", "version")}
         rota, keys = await write(anna, "Rota", "/"), await write(anna, "Keys", "/")
@@ -153,7 +153,7 @@ async def test_the_count_follows_a_block_and_the_trash_and_names_no_editor_as_au
         assert await entries() == {("Rota", True), ("Keys", False), ("Menu", False)}
         await delete(anna, keys)
         assert await entries() == {("Rota", True), ("Keys", "trashed"), ("Menu", False)}
-        await anna.daemon.library.items.edit(keys, EditRequest(restore=True))
+        await anna.daemon.items.service.edit(keys, EditRequest(restore=True))
         assert ("Keys", "restored") in await entries()
         await delete(anna, keys, for_good=True)
         assert ("Keys", False) not in await entries()
@@ -182,8 +182,8 @@ async def test_a_watch_goes_along_to_other_readers_and_ends_with_erasure_or_leav
         assert await told(bruno) == set()
 
         asked = ReadersRequest("board", confirmed=True, others=True)
-        await anna.daemon.library.audience_changer.change(plan, asked)
-        await anna.daemon.library.audience_changer.change(
+        await anna.daemon.items.audience_changer.change(plan, asked)
+        await anna.daemon.items.audience_changer.change(
             "hr", ReadersRequest("board", confirmed=True, circle=CIRCLE)
         )
         await delete(anna, code, for_good=True)

@@ -19,7 +19,7 @@ from pkn_protocol.control.references import item_link
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import ImportRequest
 from pknd.base.errors import DomainError
-from pknd.library.links.embeds import MAX_EMBEDS
+from pknd.items.links.embeds import MAX_EMBEDS
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, meet, readable
 from tests.support.page import Browser
@@ -47,7 +47,7 @@ async def bruno(anna: Inside, tmp_path: Path) -> AsyncIterator[Inside]:
 async def write(
     by: Inside, title: str, text: str = "Words.", to: str = "aero", folder: str | None = None
 ) -> Published:
-    return await by.daemon.library.items.publish(
+    return await by.daemon.items.service.publish(
         PublishRequest(title=title, text=text, audience=to, folder=folder)
     )
 
@@ -90,12 +90,12 @@ async def test_links_reach_a_colleagues_pages_and_survive_changes(
     offered = json.loads((await browser.get("/complete/titles?q=rul&to=aero&folder=tails"))[1])
     assert {one["insert"] for one in offered} == {"[[tails/Rules|Rules]]", "[[wings/Rules|Rules]]"}
 
-    await anna.daemon.library.remarks.comment(
+    await anna.daemon.items.remarks.comment(
         note.item,
         CommentRequest(f"[[wings/Rules|<b>these]] `[[Plan|code]]` ``[[wings/Rules|code]]`` {copied}"),
     )
-    await anna.daemon.library.items.edit(wings, EditRequest(title="Laws", folder="old"))
-    await bruno.daemon.library.items.edit(note.item, EditRequest(title="Moved", folder="a/b"))
+    await anna.daemon.items.service.edit(wings, EditRequest(title="Laws", folder="old"))
+    await bruno.daemon.items.service.edit(note.item, EditRequest(title="Moved", folder="a/b"))
     await settle()
     assert "Moved" in readable(anna)
     assert shown.items() <= links(await prose(browser, note.item)).items()
@@ -113,7 +113,7 @@ async def test_a_click_makes_a_missing_page(
     (folder := tmp_path / "notes").mkdir()
     (folder / "Plan.md").write_text("[[Tunnel]] [[tests/Flutter#Speed|later]]", encoding="utf-8")
     request = ImportRequest((str(folder),), audience="aero")
-    *_, done = [one async for one in bruno.daemon.transfer.work.import_paths(request)]
+    *_, done = [one async for one in bruno.daemon.import_export.work.import_paths(request)]
     assert "Flutter" in str(done) and "Tunnel" not in str(done)
     await settle()
     assert "Plan" in readable(anna)
@@ -122,7 +122,7 @@ async def test_a_click_makes_a_missing_page(
     form = dict(parse_qsl(urlsplit(shown["later"]).query))
     assert form == {"title": "Flutter", "to": "aero", "folder": "tests"}
     await browser.send("/write", text="It shakes.", **form)
-    items = anna.daemon.library.items
+    items = anna.daemon.items.service
     await items.edit("Flutter", EditRequest(title="Shaking", folder="done"))
     made = await items.show("Shaking", fetch=False, timeout_s=0)
     assert [one.title for one in made.backlinks] == ["Plan"]
@@ -155,18 +155,18 @@ async def test_strangers_and_other_circles_stay_out(
     await write(bruno, "Layoffs", to="board")
     await write(bruno, "Diary", to="private")
     await write(anna, "Diary", to="private")
-    assert await bruno.daemon.library.items.links.complete("lay", to="aero") == []
+    assert await bruno.daemon.items.service.links.complete("lay", to="aero") == []
     note = await write(bruno, "Plan", "[[Layoffs]] ![[Diary]] [[Budget]]")
     assert '"Layoffs": it is for board' in note.warnings[0] and "for you alone" in note.warnings[1]
-    assert len((await bruno.daemon.library.items.show("Plan", fetch=False, timeout_s=0)).targets) == 2
+    assert len((await bruno.daemon.items.service.show("Plan", fetch=False, timeout_s=0)).targets) == 2
     await settle()
     assert titles(anna) == {"Budget", "Mine", "Diary", "Plan"}
-    seen = await anna.daemon.library.items.show("Plan", fetch=True, timeout_s=30)
+    seen = await anna.daemon.items.service.show("Plan", fetch=True, timeout_s=30)
     assert (seen.links, seen.targets, len(seen.missing_links)) == ((), {}, 3)
 
 
 async def test_titles_and_addresses_name_items(anna: Inside) -> None:
-    items = anna.daemon.library.items
+    items = anna.daemon.items.service
     lunch = (await write(anna, "Lunch @ noon", to="private")).item
     for typed in ("lunch @ noon", "Lunch @ noon@1", item_link(lunch) + "#text-soup"):
         assert (await items.show(typed, fetch=False, timeout_s=0)).item == lunch
@@ -196,7 +196,7 @@ async def test_another_site_can_only_open_a_tab(anna: Inside, browser: Browser) 
         assert f":41234{path}" in (await other.get(f"/open{path}", Cookie="pkn-41234=x"))[1]
     assert "Copy link" in (await browser.get(f"/search?q={quote(item_link(item))}"))[1]
     assert "not on your computer" in (await browser.get("/items/bafyrei" + "a" * 52))[1]
-    await anna.daemon.library.items.retract(item)
+    await anna.daemon.items.service.retract(item)
     assert "has deleted" in (await browser.get(path))[1]
 
 
@@ -214,7 +214,7 @@ async def test_embedded_notes(anna: Inside, browser: Browser, tmp_path: Path) ->
     assert "eighth" in page and "Only for trusted people" in page
     preview = (await browser.send("/preview", text=text, item=whole))[1]
     assert "may not be able to open" in preview
-    async for _ in anna.daemon.transfer.exports.export_site(SiteRequest(str(tmp_path / "site"))):
+    async for _ in anna.daemon.import_export.exports.export_site(SiteRequest(str(tmp_path / "site"))):
         pass
     files = {
         one.name: one.read_text(encoding="utf-8") for one in (tmp_path / "site").rglob("*.*") if one.is_file()

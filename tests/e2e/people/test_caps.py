@@ -153,7 +153,7 @@ async def test_a_full_share_is_told_until_its_pause_ends(tmp_path: Path, days: i
     async with anna.running() as a, bruno.running() as b:
 
         async def is_told() -> bool:
-            alerts = (await a.faces.report.status()).alerts
+            alerts = (await a.frontends.report.status()).alerts
             return any(one.code == "share-full" and "Bruno" in one.text for one in alerts)
 
         await anna.config.set("max_disk", "16MiB")

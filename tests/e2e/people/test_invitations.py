@@ -51,9 +51,9 @@ async def test_both_trust_each_other_and_the_invitation_is_used_up(tmp_path: Pat
         assert await trust(a, friend) is await trust(friend, a) is Trust.TRUSTED
         assert await trust(a, other) is await trust(other, a) is Trust.NONE
         assert (await other.network.joins.list_joins()).joins == ()
-        [told] = (await a.finding.news.news(limit=9, bundled=True)).joined
+        [told] = (await a.search.news.news(limit=9, bundled=True)).joined
         assert (told.id, told.inviter) == (did_key(friend.social.people.view.me), False)
-        assert (await friend.finding.news.news(limit=9, bundled=True)).joined == ()
+        assert (await friend.search.news.news(limit=9, bundled=True)).joined == ()
         [used] = (await a.network.invitations.list_invitations()).invitations
         assert (used.state, used.person) == (InvitationState.USED, did_key(friend.social.people.view.me))
 
@@ -109,7 +109,7 @@ async def test_an_invitation_waits_for_the_inviter_and_survives_a_restart(tmp_pa
         await settle()
         assert b.social.people.view.trusted and a.social.people.view.trusted
         assert (await b.network.joins.list_joins()).joins == ()
-        [told] = (await b.finding.news.news(limit=9, bundled=True)).joined
+        [told] = (await b.search.news.news(limit=9, bundled=True)).joined
         assert (told.name, told.inviter) == ("Anna", True)
 
 

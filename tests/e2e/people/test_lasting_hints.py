@@ -2,8 +2,8 @@
 
 import pytest
 
-from pknd.finding.search import expert_search
-from pknd.finding.search.experts.evidence import find_evidence
+from pknd.search import expert_search
+from pknd.search.experts.evidence import find_evidence
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-import pknd.faces.web
+import pknd.frontends.web
 from pkn_protocol.records.ids import did_key
 from pknd.social.trust.namesakes import name_skeleton
 from tests.support.chain import link, on_terminal, publish, run
@@ -61,7 +61,7 @@ def test_a_look_alike_is_the_same_name(name):
 
 
 def test_no_template_prints_a_name_without_its_mark():
-    folder = Path(pknd.faces.web.__file__).parent / "templates"
+    folder = Path(pknd.frontends.web.__file__).parent / "templates"
     texts = {
         path.name: re.sub(r"avatar\([^)]*\)", "", path.read_text("utf-8")) for path in folder.rglob("*.html")
     }

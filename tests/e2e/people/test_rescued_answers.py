@@ -33,7 +33,7 @@ def answer_with_note(bea, question, text):
     """Send a note whose copy is `text`. Return the ids of the answer and of the copy."""
     source = bea.publish(NOTE, "--to", "private")
     request = EncloseRequest(text, "Log in with hunter22.", note=source)
-    answer = Background.current().run(bea.inside.daemon.finding.note_answers.send(question, request))
+    answer = Background.current().run(bea.inside.daemon.search.note_answers.send(question, request))
     settle()
     [comment] = bea.pkn("show", question)["comments"]
     return answer.id, comment["enclosure"]

@@ -54,11 +54,11 @@ async def test_the_work_of_a_circle_stays_with_all_who_were_in_it(parting: str, 
         await a.social.circles.create("team", CircleRequest(("Bruno", "Xenia")))
         await settle()
         assert b.social.people.view.circles and x.social.people.view.circles
-        page = await b.library.items.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="team"))
+        page = await b.items.service.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="team"))
         await settle()
         assert "Plan" in readable(xenia)
-        await x.library.remarks.comment(page.id, CommentRequest("Beans too."))
-        await x.library.items.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
+        await x.items.remarks.comment(page.id, CommentRequest("Beans too."))
+        await x.items.service.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
         await note(xenia, "Minutes", "team")
         await settle()
         assert readable(bruno) >= {"Our plan", "Minutes"}
@@ -86,7 +86,7 @@ async def test_a_letter_a_bundle_and_a_commented_item_stay_and_a_passer_by_goes(
                 await settle()
                 assert title in titles(anna)
             if title == "Commented":
-                await a.library.remarks.comment(item, CommentRequest("Good."))
+                await a.items.remarks.comment(item, CommentRequest("Good."))
         await a.network.sync.ingest_bundle(
             [packer.device_record().block, packer.note("Packed").block], packer.author
         )
@@ -120,7 +120,7 @@ async def test_old_invitations_go_and_own_items_stay(tmp_path: Path) -> None:
         for audience in ("private", "trusted", "public"):
             await note(anna, audience, audience)
         (path := tmp_path / "kale.md").write_text("# Kale\n")
-        _ = [step async for step in a.transfer.work.import_paths(ImportRequest((str(path),)))]
+        _ = [step async for step in a.import_export.work.import_paths(ImportRequest((str(path),)))]
         await a.network.invitations.invite(InviteRequest())
         for days, states in ((31, ["expired", "open"]), (366, ["open"])):
             anna.offset = days * DAY
@@ -139,12 +139,12 @@ async def test_a_full_disk_first_loses_contents_that_can_be_fetched_again(tmp_pa
             (path := tmp_path / friend.name).with_suffix(".bin").write_bytes(os.urandom(9 * 2**20))
             async with friend.running() as other:
                 await befriend(anna, friend)
-                item = await other.library.items.publish(
+                item = await other.items.service.publish(
                     PublishRequest(path=f"{path}.bin", title=friend.name)
                 )
                 await settle()
                 assert friend.name in titles(anna)
-                _ = [step async for step in a.library.items.fetch(item.id, timeout_s=30)]
+                _ = [step async for step in a.items.service.fetch(item.id, timeout_s=30)]
         await a.social.people.untrust("Xenia")
         await anna.config.set("max_disk", "16MiB")
         await keep_up(anna, days)

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from lxml import html
 
-from pknd.library.publishing.consent import Consent, with_consent
+from pknd.items.publishing.consent import Consent, with_consent
 from tests.support.chain import on_terminal
 from tests.support.folders import write
 from tests.support.following import following
@@ -126,7 +126,7 @@ async def test_a_yes_to_a_merge_conflict_overrules_no_guess(tmp_path: Path) -> N
 async def test_a_followed_folder_raises_one_alert_and_a_shared_note_stays_one_item(tmp_path: Path) -> None:
     files = {"wifi.md": "# Wi-Fi\n\nIn the hall.\n", "diary.md": "# Diary\n"}
     async with following(tmp_path, files, "trusted") as garden:
-        folders = garden.one.daemon.transfer.folders
+        folders = garden.one.daemon.import_export.folders
         write(
             garden.folder, {"cabin.md": CABIN, "wifi.md": WIFI, "diary.md": DIARY, "new.md": DIARY + "Rain"}
         )

@@ -94,15 +94,15 @@ async def test_followed_folders_cuttings_and_served_feeds_leave_comments_out(tmp
     (vault / "offer.md").write_text(OFFER)
     async with anna.running() as a, bruno.running():
         await befriend(anna, bruno)
-        _ = [step async for step in a.transfer.folders.follow(FollowRequest(str(vault), "public", 0))]
+        _ = [step async for step in a.import_export.folders.follow(FollowRequest(str(vault), "public", 0))]
         (vault / "offer.md").write_text(OFFER.replace("Offer", "Better") + "%%qqsaid%%\n")
-        own = await a.library.items.publish(PublishRequest(text=OFFER, audience="private"))
+        own = await a.items.service.publish(PublishRequest(text=OFFER, audience="private"))
         for text in (OFFER.replace("Offer", "Part"), "%%qqall%% Untold <!-- qqhtml -->"):
-            await a.library.editing.cut(own.id, CutRequest(text=text, audience="public", widen=True))
+            await a.items.editing.cut(own.id, CutRequest(text=text, audience="public", widen=True))
         await until("the saved file", lambda: "Better" in titles(bruno))
         await settling.settle()
         assert readable(bruno) >= {"Better", "Part", "Untold"}
         assert words_in(bruno.folder) == []
-        secret = (await a.transfer.own_feeds.serve(FeedChoice())).address.split("/")[-2]
-        feed = str((await a.transfer.own_feeds.read(secret, None))[1])
+        secret = (await a.import_export.own_feeds.serve(FeedChoice())).address.split("/")[-2]
+        feed = str((await a.import_export.own_feeds.read(secret, None))[1])
         assert "ten euros" in feed and not [word for word in WORDS if word.decode() in feed]

@@ -78,15 +78,15 @@ async def test_whoever_is_not_trusted_receives_nothing_of_it_and_learns_nothing_
         of_ben = await dial(b, a)
         await in_step(c, peers=2)
 
-        note = await a.library.items.publish(PublishRequest(text="# Ledger\n\n" + SECRET.decode()))
-        file = await a.library.items.publish(PublishRequest(path=str(large)))
+        note = await a.items.service.publish(PublishRequest(text="# Ledger\n\n" + SECRET.decode()))
+        file = await a.items.service.publish(PublishRequest(path=str(large)))
         open_note = PublishRequest(text="# Weather\n\nFog by noon, and a last walk.", audience="public")
-        await a.library.items.publish(open_note)
+        await a.items.service.publish(open_note)
         await settle()
         assert titles(ben) == {"Ledger", "Cellar", "Weather"}
-        content = await b.library.items.payload(file.id, timeout_s=20)
+        content = await b.items.service.payload(file.id, timeout_s=20)
         assert b"".join([chunk async for chunk in content.chunks]) == large.read_bytes()
-        shown = await b.library.items.show(note.id, fetch=True, timeout_s=20)
+        shown = await b.items.service.show(note.id, fetch=True, timeout_s=20)
         assert shown.text is not None
         assert SECRET.decode() in shown.text
         await settle()

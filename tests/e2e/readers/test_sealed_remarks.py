@@ -35,7 +35,7 @@ async def trust(one: Daemon, *others: Daemon) -> None:
 
 
 async def detail(daemon: Daemon, item: str) -> ItemDetail:
-    return await daemon.library.items.show(item, fetch=False, timeout_s=1)
+    return await daemon.items.service.show(item, fetch=False, timeout_s=1)
 
 
 async def comments(person: Inside, item: str) -> set[tuple[str, str]]:
@@ -45,7 +45,7 @@ async def comments(person: Inside, item: str) -> set[tuple[str, str]]:
 
 async def shared_note(a: Daemon, *readers: Inside) -> str:
     """Anna's note for trusted people, once its readers have it."""
-    note = await a.library.items.publish(PublishRequest(text="# Birds\n\nSeen by the river."))
+    note = await a.items.service.publish(PublishRequest(text="# Birds\n\nSeen by the river."))
     await settle()
     assert all("Birds" in titles(reader) for reader in readers)
     return note.id
@@ -85,11 +85,11 @@ async def test_all_readers_see_a_readers_words_and_nobody_else_learns_of_them(tm
             await dial(o, b)
             note = await shared_note(a, bruno, chiara)
         # Chiara is away while it happens.
-        written = await b.library.remarks.comment(note, CommentRequest(WORDS))
+        written = await b.items.remarks.comment(note, CommentRequest(WORDS))
         assert written.readers == 1
         assert "Anna gets it, and passes it on with your name" in written.warnings[0]
-        await b.library.remarks.rate(note, 2)
-        await b.library.remarks.tag(note, TagRequest((TAG,)))
+        await b.items.remarks.rate(note, 2)
+        await b.items.remarks.tag(note, TagRequest((TAG,)))
         await settle()
         assert await comments(anna, note) == {("Bruno", WORDS)}
         async with chiara.running() as c, dora.running() as d:
@@ -99,7 +99,7 @@ async def test_all_readers_see_a_readers_words_and_nobody_else_learns_of_them(tm
             [shown] = (await detail(c, note)).comments
             assert (shown.id, shown.author) == (written.id, did_key(b.social.people.view.me))
             assert shown.author_claimed
-            await c.library.remarks.comment(shown.id, CommentRequest(REPLY))
+            await c.items.remarks.comment(shown.id, CommentRequest(REPLY))
             both = {("Bruno", WORDS), ("Chiara", REPLY)}
             await settle()
             assert await comments(anna, note) == await comments(bruno, note) == both
@@ -130,7 +130,7 @@ async def test_all_readers_see_a_readers_words_and_nobody_else_learns_of_them(tm
                 assert not tap.came(part)
                 assert not on_disk(otto, part)
 
-            await b.library.items.edit(written.id, EditRequest(text=CHANGED))
+            await b.items.service.edit(written.id, EditRequest(text=CHANGED))
             await settle()
             assert (
                 await comments(anna, note)
@@ -141,7 +141,7 @@ async def test_all_readers_see_a_readers_words_and_nobody_else_learns_of_them(tm
             )
             for reader in (chiara, dora):
                 assert not on_disk(reader, WORDS.encode())
-            await b.library.items.retract(written.id)
+            await b.items.service.retract(written.id)
             await settle()
             assert (
                 await comments(anna, note)
@@ -164,14 +164,14 @@ async def test_what_came_before_a_restart_is_passed_on_after_it(tmp_path: Path) 
     async with bruno.running() as b, chiara.running() as c:
         async with anna.running() as a:
             # As if the daemon ended between the two.
-            a.library.remark_relay._has_pending_work = lambda db: False  # type: ignore[method-assign]
+            a.items.remark_relay._has_pending_work = lambda db: False  # type: ignore[method-assign]
             await trust(a, b, c)
             await trust(b, a)
             await trust(c, a)
             await dial(b, a)
             await dial(c, a)
             note = await shared_note(a, bruno, chiara)
-            await b.library.remarks.comment(note, CommentRequest(WORDS))
+            await b.items.remarks.comment(note, CommentRequest(WORDS))
             await settle()
             assert await comments(anna, note) == {("Bruno", WORDS)}
         async with anna.running() as a:

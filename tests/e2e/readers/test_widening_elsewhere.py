@@ -40,20 +40,22 @@ def picture(folder: Path, name: str) -> str:
 
 async def imported(person: Inside, folder: Path, to: str, *, widen: bool | None = False) -> ImportSummary:
     request = ImportRequest((str(folder),), to, widen=widen)
-    *_, summary = [step async for step in person.daemon.transfer.work.import_paths(request)]
+    *_, summary = [step async for step in person.daemon.import_export.work.import_paths(request)]
     assert isinstance(summary, ImportSummary)
     return summary
 
 
 async def published(person: Inside, path: str, to: str | None = None) -> str:
-    return (await person.daemon.library.items.publish(PublishRequest(path=path, audience=to))).item
+    return (await person.daemon.items.service.publish(PublishRequest(path=path, audience=to))).item
 
 
 async def test_an_earlier_client_widens_by_import_and_is_sent_there(tmp_path: Path, notes: Path) -> None:
     anna = Inside("Anna", tmp_path)
     async with anna.running() as a:
         await published(anna, note(notes, "Kale"), "private")
-        *_, summary = [step async for step in a.transfer.folders.follow(FollowRequest(str(notes), "public"))]
+        *_, summary = [
+            step async for step in a.import_export.folders.follow(FollowRequest(str(notes), "public"))
+        ]
         assert isinstance(summary, ImportSummary) and summary.withheld and not summary.imported
         assert (await imported(anna, notes, "public")).imported == 0
         assert (await imported(anna, notes, "public", widen=None)).by_audience == {"public": 1}
@@ -76,7 +78,7 @@ async def test_only_files_that_came_for_a_note_go_with_it(
             await meet(laptop, anna)
             await settle()
             assert titles(laptop) == titles(anna)
-            done = await (laptop if elsewhere else anna).daemon.library.items.retract(
+            done = await (laptop if elsewhere else anna).daemon.items.service.retract(
                 await published(anna, path)
             )
             assert len(done.attachments) == 3
@@ -88,11 +90,11 @@ async def test_a_picture_that_rested_before_its_note_goes_with_it(tmp_path: Path
     anna = Inside("Anna", tmp_path)
     async with anna.running() as a:
         picture(notes, "pasted.jpg")
-        _ = [step async for step in a.transfer.folders.follow(FollowRequest(str(notes), "public", 0))]
+        _ = [step async for step in a.import_export.folders.follow(FollowRequest(str(notes), "public", 0))]
         path = note(notes, "Kale", "pasted.jpg")
         await until("the saved file", lambda: "Kale" in titles(anna))
         await settle()
-        done = await a.library.items.retract(await published(anna, path))
+        done = await a.items.service.retract(await published(anna, path))
         assert [one.outcome for one in done.attachments] == ["retracted"]
         assert titles(anna) == set()
 
@@ -119,7 +121,7 @@ async def test_a_restore_neither_widens_nor_brings_a_retracted_file_again(
     async with anna.running() as a:
         await published(anna, diary := note(notes, "Diary"), "private")
         await back_up(anna)
-        await a.library.items.retract(await published(anna, note(notes, "Regret"), "public"))
+        await a.items.service.retract(await published(anna, note(notes, "Regret"), "public"))
     go_back(anna)
     async with anna.running():
         summary = await imported(anna, notes, "public")

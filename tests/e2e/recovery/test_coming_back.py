@@ -54,7 +54,7 @@ async def test_one_notice_leads_to_the_words_and_a_folder(
     await write(anna, "Diary", "private")
     assert await home_notices(browser) == ["safety"]
     assert "No backup · some of your work has no known copy" in (await browser.get("/drafts"))[1]
-    assert not [alert for alert in await anna.daemon.faces.report.alerts(thorough=True) if alert.next]
+    assert not [alert for alert in await anna.daemon.frontends.report.alerts(thorough=True) if alert.next]
     await browser.send("/backup/later")
     assert "safety" not in await home_notices(browser)
     anna.pass_time(15 * DAY)
@@ -99,7 +99,7 @@ def cloud(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.parametrize("way", ["download", "folder"])
 async def test_a_backup_on_this_disk_ends_the_notice_only_if_she_copies_it(anna, browser, tmp_path, way):
-    await anna.daemon.library.identity.recovery_words()
+    await anna.daemon.items.identity.recovery_words()
     await write(anna, "Diary", "private")
     if way == "download":
         await downloaded(browser, "/machine/backup")
@@ -121,7 +121,7 @@ async def has_backup(person):
 
 
 async def test_a_backup_that_is_gone_stops_counting(anna, cloud):
-    await anna.daemon.library.identity.recovery_words()
+    await anna.daemon.items.identity.recovery_words()
     await write(anna, "Diary", "private")
     file = back_up_night(anna, 0, cloud)
     assert not (await safety(anna)).is_at_risk
@@ -141,7 +141,7 @@ async def test_a_download_that_0_13_noted_stops_counting(anna):
 
 @pytest.mark.needs("posix")
 async def test_a_drive_that_is_away_is_judged_by_the_age_of_its_backup(anna, tmp_path):
-    await anna.daemon.library.identity.recovery_words()
+    await anna.daemon.items.identity.recovery_words()
     await write(anna, "Diary", "private")
     if not Path("/dev/shm").is_dir() or Path("/dev/shm").stat().st_dev == tmp_path.stat().st_dev:
         pytest.skip("there is no second drive")
@@ -190,7 +190,7 @@ def test_a_closed_terminal_leaves_nothing_unpacked(tmp_path, action):
 
 
 async def test_a_backup_by_hand_counts_for_a_week_and_its_age_is_no_fault(anna: Inside, cloud: Path) -> None:
-    await anna.daemon.library.identity.recovery_words()
+    await anna.daemon.items.identity.recovery_words()
     back_up_night(anna, 0, cloud)
     await write(anna, "Diary", "private")
     assert not (await safety(anna)).is_at_risk
@@ -208,11 +208,11 @@ async def test_every_computer_warns_until_one_has_shown_the_words(anna: Inside, 
         assert (await safety(laptop)).words == "unseen" and "words-unseen" in await alerts(laptop)
         assert (await safety(anna)).only_here.items == 0, "the laptop has the diary"
         with pytest.raises(DomainError) as refusal:
-            await daemon.library.identity.recovery_words()
+            await daemon.items.identity.recovery_words()
         assert "paper" not in refusal.value.line()
         setting = await laptop.config.set("backup_folder", str(tmp_path))
         assert [alert.code for alert in setting.alerts] == ["backup-words"]
-        await anna.daemon.library.identity.recovery_words()
+        await anna.daemon.items.identity.recovery_words()
         await settle()
         assert (await safety(laptop)).words == "shown"
         assert not {"backup-words", "words-unseen"} & (await alerts(laptop)).keys()
@@ -222,16 +222,18 @@ async def test_a_computer_that_cannot_know_says_so_until_the_words_are_typed(tmp
     anna = Inside("Anna", tmp_path)
     laptop = another_machine(anna)
     async with anna.running() as first:
-        words = await first.library.identity.recovery_words()
+        words = await first.items.identity.recovery_words()
         await join(laptop, anna)
     async with laptop.running() as daemon:
         assert not await laptop.env.store.read(WORDS_FACT.members)
         await laptop.config.set("backup_folder", str(tmp_path))
         await settle()
-        found = {alert.code: alert for alert in await daemon.faces.report.alerts(thorough=True)}
+        found = {alert.code: alert for alert in await daemon.frontends.report.alerts(thorough=True)}
         assert not found["words-unknown"].next and "backup-words" not in found
         keys = {path: path.read_bytes() for path in (laptop.folder / "keys").iterdir()}
-        assert (await daemon.faces.services.safety.check_words(CheckWordsRequest(words))).words == "confirmed"
+        assert (
+            await daemon.frontends.services.safety.check_words(CheckWordsRequest(words))
+        ).words == "confirmed"
         assert keys == {path: path.read_bytes() for path in (laptop.folder / "keys").iterdir()}
         async with anna.running():
             await meet(laptop, anna)

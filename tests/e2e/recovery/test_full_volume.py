@@ -32,7 +32,7 @@ async def test_a_daemon_outlives_a_full_volume(volume: Path) -> None:
     await peer.party.start()
     try:
         async with ann.running() as daemon:
-            await daemon.library.items.publish(
+            await daemon.items.service.publish(
                 PublishRequest(text="# Before\n\nturbulence", audience="public")
             )
             link = await peer.party.network.dial("127.0.0.1", daemon.network.channel.port)
@@ -48,18 +48,18 @@ async def test_a_daemon_outlives_a_full_volume(volume: Path) -> None:
             with pytest.raises(DomainError):
                 for _ in range(50):
                     text = f"# While\n\n{'turbulence ' * 500}"
-                    await daemon.library.items.publish(PublishRequest(text=text, audience="public"))
+                    await daemon.items.service.publish(PublishRequest(text=text, audience="public"))
             with pytest.raises(DomainError):
                 for _ in range(50):
                     await daemon.social.people.trust(did_key(peer.party.author), petname="peer")
                     await daemon.social.people.untrust("peer")
             await daemon.network.retention.maintain()
             request = QueryRequest(query="turbulence", scope=Scope.LOCAL)
-            last = [update async for update in daemon.finding.queries.query(request)][-1]
+            last = [update async for update in daemon.search.queries.query(request)][-1]
             assert "Before" in [hit.title for hit in last.result.hits]
 
             ballast.unlink()
-            await daemon.library.items.publish(
+            await daemon.items.service.publish(
                 PublishRequest(text="# After\n\nturbulence", audience="public")
             )
             await peer.push(link, notes)

@@ -16,7 +16,7 @@ from pkn_protocol.control.folders import PAUSED, FollowRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinState
 from pkn_protocol.control.remarks import CommentRequest
 from pknd.base.errors import DomainError
-from pknd.faces.review import SharingReview
+from pknd.frontends.review import SharingReview
 from pknd.storage.home import Home
 from pknd.storage.repair import repair
 from pknd.storage.store.engine.backups import list_backups
@@ -34,7 +34,7 @@ YEAR_MS = 365 * 86_400_000
 
 
 async def is_paused(person: Inside) -> bool:
-    return "paused" in [one.code for one in (await person.daemon.faces.report.status()).alerts]
+    return "paused" in [one.code for one in (await person.daemon.frontends.report.status()).alerts]
 
 
 async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> None:
@@ -50,14 +50,16 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
             save("Kale")
             _ = [
                 step
-                async for step in anna.daemon.transfer.folders.follow(FollowRequest(str(notes), "public", 0))
+                async for step in anna.daemon.import_export.folders.follow(
+                    FollowRequest(str(notes), "public", 0)
+                )
             ]
             await back_up(anna)
             save("Leek")
             await until("the saved file", lambda: "Leek" in titles(bruno))
             await settle()
             assert "Leek" in readable(bruno)
-            await anna.daemon.transfer.folders.unfollow(str(notes))
+            await anna.daemon.import_export.folders.unfollow(str(notes))
         save("Diary")
         go_back(anna)
         async with (
@@ -67,10 +69,10 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
             await meet(anna, bruno)
             await settle()
             assert "Leek" in readable(anna)
-            assert [one.state for one in (await anna.daemon.transfer.folders.list_folders()).folders] == [
-                PAUSED
-            ]
-            address, enter, secret = (await anna.daemon.faces.browser.open()).partition("/enter/")
+            assert [
+                one.state for one in (await anna.daemon.import_export.folders.list_folders()).folders
+            ] == [PAUSED]
+            address, enter, secret = (await anna.daemon.frontends.browser.open()).partition("/enter/")
             browser = Browser(session, address)
             assert "Bruno" not in (await browser.get("/write"))[1]
             assert 'href="/review"' in (await browser.get(enter + secret))[1]
@@ -80,10 +82,10 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
             assert "Diary.md</code> to public" in page and "Leek.md" not in page
             _, page = await browser.send("/review/private", file=str(notes / "Diary.md"))
             assert "Diary.md" not in page
-            seen = (await anna.daemon.faces.review.review()).digest
+            seen = (await anna.daemon.frontends.review.review()).digest
             save("Peas")
             assert (await browser.send("/review", digest=seen))[0] == 409
-            seen = (await anna.daemon.faces.review.review()).digest
+            seen = (await anna.daemon.frontends.review.review()).digest
             assert "Nothing waits" in (await browser.send("/review", digest=seen))[1]
             await settle()
             assert readable(bruno) == {"Kale", "Leek", "Peas"}
@@ -97,19 +99,21 @@ async def test_invitations_and_feeds_wait_but_new_ones_work(tmp_path: Path) -> N
     async with anna.running() as daemon:
         anna.listen = f"127.0.0.1:{daemon.network.channel.port}"
         old = await daemon.network.invitations.invite(InviteRequest())
-        secret = (await daemon.transfer.own_feeds.serve(FeedChoice())).address.split("/")[-2]
+        secret = (await daemon.import_export.own_feeds.serve(FeedChoice())).address.split("/")[-2]
         await back_up(anna)
     go_back(anna)
     async with anna.running() as daemon, bruno.running(), chiara.running():
-        assert {"feed", "invitation"} <= {one.kind for one in (await daemon.faces.review.review()).entries}
+        assert {"feed", "invitation"} <= {
+            one.kind for one in (await daemon.frontends.review.review()).entries
+        }
         assert (await bruno.daemon.network.joins.join(JoinRequest(old.invitation))).state is JoinState.TRYING
         with pytest.raises(DomainError):
-            await daemon.transfer.own_feeds.read(secret, None)
+            await daemon.import_export.own_feeds.read(secret, None)
         new = await daemon.network.invitations.invite(InviteRequest())
         assert (await chiara.daemon.network.joins.join(JoinRequest(new.invitation))).state is JoinState.JOINED
         assert len(opinions(anna)) == 1
-        await daemon.faces.review.resume()
-        assert (await daemon.transfer.own_feeds.read(secret, None))[1]
+        await daemon.frontends.review.resume()
+        assert (await daemon.import_export.own_feeds.read(secret, None))[1]
         bruno.daemon.network.joining.retry_all()
         await settle()
         assert len(opinions(anna)) == 2
@@ -138,7 +142,7 @@ async def test_keys_wait_for_others_but_not_for_an_own_machine(tmp_path: Path) -
             await settle()
             assert "Open" in readable(bruno)
             assert not (await bruno.daemon.social.people.person(key(anna))).granted
-            await anna.daemon.faces.review.resume()
+            await anna.daemon.frontends.review.resume()
             await settle()
             assert "Sealed" in readable(bruno)
 
@@ -254,17 +258,17 @@ async def test_remarks_joins_and_a_new_machine_wait(tmp_path: Path) -> None:
             await back_up(anna)
         go_back(anna)
         async with chiara.running(), anna.running() as a:
-            await b.library.remarks.comment(item, CommentRequest("Good."))
+            await b.items.remarks.comment(item, CommentRequest("Good."))
             await meet(anna, bruno)
             await settle()
             assert rows(anna, "SELECT 1 FROM record WHERE kind = 'comment'")
             with pytest.raises(DomainError):
                 await join(laptop, anna, for_laptop)
             assert {"remarks", "join", "invitation"} <= {
-                one.kind for one in (await a.faces.review.review()).entries
+                one.kind for one in (await a.frontends.review.review()).entries
             }
             assert not rows(anna, relayed) and not opinions(chiara)
-            await a.faces.review.resume()
+            await a.frontends.review.resume()
             await settle()
             assert rows(bruno, relayed) and opinions(chiara)
             await join(laptop, anna, for_laptop)

@@ -77,7 +77,7 @@ async def test_every_command_tells_of_damage_and_nothing_is_acknowledged(tmp_pat
     async with anna.running() as daemon:
         for number in range(TEXTS):
             text = f"Cloudberry {number}\n" + f"more of {number} " * 80 + f"until end{number}"
-            await daemon.library.items.publish(PublishRequest(text=text, audience="public"))
+            await daemon.items.service.publish(PublishRequest(text=text, audience="public"))
         # Else the next start makes one, finds the damage by it, and refuses to go on.
         await anna.env.store.back_up()
     # A page of texts, which the daemon does not need to start.

@@ -51,7 +51,7 @@ async def test_a_newcomer_has_all_a_year_after_the_founder_and_the_author_have_g
     assert office.members(chiara) == {bruno, chiara}
     data = random.Random(1).randbytes(5_000_000)
     (tmp_path / "tunnel.bin").write_bytes(data)
-    publish = chiara.daemon.library.items.publish
+    publish = chiara.daemon.items.service.publish
     await publish(PublishRequest(text="Lift and drag.\n", title="Wings", kind=Kind.PAGE, audience="aero"))
     await publish(PublishRequest(path=str(tmp_path / "tunnel.bin"), title="Tunnel", audience="aero"))
     await settle()

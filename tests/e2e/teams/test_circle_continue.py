@@ -52,7 +52,7 @@ async def team(tmp_path: Path) -> AsyncIterator[Team]:
     async with AsyncExitStack() as annas, bruno.running(), chiara.running():
         a = await annas.enter_async_context(anna.running())
         await a.social.circles.create("aero", CircleRequest())
-        page = await a.library.items.publish(
+        page = await a.items.service.publish(
             PublishRequest(text="# Handbook", audience="aero", kind=Kind.PAGE)
         )
         await admit(anna, bruno, chiara)
@@ -103,7 +103,7 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
         await admit(bruno, nadia)
         await settle()
         assert {"Handbook", "Plans", "Meanwhile"} <= readable(nadia)
-        await n.library.items.edit(page, EditRequest(text="# Manual"))
+        await n.items.service.edit(page, EditRequest(text="# Manual"))
         await settle()
         assert (
             titles(bruno)
@@ -124,7 +124,7 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
         await settle()
         assert {"Manual", "Plans"} <= readable(anna)
         await keep_up(nadia, 365)
-        assert (await n.library.items.show(page, fetch=False, timeout_s=1)).versions == 2
+        assert (await n.items.service.show(page, fetch=False, timeout_s=1)).versions == 2
 
 
 async def test_removed_members_continue_a_circle_that_an_admin_has_emptied(team: Team) -> None:

@@ -69,14 +69,14 @@ async def test_a_friend_gets_no_note_by_claiming_the_name_of_its_audience(tmp_pa
         await settle()
         assert a.social.people.view.circles
         for audience in ("family", "family/close"):
-            old = await a.library.items.publish(saying(audience, "Old"))
+            old = await a.items.service.publish(saying(audience, "Old"))
             assert old.audience == "private"
             assert "kept private" in str(old.warnings)
 
-        await a.library.items.publish(saying("family", "Asked", "family"))
-        await a.library.items.publish(saying(key(friend), "By key"))
+        await a.items.service.publish(saying("family", "Asked", "family"))
+        await a.items.service.publish(saying(key(friend), "By key"))
         await a.social.people.trust("Family", petname="Family")
-        await a.library.items.publish(saying("family", "Chosen"))
+        await a.items.service.publish(saying("family", "Chosen"))
         await settle()
         assert titles(friend) == {"Asked", "By key", "Chosen"}
 

@@ -44,7 +44,7 @@ async def members(person: Inside) -> list[str]:
 
 
 async def news(person: Inside) -> list[tuple[str, bool, bool]]:
-    told = await person.daemon.finding.news.news(limit=9, bundled=True)
+    told = await person.daemon.search.news.news(limit=9, bundled=True)
     return [(one.name, one.present, one.trusted) for one in told.members]
 
 
@@ -78,7 +78,7 @@ async def test_a_link_gives_the_past_and_names_and_no_trust(team: Team) -> None:
     assert await news(bruno) == [("Chiara", True, False)]
     for name in ("chiara", "aero/Chiara"):
         assert (await bruno.daemon.social.people.person(name)).id == key(chiara)
-    publish = bruno.daemon.library.items.publish
+    publish = bruno.daemon.items.service.publish
     assert (await publish(PublishRequest(text="Lunch?", audience="Chiara"))).audience == "Chiara"
     assert (await publish(PublishRequest(text="---\naudience: Chiara\n---\nOld"))).audience == "private"
 

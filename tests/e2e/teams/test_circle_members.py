@@ -19,7 +19,7 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from pknd.transfer.exporting.feed_writer import FeedWriter
+from pknd.exporting.feed_writer import FeedWriter
 from tests.support.forging import key_of
 from tests.support.inside import Inside
 from tests.support.links import dial
@@ -40,7 +40,7 @@ pytestmark = pytest.mark.slow
 async def news(daemon: Daemon, circle: str | None = None) -> set[str]:
     return {
         line.item.title
-        for line in (await daemon.finding.news.news(limit=20, bundled=False, circle=circle)).lines
+        for line in (await daemon.search.news.news(limit=20, bundled=False, circle=circle)).lines
     }
 
 
@@ -86,7 +86,7 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
             assert list((await a.network.sync.ingest_bundle([sealed.block], keys.author)).refused) == [
                 "not of this circle"
             ]
-        await b.library.items.retract(own)
+        await b.items.service.retract(own)
         assert titles(bruno) == {"Early", "Later"}
 
         await a.social.circles.add("garden", CircleRequest(("Bruno",)))
@@ -114,31 +114,31 @@ async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(t
         inside, outside = await note(bruno, "Inside", "garden"), await note(anna, "Outside", "public")
         await settle()
         assert await news(c) == {"Inside", "Outside"}
-        updates = [one async for one in c.finding.queries.query(QueryRequest("text", circle="garden"))]
+        updates = [one async for one in c.search.queries.query(QueryRequest("text", circle="garden"))]
         assert [hit.title for hit in updates[-1].result.hits] == ["Inside"]
         assert await news(c, "garden") == {"Inside"}
-        await c.finding.news.mark_seen((await c.finding.news.news(limit=20, bundled=False)).upto, "garden")
+        await c.search.news.mark_seen((await c.search.news.news(limit=20, bundled=False)).upto, "garden")
         assert await news(c) == {"Outside"}
 
-        await c.library.remarks.rate(inside, 5)
-        assert (await c.library.remarks.share(outside, ShareRequest("garden"))).audience == "garden"
+        await c.items.remarks.rate(inside, 5)
+        assert (await c.items.remarks.share(outside, ShareRequest("garden"))).audience == "garden"
         await settle()
         assert await news(b, "garden") == {"Inside", "Outside"}
-        assert (await b.library.items.show(inside, fetch=False, timeout_s=1)).ratings.count == 1
-        await c.library.remarks.comment(inside, CommentRequest("Well said."))
+        assert (await b.items.service.show(inside, fetch=False, timeout_s=1)).ratings.count == 1
+        await c.items.remarks.comment(inside, CommentRequest("Well said."))
         await settle()
         assert comments(bruno)
-        assert len(unfolded((await b.library.items.show(inside, fetch=False, timeout_s=1)).comments)) == 1
+        assert len(unfolded((await b.items.service.show(inside, fetch=False, timeout_s=1)).comments)) == 1
 
-        page = await b.library.items.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="garden"))
+        page = await b.items.service.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="garden"))
         await settle()
         assert titles(chiara) == {"Inside", "Outside", "Plan"}
-        edited = await c.library.items.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
+        edited = await c.items.service.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
         assert edited.audience == "garden"
         await settle()
         assert titles(anna) == titles(bruno) == titles(chiara) == {"Inside", "Outside", "Our plan"}
         await note(anna, "For friends")
-        feed = await FeedWriter(anna.env, a.social.people, a.library.items, a.finding.queries).select_items(
+        feed = await FeedWriter(anna.env, a.social.people, a.items.service, a.search.queries).select_items(
             FeedChoice(audience="Garden", everybody=True)
         )
         assert {one.title for one in feed.items} == {"Inside", "Outside", "Our plan"}
@@ -179,7 +179,7 @@ async def test_an_item_for_a_person_called_public_is_not_shown_as_public(tmp_pat
     async with anna.running() as a, other.running():
         await befriend(anna, other)
         await note(anna, "For one", "Public")
-        [item] = (await a.library.items.list_items(ListFilter())).items
+        [item] = (await a.items.service.list_items(ListFilter())).items
         assert item.audience.startswith("did:key:")
 
 
@@ -195,16 +195,16 @@ async def test_a_friend_gets_no_note_by_naming_a_circle_like_its_audience(tmp_pa
         await settle()
         assert a.social.people.view.circles
         for asked in (None, "trusted"):
-            old = await a.library.items.publish(PublishRequest(text=saying("family", "Old"), audience=asked))
+            old = await a.items.service.publish(PublishRequest(text=saying("family", "Old"), audience=asked))
             assert old.audience == "private"
             assert "write audience: Bruno/family" in str(old.warnings)
 
-        await a.library.items.publish(PublishRequest(text=saying("bruno/family", "Named")))
-        sent = await a.library.items.publish(
+        await a.items.service.publish(PublishRequest(text=saying("bruno/family", "Named")))
+        sent = await a.items.service.publish(
             PublishRequest(text=saying("family", "Asked"), audience="family")
         )
-        await a.library.items.edit(sent.id, EditRequest(text=saying("family", "Edited")))
+        await a.items.service.edit(sent.id, EditRequest(text=saying("family", "Edited")))
         await a.social.circles.join("family")
-        await a.library.items.publish(PublishRequest(text=saying("family", "Joined")))
+        await a.items.service.publish(PublishRequest(text=saying("family", "Joined")))
         await settle()
         assert titles(bruno) == {"Named", "Edited", "Joined"}

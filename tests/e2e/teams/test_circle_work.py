@@ -55,14 +55,14 @@ async def remove(owner: Inside, person: Inside) -> None:
 
 async def page(person: Inside, text: str) -> str:
     request = PublishRequest(text=text, audience="aero", kind=Kind.PAGE)
-    return (await person.daemon.library.items.publish(request)).item
+    return (await person.daemon.items.service.publish(request)).item
 
 
 async def file(person: Inside, size: int) -> str:
     path = person.folder.parent / "tunnel.bin"
     path.write_bytes(random.Random(1).randbytes(size))
     request = PublishRequest(path=str(path), title="Tunnel", audience="aero")
-    return (await person.daemon.library.items.publish(request)).item
+    return (await person.daemon.items.service.publish(request)).item
 
 
 async def work(person: Inside) -> CircleWork:
@@ -88,8 +88,8 @@ async def test_a_newcomer_gets_all_work_of_a_former_member_a_year_later(anna: In
     async with xenia.running() as x:
         await add(anna, xenia)
         item = await page(xenia, "# Draft\n\nFirst thoughts.")
-        await x.library.items.edit(item, EditRequest(text="# Flutter\n\n" + "Wings shake. " * 8000))
-        await x.library.remarks.comment(item, CommentRequest("Measured twice."))
+        await x.items.service.edit(item, EditRequest(text="# Flutter\n\n" + "Wings shake. " * 8000))
+        await x.items.remarks.comment(item, CommentRequest("Measured twice."))
         await file(xenia, 5_000_000)
         await settle()
         assert len(rows(anna, WHOLE)) == 3 and rows(anna, COMMENTS)
@@ -122,9 +122,9 @@ async def test_late_changes_of_a_former_member_wait_for_an_admin(tmp_path: Path)
     async with bruno.running():
         async with xenia.running() as x:
             await meet(xenia, bruno)
-            await x.library.items.edit(his, EditRequest(text="# Spoilt"))
-            await x.library.remarks.comment(his, CommentRequest("Late words."))
-            await x.library.items.retract(hers)
+            await x.items.service.edit(his, EditRequest(text="# Spoilt"))
+            await x.items.remarks.comment(his, CommentRequest("Late words."))
+            await x.items.service.retract(hers)
             await note(xenia, "Late", "aero")
             await settle()
             assert titles(bruno) == {"Spoilt", "Late"}
@@ -135,7 +135,7 @@ async def test_late_changes_of_a_former_member_wait_for_an_admin(tmp_path: Path)
             assert len(rows(owner, "SELECT id FROM record WHERE NOT understood")) == 4
             assert titles(owner) == titles(bruno) == {"His", "Hers"}
             assert not rows(owner, COMMENTS) and not rows(bruno, COMMENTS)
-            assert (await a.library.items.show(his, fetch=False, timeout_s=1)).title == "His"
+            assert (await a.items.service.show(his, fetch=False, timeout_s=1)).title == "His"
             assert ("retraction", "Hers") in [(one.kind, one.title) for one in (await work(owner)).withheld]
             assert (await alerts(owner), await alerts(bruno)) == (["circle-withheld"], [])
             await a.social.circles.accept_withheld("aero", CircleRequest((key(xenia),)))
@@ -221,7 +221,7 @@ async def test_a_page_that_others_wrote_on_goes_into_the_trash_unless_an_admin_i
         item = await page(anna, "# Draft")
         await settle()
         assert "Draft" in readable(bruno)
-        his = await b.library.items.edit(item, EditRequest(text="# Rules\n\nWear goggles."))
+        his = await b.items.service.edit(item, EditRequest(text="# Rules\n\nWear goggles."))
         await settle()
         assert titles(anna) == {"Rules"}
         assert "Move to the trash" in (await browser.get(f"/items/{item}"))[1]
@@ -229,10 +229,10 @@ async def test_a_page_that_others_wrote_on_goes_into_the_trash_unless_an_admin_i
         await settle()
         assert titles(anna) == titles(bruno) == set()
         assert await found_titles(b, "goggles", peers=0) == []
-        await b.library.items.edit(his.id, EditRequest(restore=True))
+        await b.items.service.edit(his.id, EditRequest(restore=True))
         await settle()
         assert titles(anna) == titles(bruno) == {"Rules"}
         await browser.send(f"/items/{item}/erase", sure="yes")
         await settle()
-        assert [one.title for one in (await b.library.items.history(item)).versions] == ["Erased"]
+        assert [one.title for one in (await b.items.service.history(item)).versions] == ["Erased"]
         assert titles(anna) == set()

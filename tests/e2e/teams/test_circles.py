@@ -42,17 +42,17 @@ async def test_all_members_write_and_read_while_the_owner_sleeps_and_nobody_else
             made = await a.social.circles.create("garden", CircleRequest(tuple(map(key, (b, c, d, e)))))
             assert len(made.members) == 4
             note = PublishRequest(text="# Ledger\n\nwalnut", tags=("herbarium",), audience="garden")
-            await a.library.items.publish(note)
+            await a.items.service.publish(note)
             await settle()
             assert all("Ledger" in titles(one) for one in members)
 
-        cellar = await b.library.items.publish(PublishRequest(text="# Cellar\n\nzinnia", audience="garden"))
+        cellar = await b.items.service.publish(PublishRequest(text="# Cellar\n\nzinnia", audience="garden"))
         await settle()
         assert all("Cellar" in titles(one) for one in members)
-        await e.library.remarks.comment(cellar.id, CommentRequest("juniper beside it"))
+        await e.items.remarks.comment(cellar.id, CommentRequest("juniper beside it"))
         await settle()
         assert all("juniper beside it" in comments(one) for one in members)
-        shown = await e.library.items.show(cellar.id, fetch=True, timeout_s=20)
+        shown = await e.items.service.show(cellar.id, fetch=True, timeout_s=20)
         assert shown.text is not None
         assert "zinnia" in shown.text
         assert shown.audience == "garden"

@@ -37,14 +37,14 @@ async def remove(admin: Inside, *names: str) -> None:
 
 
 async def alerts(person: Inside) -> str:
-    found = await person.daemon.faces.report.alerts()
+    found = await person.daemon.frontends.report.alerts()
     return "\n".join(
         f"{one.text} -> {with_advice(one.next)}" for one in found if one.code.startswith("circle")
     )
 
 
 async def news(person: Inside) -> News:
-    return await person.daemon.finding.news.news(limit=20, bundled=True)
+    return await person.daemon.search.news.news(limit=20, bundled=True)
 
 
 async def start_page(person: Inside) -> str:

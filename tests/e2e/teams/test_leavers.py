@@ -14,7 +14,7 @@ from pkn_protocol.records.drops import drop_fields
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
-from pknd.library.publishing.gate import UnsignedRecord
+from pknd.items.publishing.write_checks import UnsignedRecord
 from pknd.storage.store.records.lookup import get_record
 from tests.support.forging import write_record
 from tests.support.inside import Inside
@@ -66,10 +66,10 @@ async def test_a_former_admins_acts_keep_their_force_and_later_ones_gain_none(tm
         note = await write(chiara, "Rota", "aero")
         other = await write(chiara, "Wifi", "aero")
         await settle()
-        comment = await chiara.daemon.library.remarks.comment(note, CommentRequest("The key is 1234."))
+        comment = await chiara.daemon.items.remarks.comment(note, CommentRequest("The key is 1234."))
         await settle()
-        await bruno.daemon.library.items.edit(note, EditRequest(title="Duties"))
-        await bruno.daemon.library.items.retract(comment.id, others=True)
+        await bruno.daemon.items.service.edit(note, EditRequest(title="Duties"))
+        await bruno.daemon.items.service.retract(comment.id, others=True)
         await settle()
 
         def assert_unchanged(*people: Inside) -> None:
@@ -86,10 +86,10 @@ async def test_a_former_admins_acts_keep_their_force_and_later_ones_gain_none(tm
         await settle()
         assert_unchanged(anna, bruno, chiara)
         with pytest.raises(DomainError):
-            await bruno.daemon.library.items.retract(other, others=True)
+            await bruno.daemon.items.service.retract(other, others=True)
 
         # His program could be altered. The next departure must not list these as an admin's.
-        publisher, [circle] = bruno.daemon.library.publisher, bruno.daemon.social.people.view.circles
+        publisher, [circle] = bruno.daemon.items.publisher, bruno.daemon.social.people.view.circles
         held = bruno.env.store.read_blocking(lambda db: get_record(db, parse_cid(other)))
         assert held is not None
         item = held.record.id
@@ -105,21 +105,21 @@ async def test_a_former_admins_acts_keep_their_force_and_later_ones_gain_none(tm
         assert not await anna.daemon.network.mirror.alerts()
 
         # The last admin vanishes. A newcomer to the continued circle sees the acts of both.
-        await anna.daemon.library.items.edit(other, EditRequest(folder="lab"))
+        await anna.daemon.items.service.edit(other, EditRequest(folder="lab"))
         await settle()
         await office.stop(anna, bruno)
         await circles(chiara).continue_circle("aero", CircleRequest(yes=True))
         await join(dario, await invite(chiara))
         await settle()
         assert_unchanged(chiara, dario)
-        assert (await dario.daemon.library.items.show(other, fetch=False, timeout_s=1)).folder == "/lab"
+        assert (await dario.daemon.items.service.show(other, fetch=False, timeout_s=1)).folder == "/lab"
 
 
 async def test_a_removed_admin_cannot_raise_their_own_floor(tmp_path: Path) -> None:
     async with open_office(tmp_path, guest=False) as office:
         anna, bruno, chiara, _ = office.people
         await office.stop(anna)
-        publisher, [circle] = bruno.daemon.library.publisher, bruno.daemon.social.people.view.circles
+        publisher, [circle] = bruno.daemon.items.publisher, bruno.daemon.social.people.view.circles
         [fields] = departure_fields(bruno.env.keys.author, [], floor=2 * bruno.now())
         await publisher.commit([UnsignedRecord("departure", circle, extra=fields, preconditions=())])
         await settle()

@@ -90,7 +90,7 @@ def test_a_script_keeps_its_audience_and_gets_one_warning(ben, tmp_path):
 
 async def test_the_browser_offers_the_team_for_dropped_files_and_for_a_folder(anna, browser):
     async def team_titles():
-        listing = await anna.daemon.library.items.list_items(ListFilter(audience="works"))
+        listing = await anna.daemon.items.service.list_items(ListFilter(audience="works"))
         return sorted(item.title for item in listing.items)
 
     await anna.daemon.social.circles.create("works", CircleRequest())

@@ -20,16 +20,16 @@ import pkn_client
 from pkn_protocol.control.routes import all_routes
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.suggestions import patch_of
-from pknd.faces import web
-from pknd.faces.web.server import all_routes as web_routes
 from pknd.formats.capture.files.reading import capture_stored
-from pknd.library.contents.inline_photos import (
+from pknd.frontends import web
+from pknd.frontends.web.server import all_routes as web_routes
+from pknd.items.contents.inline_photos import (
     has_inline_location,
     strip_inline_metadata,
     without_inline_metadata,
 )
-from pknd.library.publishing import input_rules
-from pknd.library.publishing.inputs import FILE_FIELD, TEXT_FIELDS
+from pknd.items.publishing import input_rules
+from pknd.items.publishing.inputs import FILE_FIELD, TEXT_FIELDS
 from pknd.storage.store.contents.reading import read_payload
 from pknd.storage.store.records.lookup import get_by_rowid
 from tests.support import machines
@@ -254,7 +254,7 @@ async def test_no_entrance_lets_a_sample_through(tmp_path: Path, entrances: list
         await machines.befriend(anna, bruno)
         office = Office(anna, bruno, browser)
         diary = await office.publish(anna, "private", text=DIARY)
-        await anna.daemon.library.items.contents.payload(diary, timeout_s=1, saves=True)
+        await anna.daemon.items.service.contents.payload(diary, timeout_s=1, saves=True)
         for number, way in enumerate(entrances):
             for sample in SAMPLES:
                 refusal = await office.send(way, sample.text, folder / sample.file_name)
@@ -322,7 +322,7 @@ async def test_a_yes_sends_a_saved_file_and_an_item_takes_its_own(tmp_path: Path
     async with anna.running() as daemon:
         diary = (await call(anna, "items.PUBLISH", text=DIARY, audience="private"))["item"]
         rota = (await call(anna, "items.PUBLISH", text="# Rota", audience="trusted"))["item"]
-        await daemon.library.items.contents.payload(diary, timeout_s=1, saves=True)
+        await daemon.items.service.contents.payload(diary, timeout_s=1, saves=True)
         with pytest.raises(pkn_client.Error, match="for you alone") as refusal:
             await call(anna, "items.PUBLISH", path=path, audience="trusted")
         assert refusal.value.code == "widens"
@@ -352,7 +352,7 @@ async def test_a_photo_within_a_note_is_cleaned_however_the_note_gets_readers(tm
         assert [item["audience"] for item in items] == ["trusted"] * 3
         for item in items:
             shown = (
-                await daemon.library.items.show(item["item"], fetch=False, timeout_s=0, hidden=True)
+                await daemon.items.service.show(item["item"], fetch=False, timeout_s=0, hidden=True)
             ).text
             _, encoded, rest = re.split(r'base64,([^"]+)', shown or "")
             picture = base64.b64decode(encoded)
@@ -413,7 +413,7 @@ async def test_a_phrase_of_a_short_saved_note_may_be_typed_again(tmp_path: Path)
     async with anna.running() as daemon:
         rota = (await call(anna, "items.PUBLISH", text="# Rota", audience="trusted"))["item"]
         task = (await call(anna, "items.PUBLISH", text="Call Bob about the kiln", audience="private"))["item"]
-        await daemon.library.items.contents.payload(task, timeout_s=1, saves=True)
+        await daemon.items.service.contents.payload(task, timeout_s=1, saves=True)
         await call(anna, "remarks.ADD_COMMENT", rota, text="I will call Bob about the kiln tomorrow")
         folder = write(tmp_path / "files", {"task.md": "Call Bob about the kiln tomorrow"})
         for change in ({"append": "Call Bob about the kiln\r\n"}, {"path": str(folder / "task.md")}):

@@ -36,7 +36,8 @@ async def export(person: Inside, form: str, folder: Path, **more: Any) -> Any:
 
 async def take_in(person: Inside, path: Path) -> None:
     _ = [
-        step async for step in person.daemon.transfer.work.import_paths(ImportRequest((str(path),), "public"))
+        step
+        async for step in person.daemon.import_export.work.import_paths(ImportRequest((str(path),), "public"))
     ]
 
 
@@ -105,7 +106,9 @@ async def test_a_backup_that_lacks_a_file_says_so_and_displaces_no_whole_one(tmp
         return Path(made.file)
 
     async def alerts() -> str:
-        return " ".join(one.text for one in await anna.daemon.faces.report.alerts() if one.code == "backup")
+        return " ".join(
+            one.text for one in await anna.daemon.frontends.report.alerts() if one.code == "backup"
+        )
 
     async with anna.running():
         await take_in(anna, scan)

@@ -151,7 +151,7 @@ def test_a_note_may_have_more_links_than_a_record_holds(
 ) -> None:
     if links == 200:
         # Leave room for about half of them.
-        monkeypatch.setattr("pknd.library.links.tables._ENVELOPE_BYTES", INNER_BYTES - 5000)
+        monkeypatch.setattr("pknd.items.links.tables._ENVELOPE_BYTES", INNER_BYTES - 5000)
     files = {f"days/day{n}.md": f"Day {n}" for n in range(links)}
     folder = write(
         tmp_path / "notes", {**files, "all.md": "# All\n" + " ".join(f"[x]({one})" for one in files)}
@@ -193,7 +193,7 @@ async def test_links_tell_nothing_private_and_outlast_the_machine(tmp_path: Path
     async def links(person: Inside) -> set[tuple[str, str]]:
         await settle()
         assert readable(person) == {"Nets", "Boats", "Tides", *(() if person is bruno else ("Diary",))}
-        items, found = person.daemon.library.items, set()
+        items, found = person.daemon.items.service, set()
         for one in (await items.list_items(ListFilter())).items:
             item = await items.show(one.id, fetch=True, timeout_s=9)
             found |= {(item.title, other.title) for other in item.linked}
@@ -204,7 +204,9 @@ async def test_links_tell_nothing_private_and_outlast_the_machine(tmp_path: Path
     async with anna.running(), bruno.running():
         await befriend(anna, bruno)
         await meet(anna, bruno)
-        async for _ in anna.daemon.transfer.work.import_paths(ImportRequest((str(top),), audience="trusted")):
+        async for _ in anna.daemon.import_export.work.import_paths(
+            ImportRequest((str(top),), audience="trusted")
+        ):
             pass
         assert await links(bruno) == shared
         await join(laptop, anna)

@@ -58,7 +58,7 @@ def test_an_xml_export_shares_what_its_readers_saw(
     team: Team, circle: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # As with a large export, the parser outlasts many steps.
-    monkeypatch.setattr("pknd.transfer.importing.other_programs.exports._STEP_SECONDS", 0)
+    monkeypatch.setattr("pknd.importing.other_programs.exports._STEP_SECONDS", 0)
     ann, ben = team
     folder = made.write_folder(tmp_path / "unpacked", {**made.WORKSHOP, "tasks.md": "qqsecret"})
     done = _bring(ann, folder, circle)

@@ -13,10 +13,10 @@ from playwright.sync_api import Browser
 from pkn_protocol.control.exporting import SiteRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.transfer.exporting.exports import ExportService
-from pknd.transfer.exporting.layout import ExportedItem
-from pknd.transfer.exporting.site.addresses import SEARCH_INDEX_FILE, content_file_path
-from pknd.transfer.exporting.site.web_pages import ENTRIES_PER_LIST
+from pknd.exporting.exports import ExportService
+from pknd.exporting.layout import ExportedItem
+from pknd.exporting.site.addresses import SEARCH_INDEX_FILE, content_file_path
+from pknd.exporting.site.web_pages import ENTRIES_PER_LIST
 from tests.support.chromium import chromium as chromium
 from tests.support.feeds import BASE, read
 from tests.support.harness import running, trust_each_other
@@ -91,8 +91,8 @@ def test_a_page_keeps_its_address_until_it_is_retracted(ann: InsideNode, tmp_pat
 async def test_pages_of_an_interrupted_export_are_removed_later(tmp_path: Path) -> None:
     site, cem = tmp_path / "site", Inside("Cem", tmp_path)
     async with cem.running() as daemon:
-        await daemon.library.items.publish(PublishRequest(text="# Kelp\n\nIt grows.", audience="public"))
-        exports = ExportService(cem.env, daemon.social.people, daemon.library.items.contents)
+        await daemon.items.service.publish(PublishRequest(text="# Kelp\n\nIt grows.", audience="public"))
+        exports = ExportService(cem.env, daemon.social.people, daemon.items.service.contents)
         steps = exports.export_site(SiteRequest(str(site)))
         await anext(steps)
         await steps.aclose()

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TypeVar
 from unittest.mock import patch
 
-from pknd.library.items import Items
+from pknd.items.service import Items
 from pknd.storage.store.engine.readers import ReaderPool
 from tests.life.common import NothingToDo
 from tests.life.whole.acts.act import Act
@@ -56,7 +56,7 @@ def living(folder: Path, seed: int, world: type[World] = World) -> Iterator[Life
     try:
         with (
             life.wire.tapped(),
-            patch("pknd.faces.web.face.Renderer", _renderer),
+            patch("pknd.frontends.web.context.Renderer", _renderer),
             patch.object(ReaderPool, "read", _read_in_loop),
             patch.object(Items, "_find_similar_items", _find_nothing_similar),
             patch("aiohttp.web_response.rfc822_formatted_time", _http_date),

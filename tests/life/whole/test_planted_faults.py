@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from pknd.library.deleting.kept_words import ErasedWorkSaver
+from pknd.items.deleting.kept_words import ErasedWorkSaver
 from pknd.social.trust import audiences
 from pknd.storage.store.engine.erasure import Eraser
 from pknd.storage.store.records.deleting import removal
@@ -51,7 +51,7 @@ def erase_page(life: Life) -> None:
 
 
 def test_a_published_hidden_passage_is_a_leak(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pknd.library.contents.hidden_comments.comment_spans", lambda *_: [])
+    monkeypatch.setattr("pknd.items.contents.hidden_comments.comment_spans", lambda *_: [])
     with living(tmp_path, seed=1, world=SmallWorld) as life:
         _, secret = write_page(life)
     assert list(life.story.findings) == [f"leak: Bea has {secret}"]
@@ -87,7 +87,7 @@ def test_a_private_passage_in_an_answer_is_a_leak(tmp_path: Path, monkeypatch: p
     with living(tmp_path, seed=1, world=SmallWorld) as life:
         bea = life.world.computers["Bea"]
         careless_sync = SimpleNamespace(may_see=lambda *_: True, common_texts=lambda *_: None)
-        monkeypatch.setattr(bea.inside.daemon.finding._responder, "_sync", careless_sync)
+        monkeypatch.setattr(bea.inside.daemon.search._responder, "_sync", careless_sync)
         publish_for(life, bea, life.audience(bea, "private"))
         settle()
         life.send(life.world.computers["Carla"], "POST", "query", query="pump inside", **PATIENT_QUERY)
@@ -98,7 +98,7 @@ def test_a_private_passage_in_an_answer_is_a_leak(tmp_path: Path, monkeypatch: p
 
 def test_a_draft_that_goes_with_its_page_is_a_loss(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with living(tmp_path, seed=1, world=SmallWorld) as life:
-        drafts = life.world.computers["Carla"].inside.daemon.library.drafts
+        drafts = life.world.computers["Carla"].inside.daemon.items.drafts
         monkeypatch.setattr(drafts, "keep_own_words", lambda draft, _: drafts.delete_while_locked(draft))
         crossings.cross(life, crossings.erase, online=[crossings.draft])
     [finding] = life.story.findings
@@ -125,7 +125,7 @@ def test_a_request_that_outweighs_the_team_in_a_text_is_a_leak(
 ) -> None:
     for module in ("sources.publish", "sources.planning", "publishing.input_rules"):
         monkeypatch.setattr(
-            f"pknd.library.{module}.choose_audience",
+            f"pknd.items.{module}.choose_audience",
             lambda requested, in_text, default: requested or in_text or default,
         )
     with living(tmp_path, seed=1) as life:

@@ -46,7 +46,7 @@ async def _session(team: Team, page: Page, people: list[Member]) -> None:
         await meet(*people)
         await settling.settle(_REST_SECONDS)
         for one in people:
-            need(await one.daemon.library.live.can_edit_live(page.id))
+            need(await one.daemon.items.live.can_edit_live(page.id))
         guest = await first_tab.enter_async_context(editor(people[1], page.id))
         writer = await stack.enter_async_context(editor(people[0], page.id))
         await settling.settle(_REST_SECONDS)

@@ -23,7 +23,7 @@ from pknd.base.errors import DomainError
 
 SOURCE = Path(pknd.__file__).parent
 # `pknd --help` is read on the command line.
-FACES = {SOURCE / "base/advice.py", SOURCE / "main.py"}
+FRONTENDS = {SOURCE / "base/advice.py", SOURCE / "main.py"}
 COMMAND = re.compile(rf"`pkn |\bpkn ({'|'.join(COMMANDS)})\b")
 SAMPLE = {
     Step.FILTER_ITEMS: {"tag": "physics fluids", "author": "Ada L.", "kind": "note", "since": "2026-01-01"},
@@ -36,7 +36,7 @@ SAMPLE = {
 def modules_with(pattern: str) -> Iterator[tuple[Path, ast.Module]]:
     """The modules outside FACES whose source matches. Parsing all would take seconds."""
     for path in SOURCE.rglob("*.py"):
-        if path not in FACES and re.search(pattern, source := path.read_text("utf-8")):
+        if path not in FRONTENDS and re.search(pattern, source := path.read_text("utf-8")):
             yield path, ast.parse(source)
 
 

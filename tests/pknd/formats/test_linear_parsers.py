@@ -40,8 +40,8 @@ from pknd.formats.html.org import OrgNote, show_raw_parts
 from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
 from pknd.formats.media.pages.labels import collect_labels
 from pknd.formats.media.pages.losses import words_lost_by_pandoc
-from pknd.library.publishing.analysis import analyse_items
-from pknd.library.publishing.drafts import analysis_input_of
+from pknd.items.publishing.analysis import analyse_items
+from pknd.items.publishing.drafts import analysis_input_of
 from tests.support import confluence_exports as confluence
 from tests.support import foreign_exports as exports
 from tests.support import syntax_samples as samples

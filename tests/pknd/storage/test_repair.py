@@ -379,4 +379,4 @@ async def test_texts_that_a_backup_lacks_come_back_with_their_files(tmp_path: Pa
     assert sorted(repair(anna.folder, now=anna.now()).texts) == [f"Long {number}" for number in range(3)]
     async with anna.running() as daemon:
         await imported(anna, notes)
-        assert all(one.have_payload for one in (await daemon.library.items.list_items(ListFilter())).items)
+        assert all(one.have_payload for one in (await daemon.items.service.list_items(ListFilter())).items)

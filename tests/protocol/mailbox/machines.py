@@ -24,7 +24,7 @@ from pkn_protocol.teams.changes import Act, Add, Change, Key, Lost, Remove
 from pkn_protocol.teams.disputes import disputed_removals_of, is_witness, judge_changes
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.sections import people_due_for_removal, people_to_remove
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from pknd.network.mailbox.uploads import UploadLimit
 from tests.protocol.mailbox.post import RECORD_BYTES, Desk, Personal, Post
 
@@ -103,8 +103,8 @@ class Home:
 
 
 @lru_cache(maxsize=256)
-def team_of(log: ChangeLog, keys: frozenset[Cid] = frozenset()) -> Team:
-    return Team(log, {one: one for one in sorted(keys) if one in log})
+def team_of(log: ChangeLog, keys: frozenset[Cid] = frozenset()) -> LogCircle:
+    return LogCircle(log, {one: one for one in sorted(keys) if one in log})
 
 
 class Cloud:
@@ -160,10 +160,10 @@ class Machine:
     def now(self) -> int:
         return self.cloud.now + self.skew
 
-    def team(self, circle: str = TEAM) -> Team:
+    def team(self, circle: str = TEAM) -> LogCircle:
         return team_of(self.home.logs[circle], self.home.keys)
 
-    def teams(self) -> list[Team]:
+    def teams(self) -> list[LogCircle]:
         return [self.team(one) for one in CIRCLES if self.home.logs[one].changes]
 
     def membership(self, circle: str = TEAM) -> MailboxLocalState:

@@ -19,7 +19,7 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.records.model import Unknown
 from pkn_protocol.teams.changes import Merge, SetMailbox, read_change
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from tests.support.sizes import examples
 from tests.vectors import mailbox as v
 from tests.vectors.mailbox import MOVED
@@ -139,7 +139,7 @@ def test_the_last_act_of_an_admin_counts_and_a_malformed_one_is_a_merge() -> Non
     by_member, by_admin = (
         v.LOG.signed(SetMailbox(""), author=one.author, key=one.device, time=0) for one in (v.BRUNO, v.ANNA)
     )
-    assert Team(by_member, {}).mailbox_hint and Team(by_admin, {}).mailbox_hint == ""
+    assert LogCircle(by_member, {}).mailbox_hint and LogCircle(by_admin, {}).mailbox_hint == ""
     fields = {"act": "mailbox", "hint": "x" * 201, "seat": CidLink(v.COVER.secret)}
     assert read_change(v.ANNA.record("change", Unknown(), audience=v.CIRCLE, extra=fields)).act == Merge()
 

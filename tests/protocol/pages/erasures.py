@@ -21,8 +21,8 @@ from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.model import ENDINGS, Body, Item, Record, Unknown
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.gaps import GAP
-from pknd.library.publishing.next_version import with_inherited_fields
-from pknd.library.versions.successors import order_replaced_ids
+from pknd.items.publishing.next_version import with_inherited_fields
+from pknd.items.versions.successors import order_replaced_ids
 from pknd.storage.store.records.lookup import StoredRecord
 from tests.protocol.pages.members import ADMIN, CIRCLE, Member, payload_of, person
 from tests.support.people import NOW

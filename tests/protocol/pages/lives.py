@@ -18,8 +18,8 @@ from pkn_protocol.records.model import Body, Item, Record, Unknown
 from pkn_protocol.records.places import Placement, placement_fields, read_placement
 from pkn_protocol.text.ancestry import versions_in_plan
 from pkn_protocol.text.merge import count_conflicts
-from pknd.library.publishing.next_version import time_after, with_inherited_fields
-from pknd.library.versions.successors import order_replaced_ids
+from pknd.items.publishing.next_version import time_after, with_inherited_fields
+from pknd.items.versions.successors import order_replaced_ids
 from pknd.storage.store.records.lookup import StoredRecord
 from tests.protocol.pages.members import ADMIN, CIRCLE, Departure, Member, payload_of, person
 from tests.support.people import NOW

@@ -15,7 +15,7 @@ from pkn_protocol.teams.changes import Act, Add, Follows, Key, Remove
 from pkn_protocol.teams.disputes import judge_changes
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.sections import people_due_for_removal, people_to_remove
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from tests.support.sizes import sizes
 
 STEPS = 60
@@ -28,7 +28,7 @@ TEAM, SECTION = (named_circle(PEOPLE["A"], name) for name in ("aero", "board"))
 class Machine:
     def __init__(self, name: str) -> None:
         self.person, self.signer = PEOPLE[name.upper()], SIGNERS[name]
-        self.circles = {one: Team(ChangeLog(one), {}) for one in (TEAM, SECTION)}
+        self.circles = {one: LogCircle(ChangeLog(one), {}) for one in (TEAM, SECTION)}
         self.backup = dict(self.circles)
 
     @property
@@ -41,7 +41,7 @@ class Machine:
             log = log.signed(act, author=self.person, key=self.signer, time=0)
             if isinstance(act, Key):
                 keys[log.changes[-1].id] = log.changes[-1].id
-        self.circles[circle] = Team(log, keys)
+        self.circles[circle] = LogCircle(log, keys)
 
     def hear(self, sender: Machine, circle: str) -> None:
         held, theirs = self.circles[circle], sender.circles[circle]
@@ -56,7 +56,7 @@ class Machine:
             tags = theirs.readable_by(self.person) if log.seats(sender.person) else []
         keys = {**held.epochs, **{tag: Cid(tag) for tag in tags if tag in log}}
         if log is not held.log or keys != held.epochs:
-            self.circles[circle] = Team(log, keys)
+            self.circles[circle] = LogCircle(log, keys)
 
 
 class History:

@@ -15,14 +15,14 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams import disputes
 from pkn_protocol.teams.changes import Act, Add, Change, Key, Remove
 from pkn_protocol.teams.log import ChangeLog
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 
 DAY_MS = 24 * 3_600_000
 
 
 @lru_cache(maxsize=64)
-def team_of(log: ChangeLog) -> Team:
-    return Team(log, {})
+def team_of(log: ChangeLog) -> LogCircle:
+    return LogCircle(log, {})
 
 
 class Machine:
@@ -33,7 +33,7 @@ class Machine:
         self.forgotten, self.was_refused = set[Cid](), False
 
     @property
-    def team(self) -> Team:
+    def team(self) -> LogCircle:
         return team_of(self.log)
 
     def store(self, log: ChangeLog) -> None:

@@ -11,7 +11,7 @@ from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.teams.changes import Act, Add, Key, Link, Remove, sign_change, verified_changes
 from pkn_protocol.teams.log import MAX_PLAIN_PER_SENDER, ChangeLog, NotEntitled
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, STORIES, device_block, founded, lost, played, signed
 
 A, B, C, D, E, F = PEOPLE.values()
@@ -29,7 +29,9 @@ def test_any_order_gives_the_same_members(story: str) -> None:
     )
     for seed in range(20):
         random.Random(seed).shuffle(changes)
-        assert Team(ChangeLog(CIRCLE).extended(changes), {}).people == {PEOPLE[one] for one in STORIES[story]}
+        assert LogCircle(ChangeLog(CIRCLE).extended(changes), {}).people == {
+            PEOPLE[one] for one in STORIES[story]
+        }
 
 
 @pytest.mark.parametrize("act", [Add(E), Remove(A), Remove(A, quit=True), Link(bytes(32), 1)])
@@ -61,7 +63,7 @@ def test_a_removed_founder_gains_nothing_by_an_old_seat_or_a_new_beginning() -> 
     assert log.extended([late]) is log
     anew = signed(ChangeLog(CIRCLE), "A", Add(A, "again", admin=True), Add(E))
     assert brought(log, anew, "A") is brought(log, anew, "E") is log
-    assert Team(brought(log, anew, "D"), {}).people == {B, C, D}
+    assert LogCircle(brought(log, anew, "D"), {}).people == {B, C, D}
     later = signed(log, "B", Add(F))
     assert later.between((), later.heads_for(A)) == log.changes
     assert not later.heads_for(E)
@@ -81,7 +83,7 @@ def test_keys_and_links_end(act: Act, key_lasts: bool, link_lasts: bool) -> None
     before = signed(founded(), "A", Link(bytes(32), 9), KEY)
     log = signed(before, "C", act)
     assert log.may_write_under(before.changes[-1].id) == log.may_read(E, before.changes[-1].id) == key_lasts
-    assert (Team(log, {}).link_state(bytes(32), 8) is JoinState.ADMITTED) == link_lasts
+    assert (LogCircle(log, {}).link_state(bytes(32), 8) is JoinState.ADMITTED) == link_lasts
 
 
 def test_many_heads_are_merged_and_a_flood_is_refused() -> None:
@@ -98,6 +100,6 @@ def test_many_heads_are_merged_and_a_flood_is_refused() -> None:
 def test_a_peer_that_is_a_little_ahead_gets_little_of_a_long_log() -> None:
     people = [AuthorId(number.to_bytes(32)) for number in range(1000)]
     log = signed(founded(), "A", *map(Add, people), *map(Remove, people[496:]))
-    assert len(Team(log, {}).people) == 500
+    assert len(LogCircle(log, {}).people) == 500
     ours, theirs = signed(log, "B", KEY), signed(log, "C", KEY, KEY)
     assert len(ours.between(theirs.summary(), ours.heads)) <= 3

@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.changes import Act, Add, Change, Follows, Key, Link, ReaderLink, Remove
 from pkn_protocol.teams.continuing import carried_over
 from pkn_protocol.teams.log import ChangeLog
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from tests.protocol.teams.history import CIRCLE, Machine
 
 OTHER_TEAM = CIRCLE.replace("aero", "firm")
@@ -68,7 +68,7 @@ def test_any_order_of_arrival_gives_the_same_roles(seed: int) -> None:
     changes, outcomes = list({one: None for at in machines for one in at.log.changes}), []
     for _ in range(6):
         chance.shuffle(changes)
-        team = Team(ChangeLog(CIRCLE).extended(changes), {})
+        team = LogCircle(ChangeLog(CIRCLE).extended(changes), {})
         roles = {one: team.role_of(one) for one in team.people}
         assert roles == {one: stated_role(team.log, one) for one in team.people}
         outcomes.append((roles, team.readers, team.links, team.reader_links))
@@ -79,7 +79,7 @@ def test_reader_wins_at_the_same_time_and_a_rename_keeps_it() -> None:
     anna, bruno, dario = founded("ABD", admins="AB")
     write(anna, Key(b"1" * 32), Add(dario.person, role="reader"), Key(b"2" * 32))
     keys = {act.hash[:1]: one.id for one, act in anna.log.acts(Key)}
-    assert Team(anna.log, keys).epochs_before_demotion(dario.person) == {b"1"}
+    assert LogCircle(anna.log, keys).epochs_before_demotion(dario.person) == {b"1"}
     write(bruno, Add(dario.person, role="writer"))
     bruno.log = bruno.log.extended(anna.log.changes)
     write(bruno, Add(dario.person, "Dario D"))

@@ -15,7 +15,7 @@ from pkn_protocol.records.model import Comment, Item, Rating, Record, Tagging
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
 from pkn_protocol.trust.graph import distances, introducers, weights
-from pknd.finding.search.indexing.background_indexing import analyse_pending_comments, index_comments
+from pknd.search.indexing.background_indexing import analyse_pending_comments, index_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.rows import slice_into_batches

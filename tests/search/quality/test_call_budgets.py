@@ -101,7 +101,7 @@ def note(number):
 
 async def publish_notes(person, numbers):
     for number in numbers:
-        await person.daemon.library.items.publish(PublishRequest(text=note(number), audience="public"))
+        await person.daemon.items.service.publish(PublishRequest(text=note(number), audience="public"))
 
 
 async def calls_of(search):
@@ -123,7 +123,7 @@ async def test_searches_stay_within_their_budgets_of_calls(tmp_path):
         await publish_notes(anna, range(60))
         # A friend has all texts, so she is answered among the other items.
         (picture := tmp_path / "boiler.png").write_bytes(b"\x89PNG\r\n\x1a\n" + bytes(64))
-        await anna.daemon.library.items.publish(PublishRequest(path=str(picture), audience="public"))
+        await anna.daemon.items.service.publish(PublishRequest(path=str(picture), audience="public"))
 
         async def query(person, scope, words):
             request = QueryRequest(words, scope=scope, timeout_ms=60_000)

@@ -14,7 +14,7 @@ import pytest
 
 from pkn_protocol.control.threads import in_threads, unfolded
 from pkn_protocol.records.ids import Cid, did_key
-from pknd.library.remarks.views import describe_comments
+from pknd.items.remarks.views import describe_comments
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.records.discussion.remarks import remarks_on
 from pknd.storage.store.records.items.versions import set_near_authors

@@ -15,8 +15,8 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.finding.search.matching.hits import LocalHit
-from pknd.finding.search.matching.reading.texts import LoadedText
+from pknd.search.matching.hits import LocalHit
+from pknd.search.matching.reading.texts import LoadedText
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import AnyRecord

@@ -7,7 +7,7 @@ import random
 
 import pytest
 
-from pknd.finding.search.passages.item_passages import PassageSelector
+from pknd.search.passages.item_passages import PassageSelector
 from tests.support.documents import workbook
 from tests.support.folders import write
 from tests.support.harness import running
@@ -61,7 +61,7 @@ def passage(node, words):
     return node.query(words)[0]["passage"]
 
 
-def test_a_question_is_quoted_on_to_its_answer_in_every_face(anna):
+def test_a_question_is_quoted_on_to_its_answer_in_every_front_end(anna):
     anna.publish(KILN)
     settle()
     question = "who did the last repair of the kiln"

@@ -176,7 +176,7 @@ def test_a_shown_table_has_plain_spaces_and_its_row_at_the_passages_position(tmp
 
 @pytest.mark.slow
 def test_the_first_read_goes_on_to_a_tables_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pknd.finding.search.matching.reading.texts.FIRST_READ_BYTES", 1000)
+    monkeypatch.setattr("pknd.search.matching.reading.texts.FIRST_READ_BYTES", 1000)
     anna = InsideNode("Anna", tmp_path)
     rows = "<tr><td>Canoe<td><td>20" * 20
     (tmp_path / "fees.html").write_text(f"<table>{rows}<tr><td>Yawl<td>9{rows * 5}<h2>Layout</h2></table>")
@@ -188,7 +188,7 @@ def test_the_first_read_goes_on_to_a_tables_end(tmp_path: Path, monkeypatch: pyt
 
 @pytest.mark.slow
 def test_a_result_names_the_page_of_a_long_pdf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pknd.finding.search.matching.reading.texts.FIRST_READ_BYTES", 100)
+    monkeypatch.setattr("pknd.search.matching.reading.texts.FIRST_READ_BYTES", 100)
     anna = InsideNode("Anna", tmp_path)
     (tmp_path / "manual.pdf").write_bytes(pdf(*["Keep the machine clean."] * 20, "", "Tighten the flywheel."))
     with running(anna):
@@ -214,9 +214,7 @@ def test_an_old_home_answers_while_it_is_indexed_again(
         old.pkn("publish", str(deck))
         old.pkn("comment", old.query("purchasing")[0]["item"], "Ask Will about it.")
     with monkeypatch.context() as patch:
-        patch.setattr(
-            "pknd.finding.search.indexing.background_indexing.load_pending_documents", lambda *_: []
-        )
+        patch.setattr("pknd.search.indexing.background_indexing.load_pending_documents", lambda *_: [])
         with running(anna):
             assert anna.titles("purchasing") == anna.titles('"form to purchasing"') == ["To do"]
             assert anna.query("flywheel")[0]["passage"]

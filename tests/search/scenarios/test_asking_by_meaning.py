@@ -13,8 +13,8 @@ from playwright.sync_api import expect
 from pkn_protocol.control.meaning import OFFER_MODEL, ModelOfferRequest
 from pkn_protocol.control.news import FOLLOW_NEWS, NEWS
 from pkn_protocol.control.query import QUERY, QueryRequest
-from pknd.finding.search.peers.waiting import QueryFanOut
 from pknd.formats.embedding.embedder import Embedder
+from pknd.search.peers.waiting import QueryFanOut
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.settings import MODEL_OFFERED
 from pknd.storage.store.store import Store
@@ -39,7 +39,7 @@ BY_WORDS, BY_MEANING = ["Seeds", "Vacation"], ["Vacation", "Seeds"]
 
 @pytest.fixture(autouse=True)
 def _patience_for_a_busy_machine(monkeypatch):
-    monkeypatch.setattr("pknd.finding.search.meaning.model._ANSWER_TIMEOUT_SECONDS", 60)
+    monkeypatch.setattr("pknd.search.meaning.model._ANSWER_TIMEOUT_SECONDS", 60)
 
 
 @pytest.fixture
@@ -168,7 +168,7 @@ def test_waiting_longer_after_the_new_order_asks_the_peers_again(short_chain, ch
         await asyncio.Event().wait()
         yield
 
-    monkeypatch.setattr("pknd.finding.search.peers.waiting.ask_peer", silent)
+    monkeypatch.setattr("pknd.search.peers.waiting.ask_peer", silent)
     visit = Visit(chromium, anna)
     page = visit.page
     page.goto(urljoin(page.url, f"/search?q={LEAVE}&wait=1"))
@@ -204,7 +204,7 @@ def test_the_model_is_offered_once_and_never_downloaded_unasked(short_chain, chr
 
 
 def test_a_home_with_many_texts_gets_one_offer_and_a_no_is_remembered(anna, chromium, monkeypatch):
-    monkeypatch.setattr("pknd.finding.search.meaning.offer._MIN_TEXTS", 2)
+    monkeypatch.setattr("pknd.search.meaning.offer._MIN_TEXTS", 2)
     monkeypatch.setattr("pkn_cli.output.meaning.is_terminal", lambda _: True)
 
     def is_offered_on_terminal():
@@ -235,7 +235,7 @@ def test_a_home_with_many_texts_gets_one_offer_and_a_no_is_remembered(anna, chro
 
 
 def test_a_team_as_start_page_offers_the_model_for_its_languages(anna, monkeypatch):
-    monkeypatch.setattr("pknd.finding.search.meaning.offer._MIN_TEXTS", 1)
+    monkeypatch.setattr("pknd.search.meaning.offer._MIN_TEXTS", 1)
     anna.pkn("team", "new", "aero")
     anna.publish("# Urlaub\n\nDer Antrag geht an die Leitung.\n", "--to", "aero", "--lang", "de")
     settle()

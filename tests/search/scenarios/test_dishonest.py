@@ -30,7 +30,7 @@ MINUTE = 60_000
 async def test_a_strangers_question_is_answered_and_not_passed_on(tmp_path: Path) -> None:
     ann, near, stranger = Inside("Ann", tmp_path), Liar("near"), Liar("stranger")
     async with ann.running() as daemon, linked(near, daemon), linked(stranger, daemon) as link:
-        await daemon.library.items.publish(PublishRequest(text="# Turbulence here", audience="public"))
+        await daemon.items.service.publish(PublishRequest(text="# Turbulence here", audience="public"))
         await daemon.social.people.trust(did_key(near.party.author), petname="near")
         assert len(await asked(link, number=1)) == 1
         assert near.asked == []
@@ -153,7 +153,7 @@ async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone
         assert daemon.network.channel.connections
         assert await found_titles(daemon, "turbulence") == []
         request = QueryRequest(query="buns", scope=Scope.LOCAL)
-        [hit] = [update async for update in daemon.finding.queries.query(request)][-1].result.hits
+        [hit] = [update async for update in daemon.search.queries.query(request)][-1].result.hits
         assert (hit.title, hit.doubted) == ("Buns", True)
 
 
@@ -192,15 +192,15 @@ async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
         for name, data in files.items():
             path = tmp_path / name
             path.write_bytes(data)
-            await a.library.items.publish(PublishRequest(path=str(path), audience="public"))
+            await a.items.service.publish(PublishRequest(path=str(path), audience="public"))
         noted = PublishRequest(url="https://example.org/flow", text="Turbulence, read.", audience="public")
-        marked = await a.library.items.publish(noted)
+        marked = await a.items.service.publish(noted)
         for change in (EditRequest(title="Another title"), EditRequest(text="Turbulence, read again.")):
-            marked = await a.library.items.edit(marked.id, change)
-        await a.library.items.publish(PublishRequest(url="https://example.org/air", audience="public"))
+            marked = await a.items.service.edit(marked.id, change)
+        await a.items.service.publish(PublishRequest(url="https://example.org/air", audience="public"))
         shortcut = tmp_path / "Swirls.url"
         shortcut.write_bytes(b"[InternetShortcut]\r\nURL=https://example.net/vortices\r\n")
-        await a.library.items.publish(PublishRequest(path=str(shortcut), audience="public"))
+        await a.items.service.publish(PublishRequest(path=str(shortcut), audience="public"))
         await b.social.people.trust(did_key(a.social.people.view.me), petname="Ann")
         await b.network.channel.dial("127.0.0.1", a.network.channel.port)
         await settle()
@@ -234,11 +234,11 @@ async def test_an_item_whose_content_cannot_be_what_it_says_harms_no_query(tmp_p
     record = liar.note("Turbulence there", time=ann.now() - 1, payload=payload)
     async with ann.running() as daemon, linked(liar, daemon) as link:
         await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
-        await daemon.library.items.publish(PublishRequest(text="# Turbulence here", audience="public"))
+        await daemon.items.service.publish(PublishRequest(text="# Turbulence here", audience="public"))
         await liar.push(link, [record])
         await taken(ann, record)
         assert sorted(await found_titles(daemon, "turbulence")) == ["Turbulence here", "Turbulence there"]
         assert (await found_titles(daemon, '"turbulence here"'))[0] == "Turbulence here"
-        shown = await daemon.library.items.show(cid_text(record.id), fetch=False, timeout_s=5)
+        shown = await daemon.items.service.show(cid_text(record.id), fetch=False, timeout_s=5)
         assert shown.title == "Turbulence there"
         assert len(await asked(link, number=3)) == 2

@@ -23,11 +23,11 @@ from pkn_protocol.control.news import Watch, WatchRequest
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import AuthorId, did_key
-from pknd.faces.web.search.addresses import parse_params, saved_search_address
-from pknd.finding.search.peers.peer_query import filters_of
-from pknd.finding.search.unquoted_retry import final_result
-from pknd.library.reading.filters import resolve_filters
+from pknd.frontends.web.search.addresses import parse_params, saved_search_address
+from pknd.items.reading.filters import resolve_filters
 from pknd.network.devices.topics import _watch_digest
+from pknd.search.peers.peer_query import filters_of
+from pknd.search.unquoted_retry import final_result
 from pknd.storage.store.news.watches import SavedWatch
 from pknd.storage.store.records.lookup import ItemFilter, passes_filter
 from pknd.storage.store.records.lookup import list_items as list_stored_items
@@ -120,13 +120,13 @@ def test_the_command_line_and_its_advice_keep_every_filter(tmp_path):
 
 
 async def test_a_saved_search_keeps_every_filter_on_all_computers(anna):
-    await anna.daemon.finding.news.save_search("seals", EVERY_FILTER.applied_to(WatchRequest("seal")))
+    await anna.daemon.search.news.save_search("seals", EVERY_FILTER.applied_to(WatchRequest("seal")))
     await join(laptop := another_machine(anna), anna)
     async with laptop.running():
         await meet(laptop, anna)
         await settle()
         for computer in anna, laptop:
-            (watch,) = (await computer.daemon.finding.news.list_watches()).watches
+            (watch,) = (await computer.daemon.search.news.list_watches()).watches
             assert Filters.of(watch) == EVERY_FILTER
 
 
@@ -154,7 +154,7 @@ async def test_a_peer_gets_every_filter_but_those_that_the_asker_applies(anna):
     async with linked(friend, anna.daemon):
         await anna.daemon.social.people.trust(did_key(friend.party.author), petname="friend")
         request = replace(EVERY_FILTER, circle="public").applied_to(QueryRequest("seal"))
-        await final_result(anna.daemon.finding.queries.query(request))
+        await final_result(anna.daemon.search.queries.query(request))
     (ask,) = friend.asked
     received = replace(
         Filters.of(filters_of(ask, 0)), author=did_key(ask.author), sections=False, conditions=ask.filters
@@ -164,7 +164,7 @@ async def test_a_peer_gets_every_filter_but_those_that_the_asker_applies(anna):
 
 
 async def test_each_filter_narrows_stored_items_and_peers_answers_alike(anna):
-    await anna.daemon.library.items.publish(
+    await anna.daemon.items.service.publish(
         PublishRequest(text="Which seal?", kind=Kind.QUESTION, audience="public")
     )
 
@@ -191,7 +191,7 @@ async def test_the_search_form_sends_every_filter_again(anna):
 
 async def test_a_filter_typed_alone_in_the_browser_lists_its_notes(anna):
     for title, tags in ("Alpha", ("pump", "urgent")), ("Beta", ("pump",)):
-        await anna.daemon.library.items.publish(PublishRequest(text=f"# {title}", tags=tags))
+        await anna.daemon.items.service.publish(PublishRequest(text=f"# {title}", tags=tags))
     async with browser_of(anna.daemon) as browser:
         for query in "tag:urgent", "tag:pump&tag=urgent", "tag:urgent+author:me+kind:note+since:7d":
             status, page = await browser.get(f"/search?q={query}")

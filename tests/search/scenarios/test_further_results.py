@@ -70,17 +70,17 @@ async def test_further_results_are_checked_again_and_no_new_one_joins_them(anna,
     items, _ = await first_screen(anna, browser)
     link = further_links((await browser.get(f"{SEARCH}+title:Batch", Accept="text/html"))[1])[0]
     titles = [title for title, _, _ in rows_of((await browser.get(link))[1])]
-    library = anna.daemon.library
-    await library.items.edit(
+    library = anna.daemon.items
+    await library.service.edit(
         items[titles[0]], EditRequest(text="# Waste\n\nThe resin mould cracked.", title="Waste")
     )
-    await library.items.edit(items[titles[1]], EditRequest(text=f"# {titles[1]}\n\nA new resin mould."))
+    await library.service.edit(items[titles[1]], EditRequest(text=f"# {titles[1]}\n\nA new resin mould."))
     await published(anna, "# Batch of resin moulds\n\nA resin mould.")
     rows = rows_of((await browser.get(link))[1])
     assert [title for title, _, _ in rows] == titles[1:]
     assert rows[0][1].endswith("A new resin mould.")
 
-    await library.items.retract(items[titles[2]])
+    await library.service.retract(items[titles[2]])
     assert titles[2] not in [title for title, _, _ in rows_of((await browser.get(link))[1])]
 
 
@@ -89,13 +89,13 @@ async def test_a_further_result_that_no_longer_matches_is_left_out(anna, browser
     link = further_links((await browser.get(f"{SEARCH}+-cracked", Accept="text/html"))[1])[0]
     titles = [title for title, _, _ in rows_of((await browser.get(link))[1])]
     for title, text in zip(titles, ("The resin mould cracked.", "Nothing was made."), strict=False):
-        await anna.daemon.library.items.edit(items[title], EditRequest(text=f"# {title}\n\n{text}"))
+        await anna.daemon.items.service.edit(items[title], EditRequest(text=f"# {title}\n\n{text}"))
     assert [title for title, _, _ in rows_of((await browser.get(link))[1])] == titles[2:]
 
 
 async def test_a_further_result_is_quoted_from_the_concurrent_version_that_matches(anna, browser):
     await fill_first_screen(anna)
-    items = anna.daemon.library.items
+    items = anna.daemon.items.service
     steps = "\n\n".join(f"Step {number} is done." for number in range(40))
     page = await items.publish(PublishRequest(text=f"# Log\n\nFirst.\n\n{steps}\n\nLast.\n"))
     for first, last in ("A resin mould.", "Last."), ("First.", "Over."):

@@ -6,8 +6,8 @@ from __future__ import annotations
 import pytest
 
 from pkn_protocol.records.ids import parse_cid
-from pknd.faces.notifications.backlog import Backlog
-from pknd.finding.looking.results import LateResults
+from pknd.frontends.notifications.backlog import Backlog
+from pknd.ongoing_searches.results import LateResults
 from pknd.storage.store.records.quotas.supplied import is_reserved
 from tests.support.chain import chain, link, publish, run  # noqa: F401
 from tests.support.inside_node import settle
@@ -41,7 +41,7 @@ def test_a_query_that_is_being_prepared_is_not_sent_after_all(friend_asleep, que
 
     async def rank_during_act(self, search):
         if act == "remove":
-            await anna.inside.daemon.finding.ongoing_searches.erase("zeolite")
+            await anna.inside.daemon.search.ongoing_searches.erase("zeolite")
         else:
             now = anna.inside.now()
             await anna.inside.env.store.pause.on_unknown_own_record(now, now=now)
@@ -61,11 +61,11 @@ def test_opening_one_of_two_results_brings_no_second_notification(chain):
     keep_looking(anna, "zeolite")
     wake(carla, anna, chain[2])
     daemon = anna.inside.daemon
-    backlog = Backlog(anna.inside.env, daemon.social.people, daemon.finding.news, "screen")
+    backlog = Backlog(anna.inside.env, daemon.social.people, daemon.search.news, "screen")
     pending = run(backlog.next_notification())
     assert pending.notification.title == "Your search found 2 results, first Zeolite"
     run(backlog.mark_shown(pending))
-    assert run(daemon.finding.news.mark_item_seen(second))
+    assert run(daemon.search.news.mark_item_seen(second))
     assert run(backlog.next_notification()) is None
 
 

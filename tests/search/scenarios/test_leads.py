@@ -150,7 +150,7 @@ def test_leads_choose_no_language_fill_no_sidebar_and_miss_no_text(short_chain):
     invent(carla, [lead.device_record(), lead.record("bookmark", BOOKMARK)])
     assert anna.pkn("status")["leads"]["summaries"] == 2
     assert run(store.read(language_totals)) == before
-    assert run(anna.inside.daemon.finding.model_offers.suggest_model()) == "english"
+    assert run(anna.inside.daemon.search.model_offers.suggest_model()) == "english"
     assert not run(store.read(lambda db: lists_in_use(db, anna.inside.env.keys.author))).bookmarks
     assert run(store.read(missing_content_rows)) == []
 

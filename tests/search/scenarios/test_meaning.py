@@ -22,12 +22,12 @@ from pkn_cli.assistants.server import create_server
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.query import QueryRequest, QueryResult
-from pknd.finding.search.meaning.indexer import split_sentences
-from pknd.finding.search.meaning.model import Model
-from pknd.finding.search.unquoted_retry import final_result
 from pknd.formats.embedding.embedder import Embedder
 from pknd.formats.embedding.models import LENGTH_CONFIG, PUBLISHED_MODELS, fingerprint
 from pknd.formats.hub.download import CONFIG_FILE, WEIGHTS_FILE, ModelDownload, ModelError
+from pknd.search.meaning.indexer import split_sentences
+from pknd.search.meaning.model import Model
+from pknd.search.unquoted_retry import final_result
 from tests.support.harness import Node, running, wait_for
 from tests.support.homes import damage
 from tests.support.inside import Inside
@@ -41,7 +41,7 @@ from tests.support.settling import settle
 from tests.support.sharing import rows
 
 needs_model = pytest.mark.needs("model")
-PATIENCE = "pknd.finding.search.meaning.model._ANSWER_TIMEOUT_SECONDS"
+PATIENCE = "pknd.search.meaning.model._ANSWER_TIMEOUT_SECONDS"
 DAYS_OFF = "How many days off do I get?"
 VACATION = "# Vacation\n\nEach employee has five weeks of paid leave a year."
 BREAD = "# Sourdough\n\nFeed the starter, knead the dough and bake the loaf."
@@ -65,7 +65,7 @@ def _patience_for_a_busy_machine(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def ask(person: Inside, words: str, **more: Any) -> QueryResult:
-    return await final_result(person.daemon.finding.queries.query(QueryRequest(words, **more)))
+    return await final_result(person.daemon.search.queries.query(QueryRequest(words, **more)))
 
 
 async def found(person: Inside, words: str, **more: Any) -> list[str]:
@@ -75,14 +75,14 @@ async def found(person: Inside, words: str, **more: Any) -> list[str]:
 async def embedded(person: Inside) -> int:
     """Let the model embed all items, and count them."""
     await settle()
-    state = await person.daemon.finding.meaning.state()
+    state = await person.daemon.search.meaning.state()
     assert state.ready and state.done == state.total, state
     return state.done
 
 
 async def alerts(person: Inside) -> str:
     await settle()
-    return "\n".join(one.text for one in await person.daemon.faces.report.alerts())
+    return "\n".join(one.text for one in await person.daemon.frontends.report.alerts())
 
 
 def workers() -> list[psutil.Process]:
@@ -123,7 +123,7 @@ async def test_a_friends_notes_are_found_in_other_words(
         assert not hit.by_meaning
         assert "Similar meaning" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
         assert "Vacation" not in (await browser.get(f"/search?part=list&q={DAYS_OFF}"))[1]
-        experts = await anna.daemon.finding.expert_search.find_experts(WhoRequest(DAYS_OFF))
+        experts = await anna.daemon.search.expert_search.find_experts(WhoRequest(DAYS_OFF))
         assert [one.author_name for one in experts.people] == ["Bruno"]
 
         for binding in ("-weeks", '-"paid leave"', '"days off"', "tag:food", "kind:file"):
@@ -134,15 +134,15 @@ async def test_a_friends_notes_are_found_in_other_words(
         assert await found(anna, "making bread") == ["Sourdough"]
         assert await found(bruno, "making bread") == []
 
-        await anna.daemon.library.items.edit(bread, EditRequest(text="# Holidays\n\nStaff get 25 days off."))
+        await anna.daemon.items.service.edit(bread, EditRequest(text="# Holidays\n\nStaff get 25 days off."))
         assert await embedded(anna) == 3
         assert await found(anna, "making bread") == []
-        related = await anna.daemon.finding.expert_search.find_related(bread, limit=5)
+        related = await anna.daemon.search.expert_search.find_related(bread, limit=5)
         assert "Vacation" in [one.title for one in related.items]
 
         workers()[0].kill()
         assert await found(anna, DAYS_OFF) == ["Holidays", "Vacation"]
-        await bruno.daemon.library.items.retract(vacation)
+        await bruno.daemon.items.service.retract(vacation)
         assert await embedded(anna) == 2
         assert await found(anna, DAYS_OFF) == ["Holidays"]
         assert len(rows(anna, "SELECT doc FROM embedding")) == 2
@@ -162,7 +162,7 @@ async def test_an_edit_embeds_its_changed_passages_alone(
     long = "".join(
         f"Room {number} has a desk, a lamp and a window that looks onto the yard.\n" for number in range(50)
     )
-    text, items = f"{OFFICE}\n## Rooms\n{long}", anna.daemon.library.items
+    text, items = f"{OFFICE}\n## Rooms\n{long}", anna.daemon.items.service
     office = await published(anna, text)
     await embedded(anna)
     asked, embed = list[str](), Model.embed
@@ -188,7 +188,7 @@ async def test_an_edit_embeds_its_changed_passages_alone(
     await items.edit(office, EditRequest(text="# Office\n\nIt is closed."))
     count = "SELECT count(*) FROM former_embedding"
     assert await anna.env.store.read(lambda db: db.execute(count).fetchone()) == (1,)
-    await anna.daemon.library.items.old_versions.drop(office)
+    await anna.daemon.items.service.old_versions.drop(office)
     assert await anna.env.store.read(lambda db: db.execute(count).fetchone()) == (0,)
 
 

@@ -14,7 +14,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.news import WatchRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import did_key
-from pknd.finding.search.unquoted_retry import final_result
+from pknd.search.unquoted_retry import final_result
 from tests.support.audience_changes import write
 from tests.support.inside import Inside
 from tests.support.liar import Liar
@@ -84,7 +84,7 @@ async def chain(tmp_path):
 
 async def search(person, words, **options):
     return await final_result(
-        person.daemon.finding.queries.query(QueryRequest(words, timeout_ms=30_000, **options))
+        person.daemon.search.queries.query(QueryRequest(words, timeout_ms=30_000, **options))
     )
 
 
@@ -95,7 +95,7 @@ async def titles(person, words, **options):
 async def saved_matches(person):
     await settle()
     found = dict[str, set[str]]()
-    for line in (await person.daemon.finding.news.news(limit=100, bundled=False)).lines:
+    for line in (await person.daemon.search.news.news(limit=100, bundled=False)).lines:
         for name in line.watches:
             found.setdefault(name, set()).add(line.item.title)
     return found
@@ -105,14 +105,14 @@ async def saved_matches(person):
 async def test_one_table_of_queries_holds_for_all_four_uses(chain):
     anna, carla, bea, dora = chain
     for words in TABLE:
-        await bea.daemon.finding.news.save_search(words, WatchRequest(words))
+        await bea.daemon.search.news.save_search(words, WatchRequest(words))
     for title, text in NOTES.items():
         await write(dora.daemon, f"# {title}\n\n{text}\n", "public")
     assert await saved_matches(bea) == {words: found for words, found in TABLE.items() if words != SLIP}
     for words, expected in TABLE.items():
         assert await titles(dora, words, scope=Scope.LOCAL) == expected, words
         assert await titles(carla, words) == await titles(anna, words) == expected, words
-        [expert] = (await bea.daemon.finding.expert_search.find_experts(WhoRequest(words))).people
+        [expert] = (await bea.daemon.search.expert_search.find_experts(WhoRequest(words))).people
         assert {item.title for item in expert.items} == expected, words
     assert await titles(anna, "paper author:Dora") == {"Printer", "Supplies"}
     assert "three letters" in (await search(anna, "paper -lo*")).hint
@@ -124,7 +124,7 @@ async def test_one_table_of_queries_holds_for_all_four_uses(chain):
 @slow
 async def test_pages_seconds_and_dates_come_from_afar(chain, tmp_path):
     anna, _, bea, dora = chain
-    await bea.daemon.finding.news.save_search("heard", WatchRequest('"to the"'))
+    await bea.daemon.search.news.save_search("heard", WatchRequest('"to the"'))
     (file := tmp_path / "manual.pdf").write_bytes(pdf("Read this first.", "Grease the flange."))
     await publish(dora, file, "public")
     talk = await publish(dora, recording(tmp_path), "public")
@@ -260,7 +260,7 @@ async def test_a_peer_finds_a_bookmark_by_its_summary_and_not_by_the_saved_page(
         return web.Response(content_type="text/html", text=page)
 
     async with RawTestServer(serve) as site:
-        await bea.daemon.library.items.publish(
+        await bea.daemon.items.service.publish(
             PublishRequest(url=str(site.make_url("/")), audience="public", fetch=True)
         )
     await settle()

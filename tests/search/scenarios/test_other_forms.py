@@ -7,7 +7,7 @@ import pytest
 
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest
-from pknd.finding.search.unquoted_retry import final_result
+from pknd.search.unquoted_retry import final_result
 from tests.support.inside import Inside
 from tests.support.machines import befriend
 from tests.support.settling import settle
@@ -43,12 +43,12 @@ async def anna(tmp_path):
 async def publish(person, title, text, lang=None):
     front_matter = f"---\nlang: {lang}\n---\n" if lang else ""
     request = PublishRequest(text=f"{front_matter}# {title}\n\n{text}\n", audience="public")
-    return (await person.daemon.library.items.publish(request)).item
+    return (await person.daemon.items.service.publish(request)).item
 
 
 async def search(person, words, **options):
     request = QueryRequest(words, timeout_ms=30_000, each=True, **options)
-    return await final_result(person.daemon.finding.queries.query(request))
+    return await final_result(person.daemon.search.queries.query(request))
 
 
 async def titles(person, words, **options):
@@ -66,7 +66,7 @@ async def test_each_form_is_found_and_marked_at_any_distance(tmp_path):
         items = {text: await publish(people[0], "Note", text) for text in QUERIES_BY_TEXT}
         path = tmp_path / "Plumber.txt"
         path.write_text("Mornings only\nAsk for a receipt\n")
-        await people[0].daemon.library.items.publish(PublishRequest(path=str(path), audience="public"))
+        await people[0].daemon.items.service.publish(PublishRequest(path=str(path), audience="public"))
         await settle()
         faults = []
         for person in people[0], people[-1]:

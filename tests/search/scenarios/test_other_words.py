@@ -12,7 +12,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.text.languages import guess_language
-from pknd.finding.search.unquoted_retry import final_result
+from pknd.search.unquoted_retry import final_result
 from tests.support.homes import unpack
 from tests.support.inside import Inside, until_so
 from tests.support.liar import Liar
@@ -44,12 +44,12 @@ FORMS = {
 async def daemon(tmp_path):
     async with Inside("Ann", tmp_path).running() as running:
         for text in NOTES:
-            await running.library.items.publish(PublishRequest(text=text))
+            await running.items.service.publish(PublishRequest(text=text))
         yield running
 
 
 async def ask(daemon, words, **more):
-    return await final_result(daemon.finding.queries.query(QueryRequest(words, **more)))
+    return await final_result(daemon.search.queries.query(QueryRequest(words, **more)))
 
 
 async def titles(daemon, words, **more):
@@ -69,7 +69,7 @@ async def test_a_typing_error_is_corrected_and_a_right_word_is_not(daemon):
     result = await ask(daemon, "reciept")
     assert [(one.word, one.instead) for one in result.corrected] == [("reciept", "receipt")]
     assert [marked(hit) for hit in result.hits] == [["receipt"]]
-    assert (await daemon.finding.expert_search.find_experts(WhoRequest("expnses"))).people
+    assert (await daemon.search.expert_search.find_experts(WhoRequest("expnses"))).people
     assert await titles(daemon, "reciept", as_typed=True) == []
     for words in ("liberal", "botched", "gravel", '"reciept"', "reciept tag:other", "flwo"):
         result = await ask(daemon, words)
@@ -95,7 +95,7 @@ async def test_compounds_are_found_as_one_word_and_as_two(daemon):
     assert await titles(daemon, "time sheet") == ["Timesheets", "Rivers"]
     [hit] = (await ask(daemon, "workflow")).hits
     assert (hit.title, marked(hit)) == ("Our work flows", ["work", "flow"])
-    await daemon.library.items.publish(PublishRequest(text="# Tools\n\nThe workflow is slow."))
+    await daemon.items.service.publish(PublishRequest(text="# Tools\n\nThe workflow is slow."))
     assert await titles(daemon, "workflows") == ["Our work flows", "Tools"]
     assert await titles(daemon, "workflow -ticket") == await titles(daemon, '"workflow"') == ["Tools"]
 
@@ -118,7 +118,7 @@ async def test_quotes_in_a_pasted_question_do_not_leave_it_empty(daemon):
 async def test_other_forms_of_a_word_are_found_in_texts_that_name_no_language(daemon):
     for lang, (text, word) in FORMS.items():
         assert guess_language(text, "en") == lang
-        await daemon.library.items.publish(PublishRequest(text=f"# 1\n\n{text}"))
+        await daemon.items.service.publish(PublishRequest(text=f"# 1\n\n{text}"))
         [hit] = (await ask(daemon, word, as_typed=True)).hits
         assert (hit.lang, len(hit.marks)) == (lang, 1)
     assert await titles(daemon, "travelo", as_typed=True) == []
@@ -142,7 +142,7 @@ async def test_nothing_found_is_never_complete_between_joining_a_team_and_its_te
     await daemon.social.circles.create("aero", CircleRequest())
     # These words fill the sketch, so only the text has the last one.
     others = " ".join(map("".join, permutations("bcdfghk", 5))) + " "
-    await daemon.library.items.publish(PublishRequest(text=f"# A\n\n{others * 3}zeppelin", audience="aero"))
+    await daemon.items.service.publish(PublishRequest(text=f"# A\n\n{others * 3}zeppelin", audience="aero"))
     link = (await daemon.network.invitations.invite(InviteRequest(circle="aero"))).invitation
     async with Inside("Ben", tmp_path).running() as ben:
 
@@ -161,12 +161,12 @@ async def test_a_verb_with_its_particle_is_found_by_their_noun(daemon):
         "# Fire\n\nA log is in the shed.",
         "# Setting up\n\nAsk.",
     ):
-        await daemon.library.items.publish(PublishRequest(text=text))
+        await daemon.items.service.publish(PublishRequest(text=text))
     assert await titles(daemon, "login") == ["Mail"]
     assert await titles(daemon, "setup") == ["Setting up"]
     assert await titles(daemon, "login -badge") == await titles(daemon, "logout") == []
     for word in ("login", "workflow"):
-        assert (await daemon.finding.expert_search.find_experts(WhoRequest(word))).people
+        assert (await daemon.search.expert_search.find_experts(WhoRequest(word))).people
 
 
 @pytest.mark.slow
@@ -198,7 +198,7 @@ async def test_arriving_lasts_until_the_texts_are_here_and_then_ends(daemon, tmp
             return await fetch(wanted)
 
         monkeypatch.setattr(ben.network.fetcher, "fetch_small", slowly)
-        await daemon.library.items.publish(PublishRequest(text="# Long\n\n" + "many words " * 500))
+        await daemon.items.service.publish(PublishRequest(text="# Long\n\n" + "many words " * 500))
         for one, other in ((daemon, ben), (ben, daemon)):
             await one.social.people.trust(did_key(other.social.people.view.me), petname="Friend")
         await ben.network.channel.dial("127.0.0.1", daemon.network.channel.port)
@@ -213,6 +213,6 @@ async def test_arriving_lasts_until_the_texts_are_here_and_then_ends(daemon, tmp
 
 @pytest.mark.slow
 async def test_a_right_word_with_a_sharp_s_is_no_typing_error(daemon):
-    await daemon.library.items.publish(PublishRequest(text="# Post\n\nDie Grüße sind nicht von mir und ihr."))
+    await daemon.items.service.publish(PublishRequest(text="# Post\n\nDie Grüße sind nicht von mir und ihr."))
     result = await ask(daemon, "Größe")
     assert result.did_you_mean and not result.corrected

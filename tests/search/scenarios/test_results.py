@@ -75,7 +75,7 @@ async def test_of_versions_that_different_people_answer_with_the_latest_is_shown
         results: list[QueryResult] = []
 
         async def answers() -> int:
-            results.extend([update.result async for update in daemon.finding.queries.query(request)])
+            results.extend([update.result async for update in daemon.search.queries.query(request)])
             return results[-1].peers_answered
 
         # A query waits only briefly for the second peer.
@@ -86,14 +86,14 @@ async def test_of_versions_that_different_people_answer_with_the_latest_is_shown
 async def test_each_factor_is_shown_and_its_weight_is_a_setting(tmp_path: Path) -> None:
     ann, ben = Inside("Ann", tmp_path), Liar("ben")
     async with ann.running() as daemon, linked(ben, daemon) as link:
-        await daemon.library.items.publish(PublishRequest(text="# Turbulence here", audience="public"))
+        await daemon.items.service.publish(PublishRequest(text="# Turbulence here", audience="public"))
         record = ben.note("Turbulence there", time=ann.now() - 400 * 86_400_000)
         await ben.push(link, [record])
         await taken(ann, record)
 
         async def hits() -> dict[str, Hit]:
             request = QueryRequest(query="turbulence", scope=Scope.LOCAL, explain=True)
-            last = [update async for update in daemon.finding.queries.query(request)][-1].result
+            last = [update async for update in daemon.search.queries.query(request)][-1].result
             for hit in last.hits:
                 assert hit.explain is not None
                 assert hit.score == pytest.approx(math.prod(hit.explain.values()))
@@ -124,7 +124,7 @@ async def test_a_phrase_that_only_a_text_could_show_is_marked_until_a_holder_ans
         await taken(ann, record)
 
         async def confirmed(query: str, scope: Scope) -> list[tuple[str, bool]]:
-            updates = [u async for u in daemon.finding.queries.query(QueryRequest(query=query, scope=scope))]
+            updates = [u async for u in daemon.search.queries.query(QueryRequest(query=query, scope=scope))]
             return [(hit.title, hit.confirmed) for hit in updates[-1].result.hits]
 
         assert await confirmed('"boundary layer"', Scope.LOCAL) == [("Flow", False)]
@@ -163,7 +163,7 @@ def test_filters_alone_are_answered_with_the_command_that_lists(tmp_path: Path) 
 async def test_what_a_trusted_person_says_of_an_item_counts_and_is_news(tmp_path: Path) -> None:
     ann, ben = Inside("Ann", tmp_path), Liar("ben")
     async with ann.running() as daemon, linked(ben, daemon) as link:
-        published = await daemon.library.items.publish(
+        published = await daemon.items.service.publish(
             PublishRequest(text="# Turbulence here", audience="public")
         )
         item = parse_cid(published.id)
@@ -173,7 +173,7 @@ async def test_what_a_trusted_person_says_of_an_item_counts_and_is_news(tmp_path
 
         async def factor() -> float:
             request = QueryRequest(query="turbulence", scope=Scope.LOCAL, explain=True)
-            last = [update async for update in daemon.finding.queries.query(request)][-1].result
+            last = [update async for update in daemon.search.queries.query(request)][-1].result
             assert last.hits[0].explain is not None
             return last.hits[0].explain["ratings"]
 

@@ -15,7 +15,7 @@ from pkn_protocol.control.news import WatchRequest
 from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
-from pknd.finding.search.unquoted_retry import final_result
+from pknd.search.unquoted_retry import final_result
 from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.links import linked
@@ -68,12 +68,12 @@ async def chain(tmp_path):
 async def publish(person, title, folder, day, tags, text):
     text = f"---\ndate: {day}\n---\n# {title}\n\n{text}\n"
     request = PublishRequest(text=text, audience="public", folder=folder, tags=tags)
-    return await person.daemon.library.items.publish(request)
+    return await person.daemon.items.service.publish(request)
 
 
 async def search(person, words, **options):
     request = QueryRequest(words, timeout_ms=30_000, **options)
-    return await final_result(person.daemon.finding.queries.query(request))
+    return await final_result(person.daemon.search.queries.query(request))
 
 
 async def titles(person, words, **options):
@@ -85,14 +85,14 @@ async def test_a_filter_means_the_same_at_any_distance_and_when_saved(chain):
     anna, ben, *_ = chain
     table = TABLE | {f"kiln -author:{did_key(anna.env.keys.author)}": set()}
     for number, words in enumerate(table):
-        await ben.daemon.finding.news.save_search(str(number), WatchRequest(words))
+        await ben.daemon.search.news.save_search(str(number), WatchRequest(words))
     for note in NOTES:
         await publish(anna, *note)
     await settle()
     for person in chain:
         assert {words: set(await titles(person, words)) for words in table} == table
         assert await titles(person, "kiln sort:newest") == ["Rota", "Glazes", "Former kilns"]
-    lines = (await ben.daemon.finding.news.news(limit=100, bundled=False)).lines
+    lines = (await ben.daemon.search.news.news(limit=100, bundled=False)).lines
     for number, words in enumerate(table):
         assert {line.item.title for line in lines if str(number) in line.watches} == table[words], words
 
@@ -135,7 +135,7 @@ async def test_no_name_from_a_filter_reaches_a_peer_now_or_later(anna):
     await anna.daemon.social.people.trust(did_key(friend.party.author), petname="secretpal")
     words = "kiln -author:secretpal -team:secretteam folder:secretbox from:secretpal -path:secretbox ext:pdf"
     for late_words in words, "oven team:secretteam":
-        await anna.daemon.finding.ongoing_searches.begin(QueryRequest(late_words))
+        await anna.daemon.search.ongoing_searches.begin(QueryRequest(late_words))
     async with linked(friend, anna.daemon):
         await settle(120)
         await search(anna, words)
@@ -153,11 +153,11 @@ async def test_no_name_from_a_filter_reaches_a_peer_now_or_later(anna):
 
 async def test_feeds_differ_by_their_filters_and_show_no_names(anna, tmp_path):
     await anna.daemon.social.circles.create("secretteam", CircleRequest())
-    await anna.daemon.finding.news.save_search("kiln, secretteam", WatchRequest("kiln", circle="secretteam"))
+    await anna.daemon.search.news.save_search("kiln, secretteam", WatchRequest("kiln", circle="secretteam"))
 
     async def export_id(query):
         request = ExportFeedRequest(str(tmp_path / "feed.xml"), FeedChoice(query=query))
-        async for _ in anna.daemon.transfer.own_feeds.export(request):
+        async for _ in anna.daemon.import_export.own_feeds.export(request):
             pass
         text = (tmp_path / "feed.xml").read_text()
         assert "secret" not in text
@@ -169,9 +169,9 @@ async def test_feeds_differ_by_their_filters_and_show_no_names(anna, tmp_path):
     ids = [await export_id(query) for query in queries]
     assert len(set(ids)) == len(ids)
     assert await export_id(queries[-1]) == ids[-1]
-    feeds = anna.daemon.transfer.own_feeds
+    feeds = anna.daemon.import_export.own_feeds
     served = await feeds.serve(FeedChoice(query=queries[0]))
-    await anna.daemon.finding.news.remove_search(queries[0])
+    await anna.daemon.search.news.remove_search(queries[0])
     assert b"secretteam" not in (await feeds.read(served.address.split("/")[-2], None))[1]
 
 

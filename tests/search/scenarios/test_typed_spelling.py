@@ -6,7 +6,7 @@ import pytest
 
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest
-from pknd.finding.search.unquoted_retry import final_result
+from pknd.search.unquoted_retry import final_result
 from tests.support.inside import Inside
 from tests.support.machines import befriend
 from tests.support.settling import settle
@@ -24,13 +24,13 @@ async def anna(tmp_path):
 
 async def publish(person, audience=None, **texts):
     for title, text in texts.items():
-        await person.daemon.library.items.publish(PublishRequest(text=text, title=title, audience=audience))
+        await person.daemon.items.service.publish(PublishRequest(text=text, title=title, audience=audience))
     await settle()
 
 
 async def ranked(person, words, limit=10):
     request = QueryRequest(words, limit=limit, each=True, as_typed=True)
-    return [hit.title for hit in (await final_result(person.daemon.finding.queries.query(request))).hits]
+    return [hit.title for hit in (await final_result(person.daemon.search.queries.query(request))).hits]
 
 
 @pytest.mark.slow

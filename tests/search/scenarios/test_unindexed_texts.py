@@ -2,7 +2,7 @@
 
 import pytest
 
-from pknd.finding.search.indexing import background_indexing
+from pknd.search.indexing import background_indexing
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
 

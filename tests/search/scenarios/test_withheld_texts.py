@@ -33,7 +33,7 @@ ALL_ROUNDS_S = STRIKE_LIMIT * BACKGROUND_INTERVAL_S
 async def found(daemon: Daemon) -> list[tuple[str, float]]:
     """Titles and the factor `claim`, best first."""
     request = QueryRequest(query="turbulence", scope=Scope.LOCAL, explain=True)
-    last = [update async for update in daemon.finding.queries.query(request)][-1]
+    last = [update async for update in daemon.search.queries.query(request)][-1]
     return [(hit.title, (hit.explain or {})["claim"]) for hit in last.result.hits]
 
 
@@ -153,6 +153,6 @@ def is_here(db: sqlite3.Connection, record: Record) -> bool:
 
 async def trusted_beside_an_own_note(daemon: Daemon, liar: Liar) -> None:
     await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
-    await daemon.library.items.publish(
+    await daemon.items.service.publish(
         PublishRequest(text="# Here\n\nSomething about turbulence, at length.", audience="public")
     )

@@ -4,7 +4,7 @@ import pytest
 
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
-from pknd.finding.search.local_search import LocalSearch
+from pknd.search.local_search import LocalSearch
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, meet
 from tests.support.page import browser_of, part_of
@@ -45,7 +45,7 @@ def local_searches(monkeypatch):
 
 
 async def publish(person, text, audience=None):
-    return (await person.daemon.library.items.publish(PublishRequest(text=text, audience=audience))).item
+    return (await person.daemon.items.service.publish(PublishRequest(text=text, audience=audience))).item
 
 
 async def first_titles(browser):
@@ -83,7 +83,7 @@ async def test_an_answer_leaves_the_hits_that_it_does_not_change_as_they_were_bu
         await meet(anna, carla)
         await settle()
         request = QueryRequest("nettles", scope=Scope.EVERYONE, timeout_ms=60_000)
-        first, *_, last = [update.result.hits async for update in anna.daemon.finding.queries.query(request)]
+        first, *_, last = [update.result.hits async for update in anna.daemon.search.queries.query(request)]
     assert [hit.title for hit in last] == ["Soup", "Dye"]
     assert last[0] is first[0]
 
@@ -96,7 +96,7 @@ async def test_the_second_request_shows_what_has_changed_since_the_first(anna, b
         assert await later_titles(browser) == {"Soup", "Tea"}
 
         await first_titles(browser)
-        await anna.daemon.library.items.retract(tea)
+        await anna.daemon.items.service.retract(tea)
         assert await later_titles(browser) == {"Soup"}
 
         await first_titles(browser)

@@ -32,7 +32,7 @@ def build(root: Path, pages: Mapping[str, Page], output: Path) -> None:
         write_sources(root, pages, sources)
         write_search(_REPOSITORY, pages, entries, sources)
         shutil.copyfile(_HERE / "manual.css", sources / "manual.css")
-        shutil.copyfile(_REPOSITORY / "pknd/pknd/faces/web/static/icon.svg", sources / "icon.svg")
+        shutil.copyfile(_REPOSITORY / "pknd/pknd/frontends/web/static/icon.svg", sources / "icon.svg")
         (project / "mkdocs.yml").write_text(yaml.safe_dump(settings, sort_keys=False), "utf-8")
         subprocess.run(
             [sys.executable, "-m", "zensical", "build", "--strict"],

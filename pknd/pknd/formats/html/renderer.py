@@ -38,9 +38,9 @@ _RENDERING_LIBRARIES = "emoji latex2mathml linkify_it markdown_it mdit_py_plugin
 _RENDERER_SOURCE_FOLDERS = (
     "formats/html",
     "formats/capture/syntax",
-    "library/links",
-    "faces/web/pages",
-    "faces/web/common",
+    "items/links",
+    "frontends/web/pages",
+    "frontends/web/common",
 )
 
 

@@ -59,7 +59,7 @@ HIDDEN_REASON = "pkn there answers only people whom it knows or has invited"
 TOR_IS_OFF = "this way needs Tor, which is off here"
 
 
-class StrangerGate(Protocol):
+class StrangerFilter(Protocol):
     """Admission policy of a machine that may hide from strangers."""
 
     def is_shut_out(self, author: AuthorId) -> bool: ...
@@ -170,7 +170,7 @@ class Network:
 
         None once the daemon is listening.
         """
-        self.gate: StrangerGate | None = None
+        self.stranger_filter: StrangerFilter | None = None
         self._keeps_port = False
         self._waiting_stranger_count = 0
         self._listener = Listener(
@@ -425,9 +425,9 @@ class Network:
             frames, peer, incoming.address, incoming.route, outbound=False, remote=remote, token=token
         )
         if (
-            self.gate
-            and self.gate.is_shut_out(peer.author)
-            and not await self._await_admission(connection, self.gate)
+            self.stranger_filter
+            and self.stranger_filter.is_shut_out(peer.author)
+            and not await self._await_admission(connection, self.stranger_filter)
         ):
             await connection.refuse(ConnectionEnd(CloseCode.BLOCKED, HIDDEN_REASON))
             return websocket
@@ -437,10 +437,14 @@ class Network:
         return websocket
 
     async def _check_claimed_author(self, author: AuthorId) -> None:
-        if self.gate and self.gate.is_shut_out(author) and not await self.gate.expects_guests():
+        if (
+            self.stranger_filter
+            and self.stranger_filter.is_shut_out(author)
+            and not await self.stranger_filter.expects_guests()
+        ):
             raise ChannelError(CloseCode.BLOCKED, HIDDEN_REASON)
 
-    async def _await_admission(self, connection: Connection, gate: StrangerGate) -> bool:
+    async def _await_admission(self, connection: Connection, stranger_filter: StrangerFilter) -> bool:
         """Wait for a stranger to present an invitation, and tell whether the stranger was admitted.
 
         Until then the connection is not passed to any service, so the stranger learns nothing.
@@ -450,7 +454,7 @@ class Network:
         self._waiting_stranger_count += 1
         try:
             async with asyncio.timeout(_ADMISSION_TIMEOUT_SECONDS):
-                await connection.await_admission(partial(gate.admit, connection.peer))
+                await connection.await_admission(partial(stranger_filter.admit, connection.peer))
         except (ChannelError, SocketEnded, TimeoutError):
             return False
         finally:

@@ -19,8 +19,8 @@ _REPEAT_JOIN_WINDOW_MS = 10 * 60_000
 
 
 @value_class
-class HiddenModeGate:
-    """The `StrangerGate` that shuts out uninvited strangers while the setting `hidden` is on."""
+class HiddenModeFilter:
+    """The `StrangerFilter` that shuts out uninvited strangers while the setting `hidden` is on."""
 
     env: Environment
     config: ConfigFile

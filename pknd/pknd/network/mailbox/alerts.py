@@ -11,7 +11,7 @@ from pkn_protocol.mailbox.bodies import Knock, Refusal
 from pkn_protocol.mailbox.catalogue import DAY_MS, HOUR_MS
 from pkn_protocol.mailbox.moving import has_move_notice
 from pkn_protocol.mailbox.writing import RETENTION_MS
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from pknd.network.mailbox.box import MAX_LISTED, Mailbox
 from pknd.network.mailbox.places.place import PlaceFailure
 from pknd.network.mailbox.state import MailboxState
@@ -152,7 +152,7 @@ def _leftover_work_alerts(status: MailboxStatus, label: str, view: PeopleView, n
         yield AlertKind.MAILBOX_DROPPED.fault(text)
 
 
-def _refused_guest_names(box: Mailbox, team: Team, now: int) -> list[str]:
+def _refused_guest_names(box: Mailbox, team: LogCircle, now: int) -> list[str]:
     """List the names of the guests who were recently refused because their link was suspended.
 
     No admin withdrew such a link. It stopped working by itself, for example when a member left or was

@@ -33,7 +33,7 @@ from pkn_protocol.mailbox.writing import UNREAD_RETENTION_MS
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Item
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.contents.carried_records import get_inner_record
@@ -116,12 +116,12 @@ class Mailbox:
         """
 
     @property
-    def teams(self) -> list[Team]:
+    def teams(self) -> list[LogCircle]:
         """The mailbox's team, followed by its sections (restricted parts of the team)."""
         return carried_teams(self._deps.people.view, self.saved.circle)
 
     @property
-    def team(self) -> Team | None:
+    def team(self) -> LogCircle | None:
         return self._deps.people.view.teams.get(self.saved.circle or "")
 
     @property
@@ -624,7 +624,7 @@ class Mailbox:
         if saved != before and saved.number:
             await self._env.store.write(lambda db: save_mailbox(db, saved))
 
-    async def _pending_removals(self) -> list[tuple[Team, dict[Cid, AuthorId]]]:
+    async def _pending_removals(self) -> list[tuple[LogCircle, dict[Cid, AuthorId]]]:
         me = self._env.keys.author
         teams = self.teams
         return await self._env.store.read(

@@ -29,7 +29,7 @@ from pkn_protocol.records.ids import Cid, dag_cbor_cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Profile, Record
 from pkn_protocol.teams.changes import Change, verified_changes
 from pkn_protocol.teams.log import ChangeLog, root_begun_by
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from pkn_protocol.values import dataclass
 from pknd.network.mailbox.local_state import carried_teams, read_membership
 from pknd.network.mailbox.state import MailboxDependencies
@@ -94,7 +94,7 @@ class LetterReader:
                 if opened.entry.name in self._opened_letters:
                     self._storage.catalogue.put(replace(opened.entry, basis=letter_state_hash(teams)))
 
-    async def _open_pending_letters(self, teams: Sequence[Team]) -> list[OpenedLetter]:
+    async def _open_pending_letters(self, teams: Sequence[LogCircle]) -> list[OpenedLetter]:
         storage = self._storage
         secrets = cover_secrets(teams)
         keys = self._env.keys
@@ -162,7 +162,7 @@ class LetterReader:
             await self._store_records(known_team, letters_by_log_root[known_team.root])
         return 0
 
-    def _verify_changes(self, opened: OpenedLetter, stored_team: Team | None) -> bytes:
+    def _verify_changes(self, opened: OpenedLetter, stored_team: LogCircle | None) -> bytes:
         """Verify the membership changes in a letter, skipping those that are already stored or verified.
 
         Return the root of the log that the changes belong to. The root tells the original team from a
@@ -195,7 +195,7 @@ class LetterReader:
             )
 
         changes = (change for opened in letters for change in opened.changes)
-        if circle != team and Team(stored_log().extended(changes), {}).followed_team_id != team:
+        if circle != team and LogCircle(stored_log().extended(changes), {}).followed_team_id != team:
             return 0, False
         order = order_letters(stored_log(), letters, self._env.now())
         for group in order.groups:
@@ -208,7 +208,7 @@ class LetterReader:
                 ).has_new_data
         return order.waits_until, is_new
 
-    async def _store_records(self, team: Team, letters: Sequence[OpenedLetter]) -> None:
+    async def _store_records(self, team: LogCircle, letters: Sequence[OpenedLetter]) -> None:
         local_state = await self._env.store.read(lambda db: read_membership(db, self._deps, team))
         member_letters = [
             opened
@@ -241,7 +241,7 @@ async def write_letters(
 
 
 def _compose_letter(
-    db: sqlite3.Connection, team: Team, plan: LetterPlan
+    db: sqlite3.Connection, team: LogCircle, plan: LetterPlan
 ) -> tuple[Letter, dict[bytes, dict[Cid, bytes]]]:
     changes = team.log.between((), plan.cover.heads)
     records = [stored.record.block for cid in plan.records if (stored := get_record(db, cid))]

@@ -19,7 +19,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.records.payload import SEALED_CHUNK_BYTES
 from pkn_protocol.records.reader_sets import is_reader_set
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from pknd.network.contents.carried_records import identity_record_ids
 from pknd.network.mailbox.state import MailboxDependencies
 from pknd.social.circles.teams.sections import read_stale_members
@@ -38,14 +38,14 @@ _MAX_KEYS_PER_PARCEL = 8
 """Most keys whose grants go into a parcel. The newest grant also has the keys before it."""
 
 
-def carried_teams(view: PeopleView, circle: str | None) -> list[Team]:
+def carried_teams(view: PeopleView, circle: str | None) -> list[LogCircle]:
     """List the teams that share a mailbox: the team itself, then its sections (restricted parts)."""
     teams = (team for team in view.teams.values() if circle and circle in (team.id, team.followed_team_id))
     return sorted(teams, key=lambda team: team.id != circle)
 
 
 def read_membership(
-    db: sqlite3.Connection, deps: MailboxDependencies, cached_team: Team
+    db: sqlite3.Connection, deps: MailboxDependencies, cached_team: LogCircle
 ) -> MailboxLocalState:
     """Read the part of the local state that says who belongs to a team.
 
@@ -74,7 +74,7 @@ def read_membership(
 
 
 def read_local_state(
-    db: sqlite3.Connection, deps: MailboxDependencies, cached_team: Team, unreadable: Collection[Cid]
+    db: sqlite3.Connection, deps: MailboxDependencies, cached_team: LogCircle, unreadable: Collection[Cid]
 ) -> MailboxLocalState:
     """Read this machine's complete local state of a team.
 
@@ -155,7 +155,7 @@ def read_parcel_state(
     )
 
 
-def read_change_stamp(db: sqlite3.Connection, me: AuthorId, teams: Collection[Team]) -> object:
+def read_change_stamp(db: sqlite3.Connection, me: AuthorId, teams: Collection[LogCircle]) -> object:
     """Read a small value that changes with the teams' logs, and with all that their mailbox carries."""
     query = "SELECT value FROM period_sum WHERE scope = ? ORDER BY author, period"
     stored_teams = [team_of(db, team.id) or team for team in teams]
@@ -169,7 +169,7 @@ def read_change_stamp(db: sqlite3.Connection, me: AuthorId, teams: Collection[Te
     return derive_key(b"sums", *sums), missing, [team.log.heads for team in stored_teams]
 
 
-def epoch_secrets(db: sqlite3.Connection, team: Team) -> dict[bytes, bytes]:
+def epoch_secrets(db: sqlite3.Connection, team: LogCircle) -> dict[bytes, bytes]:
     return {tag: epoch.key.secret for tag in team.epochs if (epoch := epoch_of(db, tag))}
 
 

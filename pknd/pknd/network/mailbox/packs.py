@@ -21,7 +21,7 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.fields import TooNew
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, raw_cid
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from pknd.network.contents.carried_records import CarriedRecords, load_records, store_payloads
 from pknd.network.mailbox.local_state import epoch_secrets, payload_of, read_membership
 from pknd.network.mailbox.places.place import PlaceError, PlaceFailure
@@ -71,7 +71,7 @@ class Packs:
         db: sqlite3.Connection,
         deps: MailboxDependencies,
         storage: MailboxStorage,
-        teams: Iterable[Team],
+        teams: Iterable[LogCircle],
     ) -> None:
         self._deps = deps
         self._store = deps.env.store
@@ -278,7 +278,7 @@ def _compare_pack_with_store(
 
 
 def _find_erased_records(
-    db: sqlite3.Connection, team: Team, records: Iterable[tuple[Record, Record]]
+    db: sqlite3.Connection, team: LogCircle, records: Iterable[tuple[Record, Record]]
 ) -> dict[Cid, Cid]:
     """Find which of a pack's records the store would refuse, because they were erased.
 

@@ -37,7 +37,7 @@ from pkn_protocol.mailbox.writing import (
     update_void_times,
 )
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from pknd.base.version import PEER_AGENT
 from pknd.network.contents.carried_records import get_inner_record
 from pknd.network.mailbox.evidence import record_deliveries, record_member_activity
@@ -77,7 +77,7 @@ class RoundRunner:
         self._parcels = Parcels(deps, storage, status, self._upload_limit, self._unreadable_payloads)
 
     async def run(
-        self, teams: Sequence[Team], saved: SavedMailbox, *, began: int, is_former_place: bool
+        self, teams: Sequence[LogCircle], saved: SavedMailbox, *, began: int, is_former_place: bool
     ) -> None:
         """Run one round. All reading comes before any writing, so that a full storage still delivers.
 
@@ -109,13 +109,13 @@ class RoundRunner:
             await self._post_all_team_files(local_states, packs, saved, began=began, has_turn=is_turn_due)
         await self._tell_removed_devices(local_states[0], is_former_place=is_former_place)
 
-    async def accept_unread_work(self, team: Team, people: Collection[AuthorId]) -> None:
+    async def accept_unread_work(self, team: LogCircle, people: Collection[AuthorId]) -> None:
         """Store the records of these former members that wait in a team's packs."""
         packs = await self._load_packs([team])
         local_state = await self._read_local_state(team)
         await self._unread_work.accept(self._take_snapshot(local_state), packs, people)
 
-    async def decide_on_guest(self, team: Team, guest: AuthorId, *, admits: bool) -> None:
+    async def decide_on_guest(self, team: LogCircle, guest: AuthorId, *, admits: bool) -> None:
         """Admit or decline a guest, and remove them from the waiting guests in the status."""
         local_state = await self._read_local_state(team)
         await answer_requests(self._deps, self._storage, self._take_snapshot(local_state), {guest: admits})
@@ -123,13 +123,13 @@ class RoundRunner:
             person: late_guest for person, late_guest in self._status.guests.items() if person != guest
         }
 
-    async def _read_new_files(self, teams: Sequence[Team]) -> None:
+    async def _read_new_files(self, teams: Sequence[LogCircle]) -> None:
         await self._storage.read_messages(cover_secrets(teams))
         packs = await self._load_packs(teams)
         await packs.read_new()
 
     async def _read_teams(
-        self, teams: Sequence[Team], packs: Packs, *, is_former_place: bool
+        self, teams: Sequence[LogCircle], packs: Packs, *, is_former_place: bool
     ) -> list[MailboxLocalState]:
         """Act on the files of each team, write the changes that are due, and return the resulting states."""
         people_version = self._env.store.changes.count(Topic.PEOPLE)
@@ -140,7 +140,7 @@ class RoundRunner:
             local_states = [await self._read_local_state(team) for team in teams]
         return local_states
 
-    async def _read_team(self, team: Team, packs: Packs, *, is_former_place: bool) -> MailboxLocalState:
+    async def _read_team(self, team: LogCircle, packs: Packs, *, is_former_place: bool) -> MailboxLocalState:
         """Retry a team's packs, note its members' activity, and answer requests to join."""
         local_state = await self._read_local_state(team)
         retry_packs = await asyncio.to_thread(packs_to_retry, self._take_snapshot(local_state))
@@ -156,7 +156,7 @@ class RoundRunner:
         await answer_requests(self._deps, self._storage, snapshot)
         return local_state
 
-    def _record_newest_receipt_time(self, team: Team, snapshot: MailboxSnapshot) -> None:
+    def _record_newest_receipt_time(self, team: LogCircle, snapshot: MailboxSnapshot) -> None:
         """Pass the time of the newest receipt of another member to the check of clocks."""
         covers = [
             file.cover
@@ -341,10 +341,10 @@ class RoundRunner:
                 raise
             self._upload_limit.refused_ids.add(sealed)
 
-    async def _load_packs(self, teams: Sequence[Team]) -> Packs:
+    async def _load_packs(self, teams: Sequence[LogCircle]) -> Packs:
         return await self._env.store.read(lambda db: Packs(db, self._deps, self._storage, teams))
 
-    async def _read_local_state(self, team: Team) -> MailboxLocalState:
+    async def _read_local_state(self, team: LogCircle) -> MailboxLocalState:
         return await self._env.store.read(
             lambda db: read_local_state(
                 db, self._deps, team, self._unreadable_payloads | self._upload_limit.refused_ids

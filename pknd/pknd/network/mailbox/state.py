@@ -10,7 +10,7 @@ from pathlib import Path
 from pkn_protocol.control.mailboxes import LateGuest
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.sections import followed_team
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle, LogCircle
 from pkn_protocol.values import value_class
 from pknd.formats.http_client.routes import RouteChooser
 from pknd.network.contents.fetcher import Fetcher
@@ -96,5 +96,5 @@ def state_from_log(view: PeopleView, circle: AnyCircle) -> MailboxState:
     """Build a mailbox's state from the team's log alone. A section uses the mailbox of its team."""
     team = view.circles.get(followed_team(circle) or circle.id, circle)
     return MailboxState(
-        team.id, circle_label(view, team), team.mailbox_hint if isinstance(team, Team) else None
+        team.id, circle_label(view, team), team.mailbox_hint if isinstance(team, LogCircle) else None
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.records.circles import EpochKey
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle, LogCircle
 from pknd.social.circles.single_owner.roster_membership import RosterMembership
 from pknd.social.circles.teams.sections import read_stale_members
 from pknd.social.circles.teams.team_membership import TeamMembership
@@ -22,7 +22,7 @@ The two classes in this union have the same methods, which `TeamMembership` docu
 
 def membership(circle: AnyCircle) -> Membership:
     """Return the member operations that fit the kind of circle: one owner, or several admins."""
-    return TeamMembership(circle) if isinstance(circle, Team) else RosterMembership(circle)
+    return TeamMembership(circle) if isinstance(circle, LogCircle) else RosterMembership(circle)
 
 
 def stored_membership(db: sqlite3.Connection, audience: str | None) -> Membership | None:

@@ -23,7 +23,7 @@ from pkn_protocol.teams.sections import (
     people_added_since,
     people_due_for_removal,
 )
-from pkn_protocol.teams.team import AnyCircle, Team, readers_of
+from pkn_protocol.teams.team import AnyCircle, LogCircle, readers_of
 from pkn_protocol.trust.colleagues import Colleagues, record_distance
 from pkn_protocol.trust.graph import HORIZON, distances, introducers, weights
 from pkn_protocol.trust.leads import Partners
@@ -101,7 +101,7 @@ class PeopleView:
     """
     untrusted: frozenset[AuthorId] = frozenset()
     """People whom the user has ceased to trust or to block. A friend's vouch does not outweigh that."""
-    teams: Mapping[str, Team] = field(default_factory=dict)
+    teams: Mapping[str, LogCircle] = field(default_factory=dict)
     """The circles that have a change log, and so can have several admins.
 
     Circles that the user has left are included. Sections (restricted parts of a team) come last, so that

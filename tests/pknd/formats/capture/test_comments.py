@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from pkn_protocol.records.hidden import inserted
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.syntax.comments import HTML, MARKDOWN, without_comments
-from pknd.library.contents.hidden_comments import split_hidden_comments
+from pknd.items.contents.hidden_comments import split_hidden_comments
 
 
 @pytest.mark.parametrize(

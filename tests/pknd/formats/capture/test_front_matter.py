@@ -14,7 +14,7 @@ from pknd.formats.capture.fields.front_matter import MAX_FRONT_MATTER_CHARS
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.sources.publish import capture_input
+from pknd.items.sources.publish import capture_input
 
 BODY = "# Diary\n\nOnly for me.\n"
 READ = {

@@ -8,7 +8,7 @@ import pytest
 
 from pknd.formats.capture.files import reading
 from pknd.formats.capture.parsed_content import ParsedContent
-from pknd.library.contents.hidden_comments import strip_hidden_comments
+from pknd.items.contents.hidden_comments import strip_hidden_comments
 
 FILLER = "Die Tür zum Garten war schön und grün.\n\n" * 3_000
 

@@ -12,8 +12,8 @@ from pknd.formats.capture.parsed_content import CaptureError, ParsedContent
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.html import searchable_text
 from pknd.formats.capture.syntax.org import ORG
-from pknd.library.contents.hidden_comments import copy_hidden_comments, strip_hidden_comments
-from pknd.library.links.file_names import FileNameIndex
+from pknd.items.contents.hidden_comments import copy_hidden_comments, strip_hidden_comments
+from pknd.items.links.file_names import FileNameIndex
 from tests.support.documents import cell, notebook
 
 

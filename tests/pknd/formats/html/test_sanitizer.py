@@ -10,7 +10,7 @@ from pkn_protocol.control.items import Linked
 from pknd.formats.html.renderer import Renderer
 from pknd.formats.html.rendering import markdown_html
 from pknd.formats.html.sanitizer import sanitize_html
-from pknd.library.links.resolved import Links
+from pknd.items.links.resolved import Links
 
 LINKED = {"stall.md": "/items/stall", "smoke.png": "/items/smoke", "[[Nest boxes|boxes]]": "/items/boxes"}
 

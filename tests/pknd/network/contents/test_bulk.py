@@ -76,14 +76,14 @@ async def arrived(inside: Inside, cid: Cid) -> None:
 
 
 async def published(one: Inside, path: Path, audience: str = "public") -> Cid:
-    made = await one.daemon.library.items.publish(PublishRequest(path=str(path), audience=audience))
+    made = await one.daemon.items.service.publish(PublishRequest(path=str(path), audience=audience))
     return parse_cid(made.id)
 
 
 async def fetched(inside: Inside, cid: Cid) -> FetchSummary:
     last: Progress | FetchSummary | None = None
     async with asyncio.timeout(PATIENCE_SECONDS):
-        async for step in inside.daemon.library.items.fetch(cid_text(cid), timeout_s=PATIENCE_SECONDS):
+        async for step in inside.daemon.items.service.fetch(cid_text(cid), timeout_s=PATIENCE_SECONDS):
             last = step
     assert isinstance(last, FetchSummary)
     return last
@@ -91,7 +91,7 @@ async def fetched(inside: Inside, cid: Cid) -> FetchSummary:
 
 async def whole(inside: Inside, cid: Cid, **bounds: int) -> bytes:
     async with asyncio.timeout(PATIENCE_SECONDS):
-        got = await inside.daemon.library.items.payload(
+        got = await inside.daemon.items.service.payload(
             cid_text(cid), timeout_s=PATIENCE_SECONDS, hidden=False, saves=False, **bounds
         )
         return b"".join([chunk async for chunk in got.chunks])
@@ -295,7 +295,7 @@ async def test_a_reader_gets_the_beginning_while_the_rest_comes_and_may_leave(tm
     async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
-        got = await ben.daemon.library.items.payload(cid_text(item), timeout_s=PATIENCE_SECONDS)
+        got = await ben.daemon.items.service.payload(cid_text(item), timeout_s=PATIENCE_SECONDS)
         first = await anext(got.chunks)
         assert first == data[:MB]
         await got.chunks.aclose()
@@ -486,7 +486,7 @@ async def test_a_block_that_two_have_brought_counts_once(
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
         row = ben.env.store.read_blocking(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])
-        async for step in ben.daemon.library.items.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS):
+        async for step in ben.daemon.items.service.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS):
             if isinstance(step, Progress):
                 assert step.done <= ben.env.store.read_blocking(lambda db: sum_record_bytes(db, row))
         assert isinstance(step, FetchSummary) and step.complete
@@ -536,11 +536,11 @@ async def test_an_item_that_is_retracted_while_it_comes_leaves_nothing(tmp_path:
     async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, data))
         await arrived(ben, item)
-        fetch = ben.daemon.library.items.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS)
+        fetch = ben.daemon.items.service.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS)
         async for step in fetch:
             if isinstance(step, Progress) and step.done:
                 break
-        await ann.daemon.library.items.retract(cid_text(item))
+        await ann.daemon.items.service.retract(cid_text(item))
         async with asyncio.timeout(PATIENCE_SECONDS):
             async for _ in fetch:
                 continue
@@ -569,7 +569,7 @@ async def test_an_item_that_follows_a_removed_one_gets_none_of_its_download(tmp_
         row, last = ben.env.store.read_blocking(lambda db: db.execute(rows, (item,)).fetchone())
         await ben.env.store.write(lambda db: remove_records(db, range(row, last + 1)))
         await ben.env.store.write(forget_deleted_rows)
-        await ben.daemon.library.items.publish(PublishRequest(text="Mine.", audience="public"))
+        await ben.daemon.items.service.publish(PublishRequest(text="Mine.", audience="public"))
         following = ben.env.store.read_blocking(lambda db: get_by_rowid(db, row))
         assert following is not None and following.record.id != item
         may_come.set()
@@ -588,9 +588,9 @@ async def test_what_is_retracted_elsewhere_does_not_break_what_is_on_its_way(
         others = [await published(ben, written(tmp_path, b"a note", f"{n}.txt")) for n in range(3)]
         await arrived(ben, item)
         async with asyncio.timeout(PATIENCE_SECONDS):
-            async for step in ben.daemon.library.items.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS):
+            async for step in ben.daemon.items.service.fetch(cid_text(item), timeout_s=PATIENCE_SECONDS):
                 if isinstance(step, Progress) and step.done and others:
-                    await ben.daemon.library.items.retract(cid_text(others.pop()))
+                    await ben.daemon.items.service.retract(cid_text(others.pop()))
         assert isinstance(step, FetchSummary) and step.complete
         assert await whole(ben, item) == data
 
@@ -600,10 +600,10 @@ async def test_a_text_is_shown_once_it_came(tmp_path: Path) -> None:
     async with two(tmp_path) as (ann, ben):
         item = await published(ann, written(tmp_path, text.encode(), "tides.txt"))
         await arrived(ben, item)
-        detail = await ben.daemon.library.items.show(cid_text(item), fetch=False, timeout_s=1)
+        detail = await ben.daemon.items.service.show(cid_text(item), fetch=False, timeout_s=1)
         assert detail.text_state is TextState.UNREACHABLE
         assert (await fetched(ben, item)).complete
-        detail = await ben.daemon.library.items.show(cid_text(item), fetch=False, timeout_s=1)
+        detail = await ben.daemon.items.service.show(cid_text(item), fetch=False, timeout_s=1)
         assert detail.text_state is TextState.CUT and detail.text is not None
         assert text.startswith(detail.text)
 

@@ -17,7 +17,7 @@ from pkn_protocol.control.work import IMPORT, ImportRequest, VerifyRequest, Veri
 from pkn_protocol.records.ids import Cid, did_key, parse_cid, raw_cid
 from pkn_protocol.records.model import Item, Payload
 from pknd.base.errors import DomainError
-from pknd.library.contents.verifier import Verifier
+from pknd.items.contents.verifier import Verifier
 from pknd.network.channel.connection import Connection
 from pknd.storage.store.contents.blocks import MAX_IN_ROW_BYTES
 from pknd.storage.store.contents.files import BlockFiles
@@ -43,7 +43,7 @@ def spoil(home: Path) -> int:
 
 
 async def published(one: Inside, path: Path, audience: str) -> str:
-    return (await one.daemon.library.items.publish(PublishRequest(path=str(path), audience=audience))).id
+    return (await one.daemon.items.service.publish(PublishRequest(path=str(path), audience=audience))).id
 
 
 async def meet(one: Inside, other: Inside, item: str) -> None:
@@ -57,7 +57,7 @@ async def meet(one: Inside, other: Inside, item: str) -> None:
 
 async def read(one: Inside, item: str, **bounds: int) -> bytes:
     async with asyncio.timeout(40):
-        got = await one.daemon.library.items.payload(item, timeout_s=10, hidden=False, saves=False, **bounds)
+        got = await one.daemon.items.service.payload(item, timeout_s=10, hidden=False, saves=False, **bounds)
         return b"".join([chunk async for chunk in got.chunks])
 
 
@@ -107,7 +107,7 @@ async def test_the_own_file_repairs_what_the_disk_has_spoiled(tmp_path: Path, ag
             elsewhere.write_bytes(note.read_bytes())
             newest = await published(ann, elsewhere, audience)
             assert await read(ann, item) == note.read_bytes()
-        shown = await ann.daemon.library.items.show(newest, fetch=False, timeout_s=1)
+        shown = await ann.daemon.items.service.show(newest, fetch=False, timeout_s=1)
         assert await read(ann, shown.heads[0]) == note.read_bytes()
 
 

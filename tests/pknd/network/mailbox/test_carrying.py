@@ -35,14 +35,14 @@ async def test_pages_comments_files_and_signatures_arrive_and_are_confirmed(tmp_
     async with awake(anna) as daemon:
         await publish_file(anna, MIB + 1)
         rota = await page(anna, "# Rota of the week\n\nMonday.\n")
-        await daemon.library.sign_offs.ask_to_read(rota, AskRequest(people=("Bruno",)))
+        await daemon.items.sign_offs.ask_to_read(rota, AskRequest(people=("Bruno",)))
         await settle()
         assert rows(anna, "SELECT stage FROM undelivered") == {(3,)}
     async with awake(bruno) as daemon:
         assert len(readable(bruno)) == 2
-        await daemon.library.sign_offs.sign(rota, SignRequest())
+        await daemon.items.sign_offs.sign(rota, SignRequest())
         await change(bruno, rota, "Monday", "Tuesday")
-        await daemon.library.remarks.comment(rota, CommentRequest(text="Moved by a day"))
+        await daemon.items.remarks.comment(rota, CommentRequest(text="Moved by a day"))
         written = rows(bruno, "SELECT id FROM record WHERE kind = 'comment'")
     async with awake(anna) as daemon:
         assert await text_of(daemon, rota) == "# Rota of the week\n\nTuesday.\n"

@@ -91,7 +91,7 @@ async def test_an_erased_page_beside_unread_work_is_told_until_that_is_accepted(
             await write(bruno, "Handover", CIRCLE)
         async with awake(anna) as daemon:
             await daemon.social.circles.remove(CIRCLE, BRUNO)
-            await daemon.library.items.retract(codes, others=True)
+            await daemon.items.service.retract(codes, others=True)
     await visit(bruno)
     async with awake(anna) as daemon:
         assert await alerts(daemon) == ["mailbox-keeps-erased"]
@@ -113,7 +113,7 @@ async def test_an_erasure_hides_the_title_of_a_page_that_waits(tmp_path: Path) -
     async with awake(anna) as daemon:
         assert "qqsesame7" in str(await daemon.network.mailboxes.state(CIRCLE))
         request = RetractRequest(words="qqsesame7", circle=CIRCLE)
-        events = [event async for event in daemon.library.items.retract_all(request)]
+        events = [event async for event in daemon.items.service.retract_all(request)]
         assert "may stay in 1 late change" in str(events[-1])
         assert (await daemon.network.mailboxes.state(CIRCLE)).undecided == ("Bruno's work",)
         await settle(70)
@@ -132,7 +132,7 @@ async def test_a_deletion_hides_no_waiting_title_but_erased_words_of_a_comment_d
         item = await page(anna, "# Plan\n\nWe meet on Monday.\n")
     async with awake(bruno):
         await change(bruno, item, "Monday", "Friday")
-        await bruno.daemon.library.remarks.comment(item, CommentRequest("The door has qqsesame7."))
+        await bruno.daemon.items.remarks.comment(item, CommentRequest("The door has qqsesame7."))
     await visit(anna)
     async with awake(bruno):
         await write(bruno, "Handover", CIRCLE)
@@ -140,7 +140,7 @@ async def test_a_deletion_hides_no_waiting_title_but_erased_words_of_a_comment_d
         async with awake(anna) as daemon:
             await daemon.social.circles.remove(CIRCLE, BRUNO)
     async with awake(anna) as daemon:
-        await daemon.library.items.retract(item)
+        await daemon.items.service.retract(item)
         assert rows(anna, "SELECT 1 FROM record WHERE kind = 'drop'")
         assert (await daemon.network.mailboxes.state(CIRCLE)).undecided == HANDOVER
         await erase(anna, "qqsesame7")

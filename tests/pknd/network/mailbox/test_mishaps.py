@@ -113,7 +113,7 @@ async def test_a_guests_damaged_letter_and_a_damaged_part_are_written_again(tmp_
     anna, bruno = await team.found()
     (scan := tmp_path / "scan.bin").write_bytes(os.urandom(1_100_000))
     async with awake(anna) as daemon:
-        await daemon.library.items.publish(PublishRequest(path=str(scan), audience=CIRCLE))
+        await daemon.items.service.publish(PublishRequest(path=str(scan), audience=CIRCLE))
     for file in team.files("letter") | team.files("part"):
         file.write_bytes(file.read_bytes()[::-1])
     team.skip(hours=25)

@@ -168,7 +168,7 @@ async def work(month: Month, anna: Inside, ben: Inside, carla: Inside, handbook:
     async with month.day(5, ben) as daemon:
         assert readable(ben) == {"Handbook", "Salaries"} and await text_of(daemon, handbook) == HANDBOOK
         await change(ben, handbook, "Monday", "Tuesday")
-        await daemon.library.remarks.comment(handbook, CommentRequest(text="Moved by a day"))
+        await daemon.items.remarks.comment(handbook, CommentRequest(text="Moved by a day"))
         await publish_file(ben, FILE_BYTES)
     async with month.day(8, carla) as daemon:
         await daemon.network.mailboxes.use(CIRCLE, month.addresses[carla.name])
@@ -177,24 +177,24 @@ async def work(month: Month, anna: Inside, ben: Inside, carla: Inside, handbook:
     async with month.day(9, anna) as daemon:
         assert await text_of(daemon, handbook) == MERGED and "Moved by a day" in comments(anna)
         assert not rows(anna, "SELECT stage FROM undelivered")
-        await daemon.library.sign_offs.ask_to_read(handbook, AskRequest(people=("Bernhard",)))
+        await daemon.items.sign_offs.ask_to_read(handbook, AskRequest(people=("Bernhard",)))
 
 
 async def erase(month: Month, anna: Inside, ben: Inside, carla: Inside, handbook: str) -> None:
     """A page, a file and a word are erased. Then the storage brings back all that it ever had."""
     kept = month.large_files()
     async with month.day(10, ben) as daemon:
-        await daemon.library.sign_offs.sign(handbook, SignRequest())
+        await daemon.items.sign_offs.sign(handbook, SignRequest())
         mistakes = [await publish_file(ben, FILE_BYTES // 4)]
         await write(ben, "Wifi", CIRCLE)
         mistakes.append(await page(ben, "# Door\n\n" + os.urandom(LONG_BYTES // 2).hex()))
     assert len(month.large_files() - kept) == 2
     async with month.day(11, anna) as daemon:
-        signers = (await daemon.library.sign_offs.report(handbook, RequestChoice())).signers
+        signers = (await daemon.items.sign_offs.report(handbook, RequestChoice())).signers
         assert [(one.name, one.state) for one in signers] == [("Bernhard", SIGNED)]
         for item in mistakes:
-            await daemon.library.items.retract(item, others=True)
-        async for _ in daemon.library.items.retract_all(RetractRequest(words="qqsesame7", circle=CIRCLE)):
+            await daemon.items.service.retract(item, others=True)
+        async for _ in daemon.items.service.retract_all(RetractRequest(words="qqsesame7", circle=CIRCLE)):
             pass
     for day, people in ((12, (ben, anna)), (21, (carla, ben))):
         if day == 21:

@@ -47,7 +47,7 @@ async def remove(laptop: Inside, *, at: Inside) -> None:
 
 async def says_removed(computer: Inside) -> bool:
     async with awake(computer) as daemon:
-        return (await daemon.faces.report.status()).removed
+        return (await daemon.frontends.report.status()).removed
 
 
 def known_changes(computer: Inside) -> list[Cid]:
@@ -86,7 +86,7 @@ async def test_one_notice_tells_it_and_shows_it_nothing_new(tmp_path: Path) -> N
     await visit(bruno)
     assert len(team.files("notice")) == 1
     async with awake(laptop) as daemon:
-        assert (await daemon.faces.report.status()).removed
+        assert (await daemon.frontends.report.status()).removed
         with pytest.raises(DomainError, match="this computer was removed"):
             await write(laptop, "For nobody", CIRCLE)
         assert known_changes(laptop) == changes

@@ -69,7 +69,7 @@ async def test_a_newcomer_asks_while_the_rest_arrives_and_sees_how_far_it_is(
             return count(new) > 0
 
         await until("the first records", look)
-        async for update in b.finding.queries.query(QueryRequest("lanterns", scope=Scope.LOCAL)):
+        async for update in b.search.queries.query(QueryRequest("lanterns", scope=Scope.LOCAL)):
             if update.result.hits and not answered_at:
                 answered_at = count(new)
         assert answered_at > 0
@@ -94,7 +94,7 @@ async def test_what_is_published_reaches_the_other_at_once_and_then_both_are_in_
         await b.network.channel.dial("127.0.0.1", a.network.channel.port)
         await in_step(b, peers=1)
         for number in range(5):
-            await a.library.items.publish(
+            await a.items.service.publish(
                 PublishRequest(text=f"# Number {number}\n\ntext", audience="public")
             )
         await in_step(a, peers=1)

@@ -13,7 +13,7 @@ from pkn_protocol.records.codec import countersign_device, decode_record, sign_r
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
 from pkn_protocol.records.model import Device, Record
 from pkn_protocol.records.signing import Ed25519Key
-from pknd.finding.news.people import new_trusters
+from pknd.inbox.people import new_trusters
 from pknd.network.sync.grants import GrantExchange
 from pknd.social.people.founding_records import write_founding_records
 from pknd.social.people.service import People

@@ -117,7 +117,7 @@ async def test_refusals_of_what_is_not_held_count_for_nothing(tmp_path: Path) ->
             ids = tuple(Cid(b"\x01\x71\x12\x20" + bytes([number, n]) + bytes(30)) for n in range(256))
             await link.send(m.Refused(ids, "no"))
         await link.send(m.Refused(tuple(map(Cid, held(inside, "device"))), "no"))
-        await ann.library.items.publish(PublishRequest(text="# Still here\n\ntext", audience="public"))
+        await ann.items.service.publish(PublishRequest(text="# Still here\n\ntext", audience="public"))
         await settle()
         assert peer.said(m.Push)
         assert link.ended is None
@@ -149,7 +149,7 @@ async def test_records_that_are_given_without_end_are_taken_up_to_a_limit(tmp_pa
                 cut_off.set()
 
         b.network.sync.answer_fetch = endless  # type: ignore[assignment,method-assign]
-        note = await b.library.items.publish(PublishRequest(text="# Keel\n\ntext", audience="public"))
+        note = await b.items.service.publish(PublishRequest(text="# Keel\n\ntext", audience="public"))
         await a.social.people.trust(did_key(b.social.people.view.me), petname=None)
         await a.network.channel.dial("127.0.0.1", b.network.channel.port, expected=None)
         await settle()

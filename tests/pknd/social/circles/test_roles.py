@@ -56,7 +56,7 @@ def changed_program() -> Iterator[None]:
 @pytest.mark.slow
 async def test_a_reader_comments_and_suggests_and_no_machine_shows_their_changes(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno", "Dario") as (anna, bruno, dario), AsyncExitStack() as stack:
-        items, remarks = dario.daemon.library.items, dario.daemon.library.remarks
+        items, remarks = dario.daemon.items.service, dario.daemon.items.remarks
         rota, fax = await page(anna, "# Rota\n\nMonday.\n"), await page(anna, "# Fax\n\nCellar.\n")
         own = await page(dario, "# Wifi\n\nUpstairs.\n")
         await set_role(anna, "Dario", "reader")
@@ -114,7 +114,7 @@ async def test_a_reader_comments_and_suggests_and_no_machine_shows_their_changes
             await is_unharmed(one)
         assert not titles(farid)
         for one in (anna, dario):
-            assert "circle-withheld" in [alert.code for alert in await one.daemon.faces.report.alerts()]
+            assert "circle-withheld" in [alert.code for alert in await one.daemon.frontends.report.alerts()]
         assert "6 withheld changes" in await refused(set_role(anna, "Dario", "writer"), "unconfirmed")
 
         await circles(anna).remove(CIRCLE, CircleRequest(("Dario",)))

@@ -19,7 +19,7 @@ __all__ = ["anna", "browser"]
 
 async def told(person):
     await settle()
-    status = await person.daemon.faces.report.status()
+    status = await person.daemon.frontends.report.status()
     return [alert.text.partition(",")[0] for alert in status.alerts if alert.code == NEWER_RELEASE]
 
 

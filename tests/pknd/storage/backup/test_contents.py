@@ -72,7 +72,9 @@ async def test_each_damaged_text_keeps_its_last_backup(tmp_path: Path) -> None:
             check_backup, Home(anna.folder), with_letter, secret="", progress=ignore_progress
         )
         assert "Letter" in [note.title for note in report.notes if not note.is_here]
-        back = await daemon.transfer.backup_notes.restore_note(RestoreNoteRequest(str(with_letter), "letter"))
+        back = await daemon.import_export.backup_notes.restore_note(
+            RestoreNoteRequest(str(with_letter), "letter")
+        )
         assert b"heron" in await content(anna, back.item)
 
 
@@ -102,7 +104,7 @@ async def test_a_restore_takes_the_copy_that_matches(tmp_path: Path) -> None:
     film.write_bytes(good := os.urandom(2 << 20))
     async with anna.running() as daemon:
         film_item = (
-            await daemon.library.items.publish(PublishRequest(path=str(film), audience="private"))
+            await daemon.items.service.publish(PublishRequest(path=str(film), audience="private"))
         ).item
         diary = await published(anna, "# Diary\n\nThe otter swam home.", "private")
     # The backup has the good film, and the replaced home the good diary.
@@ -130,7 +132,7 @@ async def test_a_restored_member_gets_left_out_files_again_and_keeps_a_leavers(t
         for author in (anna, chiara):
             (path := tmp_path / f"{author.name}.bin").write_bytes(os.urandom(400_000))
             request = PublishRequest(path=str(path), audience="aero")
-            item = (await author.daemon.library.items.publish(request)).item
+            item = (await author.daemon.items.service.publish(request)).item
             await settle()
             assert await content(bruno, item) == path.read_bytes()
             files[author] = item, path.read_bytes()
@@ -178,7 +180,7 @@ async def test_last_copies_are_saved_and_overwrite_no_other(tmp_path: Path) -> N
 async def test_a_restore_names_the_newer_backups_of_the_same_person(tmp_path: Path) -> None:
     anna, ben = Inside("Anna", tmp_path), Inside("Ben", tmp_path)
     async with anna.running() as daemon, ben.running():
-        words = await daemon.library.identity.recovery_words()
+        words = await daemon.items.identity.recovery_words()
     _, chosen, newer, newest = (back_up_night(anna, day) for day in range(4))
     back_up_night(ben, 9)
     newest = newest.rename(newest.with_name("by hand"))

@@ -156,7 +156,7 @@ async def test_a_full_drive_loses_old_backups_but_never_the_last(
     assert set(made[-2:]) <= set(drive.iterdir()) <= set(made)
     film.write_bytes(os.urandom(room))
     async with anna.running() as daemon:
-        await daemon.library.items.publish(PublishRequest(path=str(film)))
+        await daemon.items.service.publish(PublishRequest(path=str(film)))
     before = set(drive.iterdir())
     with pytest.raises(DomainError, match="is full"):
         back_up_night(anna, 6)
@@ -206,6 +206,6 @@ async def test_a_restored_home_makes_no_backup_until_its_review(tmp_path: Path) 
         await settle()
         assert not list(drive.iterdir()) and (await status(anna)).backup.awaits_review
         assert "nightly backups" in (await alerts(anna))["paused"]
-        assert "backups" in [entry.kind for entry in (await daemon.faces.review.review()).entries]
-        await daemon.faces.review.resume()
+        assert "backups" in [entry.kind for entry in (await daemon.frontends.review.review()).entries]
+        await daemon.frontends.review.resume()
         await until("the first backup", lambda: any(drive.glob("pkn-*.backup")))

@@ -34,10 +34,10 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
     async with anna.running() as daemon:
 
         async def made() -> tuple[int, bool]:
-            state = (await daemon.faces.report.status()).backup
+            state = (await daemon.frontends.report.status()).backup
             return len(list(folder.glob("*.backup"))), state is not None and state.problem is not None
 
-        assert (await daemon.faces.report.status()).backup is None
+        assert (await daemon.frontends.report.status()).backup is None
         await anna.config.set("backup_folder", str(folder))
         await until_so("the missing folder to be told", made, (0, True))
         folder.mkdir()
@@ -84,7 +84,7 @@ async def test_a_nightly_backup_holds_a_large_file_that_lies_outside_the_home(tm
     anna, film = Inside("Anna", tmp_path), tmp_path / "film.bin"
     size = film.write_bytes(os.urandom(3 << 20))
     async with anna.running() as daemon:
-        await daemon.library.items.publish(PublishRequest(path=str(film)))
+        await daemon.items.service.publish(PublishRequest(path=str(film)))
     made = add_backup(
         Home(anna.folder), tmp_path, now=anna.now(), random_bytes=os.urandom, progress=lambda *_: None
     )

@@ -15,7 +15,7 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import raw_cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.matching.views.statistics import statistics_of
+from pknd.search.matching.views.statistics import statistics_of
 from pknd.storage.store.index.scores import RankedMatches
 from pknd.storage.store.records.admission.batch import IncomingRecord, ingest_many
 from pknd.storage.store.records.admission.ingest import IngestOutcome, IngestStatus, ingest

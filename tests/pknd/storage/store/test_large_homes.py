@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from pkn_protocol.records.model import Share
-from pknd.finding.search.matching.views.filtering import filter_documents
+from pknd.search.matching.views.filtering import filter_documents
 from pknd.storage.store.contents.missing import missing_content_rows, missing_contents
 from pknd.storage.store.index import index, recent
 from pknd.storage.store.news.unread import unseen_news

@@ -32,7 +32,7 @@ WORD = b"zanzibarine"
 
 
 async def retract(person: Member, item: str) -> None:
-    async for _ in person.daemon.library.items.retract_all(RetractRequest(items=(item,))):
+    async for _ in person.daemon.items.service.retract_all(RetractRequest(items=(item,))):
         pass
     await settle(1)
 
@@ -45,7 +45,7 @@ async def test_a_friends_later_deletions_wait_for_one_pass(tmp_path: Path, cause
         ]
         own = await write(ben, "Own")
         door = await page(ann, "# Door\n\nThe code is xylophonic.")
-        comment = await ann.daemon.library.remarks.comment(door, CommentRequest("Or is it marimbaesque?"))
+        comment = await ann.daemon.items.remarks.comment(door, CommentRequest("Or is it marimbaesque?"))
         await settle()
         await retract(ann, first)
         assert not files_with(ben.folder, b"quokkaberry")

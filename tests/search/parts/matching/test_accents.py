@@ -11,8 +11,8 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.normal import without_accents
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.matcher import MatcherFactory
-from pknd.finding.search.matching.reading.texts import no_text
+from pknd.search.matching.matcher import MatcherFactory
+from pknd.search.matching.reading.texts import no_text
 from pknd.storage.store.index.catalogue import Catalogue
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import ItemFilter

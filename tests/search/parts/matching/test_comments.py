@@ -11,8 +11,8 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.search.comments import MAX_ITEMS_FROM_COMMENTS
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.indexing.background_indexing import analyse_pending_comments, index_comments
-from pknd.finding.search.matching.views.statistics import statistics_of
+from pknd.search.indexing.background_indexing import analyse_pending_comments, index_comments
+from pknd.search.matching.views.statistics import statistics_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import is_tidy, tidy_one_step
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest

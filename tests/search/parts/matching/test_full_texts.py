@@ -13,8 +13,8 @@ from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.finding.search.matching.reading.full_texts import MAX_TEXT_BYTES
-from pknd.finding.search.matching.scoring.text_signals import MAX_RESCORED_HITS, score_full_texts
+from pknd.search.matching.reading.full_texts import MAX_TEXT_BYTES
+from pknd.search.matching.scoring.text_signals import MAX_RESCORED_HITS, score_full_texts
 from pknd.storage.store.records.admission.ingest import ingest
 from tests.support.indexing import texts
 from tests.support.people import NOW, Person

@@ -16,9 +16,9 @@ from pkn_protocol.search.documents import text_score
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.hits import LocalHit
-from pknd.finding.search.matching.reading.texts import Extent, LoadedText
-from pknd.finding.search.matching.views.statistics import statistics_for_peers, statistics_of
+from pknd.search.matching.hits import LocalHit
+from pknd.search.matching.reading.texts import Extent, LoadedText
+from pknd.search.matching.views.statistics import statistics_for_peers, statistics_of
 from pknd.storage.store.index.index import IndexReader, index_totals, languages
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import ItemFilter

@@ -13,8 +13,8 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.parsing.query_parsing import suggest_spellings, unknown_words
-from pknd.finding.search.matching.reading.texts import LoadedText, no_text
+from pknd.search.matching.parsing.query_parsing import suggest_spellings, unknown_words
+from pknd.search.matching.reading.texts import LoadedText, no_text
 from pknd.storage.store.index import index, runs
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import IndexedTerms, postings_of

@@ -12,8 +12,8 @@ import pytest
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Comment, Rating, Record
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.matching.hits import LocalHit
-from pknd.finding.search.matching.judging.ratings import Ratings
+from pknd.search.matching.hits import LocalHit
+from pknd.search.matching.judging.ratings import Ratings
 from pknd.storage.store.records.admission.ingest import IngestStatus, ingest
 from pknd.storage.store.records.lookup import decode_stored, get_record
 from tests.support.people import NOW, Person
@@ -217,7 +217,7 @@ def wings(db: sqlite3.Connection, anna: Person, bruno: Person, chiara: Person) -
 def test_more_ratings_than_a_query_goes_through_are_gone_through_once(
     db: sqlite3.Connection, wings: list[Record], anna: Person, bruno: Person, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pknd.finding.search.matching.judging.ratings._MAX_SCANNED_RATINGS", 20)
+    monkeypatch.setattr("pknd.search.matching.judging.ratings._MAX_SCANNED_RATINGS", 20)
     near = {anna: 1, bruno: 1, **dict.fromkeys(CROWD, 1)}
 
     def listed() -> int:

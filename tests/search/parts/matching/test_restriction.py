@@ -19,8 +19,8 @@ from pkn_protocol.sync.common_texts import DOCUMENT_BYTES, CommonTexts
 from pkn_protocol.sync.facts import RowsQuery
 from pkn_protocol.sync.marks import Match
 from pkn_protocol.sync.wants import PairKey
-from pknd.finding.search.matching.matcher import MatcherFactory
-from pknd.finding.search.peers.responder import answer_query
+from pknd.search.matching.matcher import MatcherFactory
+from pknd.search.peers.responder import answer_query
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index import restricted, vocabulary
 from pknd.storage.store.index.catalogue import Catalogue

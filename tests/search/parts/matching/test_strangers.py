@@ -7,8 +7,8 @@ import sqlite3
 import pytest
 
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.matching.views.statistics import statistics_of
-from pknd.finding.search.matching.views.strangers import MIN_NEAR_ITEMS, ExclusionCache
+from pknd.search.matching.views.statistics import statistics_of
+from pknd.search.matching.views.strangers import MIN_NEAR_ITEMS, ExclusionCache
 from pknd.storage.store.index import recent
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.records.admission.ingest import ingest

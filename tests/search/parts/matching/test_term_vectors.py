@@ -13,11 +13,11 @@ from pkn_protocol.search.documents import text_stems
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.term_vector import term_vector
 from pkn_protocol.text.whole import read_stems, tokens_with, whole_stems
-from pknd.finding.search.indexing.unread_documents import PendingDocument, apply_changes, compute_changes
-from pknd.finding.search.matching.reading.texts import TextLoader
-from pknd.finding.search.matching.scoring.text_signals import score_full_texts
-from pknd.finding.search.matching.views.statistics import statistics_of
 from pknd.formats.capture.syntax.markdown_stripping import visible_words
+from pknd.search.indexing.unread_documents import PendingDocument, apply_changes, compute_changes
+from pknd.search.matching.reading.texts import TextLoader
+from pknd.search.matching.scoring.text_signals import score_full_texts
+from pknd.search.matching.views.statistics import statistics_of
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.records.admission.ingest import ingest

@@ -6,8 +6,8 @@ import sqlite3
 
 import pytest
 
-from pknd.finding.search.matching.reading import texts
-from pknd.finding.search.matching.reading.texts import MISSING_TEXT, LoadedText, cached_text_loader
+from pknd.search.matching.reading import texts
+from pknd.search.matching.reading.texts import MISSING_TEXT, LoadedText, cached_text_loader
 from pknd.storage.store.records.admission.ingest import ingest
 from pknd.storage.store.records.lookup import AnyRecord, get_by_rowid
 from tests.support.people import NOW, Person

@@ -10,7 +10,9 @@ import pytest
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.search.documents import text_stems
-from pknd.finding.search.indexing.unread_documents import (
+from pknd.formats.capture.syntax.html import searchable_text
+from pknd.formats.capture.syntax.markdown_stripping import visible_words
+from pknd.search.indexing.unread_documents import (
     MIN_BULK_DOCUMENTS,
     PendingDocument,
     apply_changes,
@@ -18,9 +20,7 @@ from pknd.finding.search.indexing.unread_documents import (
     has_unindexed,
     load_pending_documents,
 )
-from pknd.finding.search.matching.reading.texts import LoadedText
-from pknd.formats.capture.syntax.html import searchable_text
-from pknd.formats.capture.syntax.markdown_stripping import visible_words
+from pknd.search.matching.reading.texts import LoadedText
 from pknd.storage.store.contents.blocks import put_payloads, set_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index import recent, runs

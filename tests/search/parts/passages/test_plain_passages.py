@@ -12,8 +12,8 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.passages.plain_passages import untitled_passage
 from pknd.formats.capture.syntax.html import searchable_text
+from pknd.search.passages.plain_passages import untitled_passage
 
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
 

@@ -11,11 +11,11 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
-from pknd.finding.search.passages.plain_passages import untitled_passage
 from pknd.formats.capture.syntax.excerpts import excerpt_of
 from pknd.formats.capture.syntax.html import body_text, cut_after_table, ends_in_table, searchable_text
 from pknd.formats.capture.syntax.markdown_stripping import plain_prose
 from pknd.formats.media.documents.extraction import document_facts
+from pknd.search.passages.plain_passages import untitled_passage
 from tests.support.documents import eml, epub
 
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))

@@ -15,13 +15,13 @@ from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import ANALYSER, analyse
 from pkn_protocol.text.sketch import MAX_STEMS, Sketch, encode_sketch, length_code, length_of_code
-from pknd.finding.search.matching.judging.ranking_context import Scoring
-from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
-from pknd.finding.search.matching.reading.texts import no_text
-from pknd.finding.search.peers.peer_answers import PeerHitMerger
-from pknd.finding.search.peers.peer_query import PeerHit
-from pknd.finding.search.query_state import QueryState
 from pknd.network.contents.withheld_texts import WithheldTexts
+from pknd.search.matching.judging.ranking_context import Scoring
+from pknd.search.matching.parsing.query_parsing import ParsedQuery
+from pknd.search.matching.reading.texts import no_text
+from pknd.search.peers.peer_answers import PeerHitMerger
+from pknd.search.peers.peer_query import PeerHit
+from pknd.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment

@@ -10,8 +10,8 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.model import Item, Record
-from pknd.finding.search.peers.peer_query import ask_peer
 from pknd.network.channel.connection import Connection
+from pknd.search.peers.peer_query import ask_peer
 from pknd.storage.environment import Environment
 from tests.support.inside import DEADLINE_SECONDS
 from tests.support.party import TIME, Party

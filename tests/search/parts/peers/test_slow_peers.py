@@ -8,8 +8,8 @@ from collections import Counter
 import pytest
 
 from pkn_protocol.control.query import QueryRequest
-from pknd.finding.search.peers.responder import Responder
-from pknd.finding.search.unquoted_retry import final_result
+from pknd.search.peers.responder import Responder
+from pknd.search.unquoted_retry import final_result
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, write
 from tests.support.settling import settle
@@ -28,7 +28,7 @@ class Chain:
 
     async def ask(self, words="wings", **options):
         asking = asyncio.create_task(
-            final_result(self.anna.daemon.finding.queries.query(QueryRequest(words, **options)))
+            final_result(self.anna.daemon.search.queries.query(QueryRequest(words, **options)))
         )
         await settle(6)
         return await asking

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pkn_protocol.search.query import parse_query
-from pknd.finding.search.presenting.hints import hint_for
+from pknd.search.presenting.hints import hint_for
 
 
 @pytest.mark.parametrize("text", ["l*r", "drag (lay*r)"])

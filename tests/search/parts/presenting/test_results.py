@@ -11,12 +11,12 @@ from pkn_protocol.control.query import QueryRequest
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
-from pknd.finding.search.matching.judging.ranking_context import Scoring
-from pknd.finding.search.matching.parsing.query_parsing import ParsedQuery
-from pknd.finding.search.matching.reading.texts import LoadedText, no_text
-from pknd.finding.search.presenting.results import Presenter
-from pknd.finding.search.query_state import QueryState
-from pknd.library.reading.summaries import SourceDevices
+from pknd.items.reading.summaries import SourceDevices
+from pknd.search.matching.judging.ranking_context import Scoring
+from pknd.search.matching.parsing.query_parsing import ParsedQuery
+from pknd.search.matching.reading.texts import LoadedText, no_text
+from pknd.search.presenting.results import Presenter
+from pknd.search.query_state import QueryState
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import AnyRecord, ItemFilter, ReceivedRecord
 from tests.support.people import NOW, Person

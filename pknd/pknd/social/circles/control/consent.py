@@ -10,7 +10,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.naming import name_with_key
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.teams.disputes import disputed_people
-from pkn_protocol.teams.team import AnyCircle, Team, readers_of
+from pkn_protocol.teams.team import AnyCircle, LogCircle, readers_of
 from pknd.base.errors import DomainError
 from pknd.social.trust.audiences import full_circle_name
 from pknd.social.trust.view import PeopleView
@@ -76,7 +76,7 @@ def suggest_former_members(
 
     Skip the people in `readmitted`, whom the user has already chosen to add.
     """
-    removers = disputed_people(old.log) if isinstance(old, Team) else {}
+    removers = disputed_people(old.log) if isinstance(old, LogCircle) else {}
     # Without a dispute, a founder who is out may be one of many whom an admin removed.
     people = set(removers or (() if view.me in old.people else old.former))
 

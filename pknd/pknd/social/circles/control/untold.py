@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Collection
 
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle, LogCircle
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.peers import known_helpers, last_heard_times
 
@@ -16,7 +16,7 @@ def explain_untold(
 ) -> str | None:
     """Tell a user who has helpers that these carry no news of a circle to its absent newcomers."""
     helpers = view.friends_and_colleagues.intersection(known_helpers(db).values())
-    has_mailbox = isinstance(circle, Team) and bool(circle.mailbox_hint)
+    has_mailbox = isinstance(circle, LogCircle) and bool(circle.mailbox_hint)
     if not helpers or view.me in helpers or has_mailbox or not helpers.isdisjoint(circle.people):
         return None
     last_heard = last_heard_times(db)
@@ -34,7 +34,7 @@ def explain_untold(
 
 def _admission_times(circle: AnyCircle, admin: AuthorId) -> dict[AuthorId, int]:
     """Map the members whom an admin has added to the time at which she did."""
-    if not isinstance(circle, Team):
+    if not isinstance(circle, LogCircle):
         return dict(circle.last.membership.joined) if circle.owner == admin else {}
     seats = ((person, seat) for person in circle.people for seat, _ in circle.log.seats(person))
     return {person: seat.time for person, seat in seats if seat.author == admin}

@@ -10,12 +10,12 @@ from collections.abc import Iterable
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.changes import Remove, SetMailbox
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from pknd.storage.store.settings import CONFIRMED_REMOVAL
 from pknd.storage.store.social.teams import team_of
 
 
-def unconfirmed_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> dict[Cid, AuthorId]:
+def unconfirmed_removals(db: sqlite3.Connection, me: AuthorId, team: LogCircle) -> dict[Cid, AuthorId]:
     """Find the user's removals from a team or section that no other member is known to have received.
 
     Map the id of each such change to the person removed. Only removals made since the team first had a

@@ -22,7 +22,7 @@ from pkn_protocol.records.model import Record, Unknown
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
 from pkn_protocol.sign_offs.marks import parse_sign_off
-from pkn_protocol.teams.team import AnyCircle, Team, readers_of
+from pkn_protocol.teams.team import AnyCircle, LogCircle, readers_of
 from pknd.social.circles.members.admin_rights import authorised_departures
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -108,7 +108,7 @@ def carry_over_departure(
     now = env.now()
     is_admin = person in old.admins
     floors = [now if is_admin else applied_floor(db, old.id, person), _quota_floor(db, person)]
-    if isinstance(old, Team) and person in old.readers and not old.has_past(env.keys.author):
+    if isinstance(old, LogCircle) and person in old.readers and not old.has_past(env.keys.author):
         # The user cannot list what the reader wrote as a writer before the user joined.
         floors.append(min((seat.time for seat, _ in old.log.seats(env.keys.author)), default=now))
     fields = departure_fields(
@@ -251,7 +251,7 @@ def _tags_before_reader_role(circle: AnyCircle, person: AuthorId) -> list[bytes]
 
     Return None if the person does not have that role.
     """
-    if isinstance(circle, Team) and person in circle.readers:
+    if isinstance(circle, LogCircle) and person in circle.readers:
         return sorted(circle.epochs_before_demotion(person))
     return None
 

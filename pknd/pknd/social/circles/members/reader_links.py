@@ -7,7 +7,7 @@ import sqlite3
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.changes import READER, ReaderLink
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle, LogCircle
 from pknd.social.circles.membership import Membership
 from pknd.social.circles.teams.team_membership import invitation_to_link
 from pknd.social.circles.teams.team_writer import TeamWriter
@@ -27,7 +27,7 @@ def add_reader_link(
     return TeamWriter(db, env, team.id).finish(ReaderLink(link.key, link.until))
 
 
-def is_reader_invitation(team: Team | None, saved: SavedInvitation) -> bool:
+def is_reader_invitation(team: LogCircle | None, saved: SavedInvitation) -> bool:
     return team is not None and invitation_to_link(saved).key in team.reader_links
 
 
@@ -36,5 +36,5 @@ def role_from_link(circle: AnyCircle, key: bytes, guest: AuthorId) -> str | None
 
     Otherwise return None, meaning that the link sets no role. A link never changes an existing member's role.
     """
-    is_for_readers = isinstance(circle, Team) and key in circle.reader_links
+    is_for_readers = isinstance(circle, LogCircle) and key in circle.reader_links
     return READER if is_for_readers and guest not in circle.people else None

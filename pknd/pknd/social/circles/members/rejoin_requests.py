@@ -8,7 +8,7 @@ from pkn_protocol.alerts import AlertKind
 from pkn_protocol.control.status import Alert
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.membership import mark
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle, LogCircle
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.settings import RETURN_REQUEST
@@ -62,6 +62,6 @@ def _identify_latest_removal(circle: AnyCircle, person: AuthorId) -> bytes:
     The value is saved with the person's request to rejoin. If an admin removes the person again, the value
     changes, and the saved request no longer counts.
     """
-    if isinstance(circle, Team):
+    if isinstance(circle, LogCircle):
         return circle.root + b"removals %d" % len(circle.log.removals(person))
     return b"left %d" % circle.last.membership.left.get(mark(person), 0)

@@ -8,7 +8,7 @@ from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.changes import Add
 from pkn_protocol.teams.sections import followed_team
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle, LogCircle
 from pknd.social.circles.members.reader_links import role_from_link
 from pknd.social.circles.members.rejoin_requests import (
     has_asked_to_rejoin,
@@ -93,7 +93,7 @@ def admit_guest(
 
 def _has_rejoined(db: sqlite3.Connection, circle: AnyCircle, member: AuthorId) -> bool:
     return has_asked_to_rejoin(db, circle, member) or (
-        isinstance(circle, Team) and bool(circle.log.removals(member))
+        isinstance(circle, LogCircle) and bool(circle.log.removals(member))
     )
 
 

@@ -23,7 +23,7 @@ from pkn_protocol.teams.disputes import (
     find_unsettled_removals,
 )
 from pkn_protocol.teams.sections import find_repeated_removals
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from pknd.social.circles.teams.continuations import continuation_offers
 from pknd.social.trust.audiences import circle_label, full_circle_name, match_circles
 from pknd.social.trust.view import PeopleView
@@ -34,7 +34,7 @@ from pknd.storage.store.social.teams import change_arrival_times, team_of, teams
 _MAX_LISTED_NAMES = 5
 
 
-def refused_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> list[tuple[Change, Remove]]:
+def refused_removals(db: sqlite3.Connection, me: AuthorId, team: LogCircle) -> list[tuple[Change, Remove]]:
     """List the removals of team members that the user made, but that the other members refused.
 
     Members refuse such a removal if they have already learned that the user was removed.
@@ -47,7 +47,7 @@ def refused_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> list[t
     return find_forgettable_removals(team.log, me) if is_refused else []
 
 
-def find_refusing_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:
+def find_refusing_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> LogCircle | None:
     """Find the team named `ref` if its members have refused removals by the user."""
     refusing_teams = {name: team for name, team in view.teams.items() if refused_removals(db, view.me, team)}
     return next(
@@ -59,7 +59,7 @@ def find_refusing_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> Te
     )
 
 
-def withdrawal_prompt(view: PeopleView, team: Team) -> str:
+def withdrawal_prompt(view: PeopleView, team: LogCircle) -> str:
     """Build the prompt that asks the user to withdraw the removals that the team's members refused."""
     people = _format_people(
         view, team, (act.person for _, act in find_forgettable_removals(team.log, view.me))
@@ -92,7 +92,7 @@ def dispute_alerts(db: sqlite3.Connection, view: PeopleView, now: int) -> list[A
     ]
 
 
-def name_in_team(view: PeopleView, team: Team, person: AuthorId) -> str:
+def name_in_team(view: PeopleView, team: LogCircle, person: AuthorId) -> str:
     """Return a person's name for a message about a team.
 
     If the user has left the team and has no other name for the person, use the name in its member list.
@@ -105,7 +105,7 @@ def name_in_team(view: PeopleView, team: Team, person: AuthorId) -> str:
     return team.names.get(person, name)
 
 
-def _dispute_alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Alert | None:
+def _dispute_alert(db: sqlite3.Connection, view: PeopleView, team: LogCircle, now: int) -> Alert | None:
     me = view.me
     log = team.log
     name = circle_label(view, team)
@@ -159,6 +159,6 @@ def _dispute_alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: in
     return None
 
 
-def _format_people(view: PeopleView, team: Team, people: Iterable[AuthorId]) -> str:
+def _format_people(view: PeopleView, team: LogCircle, people: Iterable[AuthorId]) -> str:
     names = sorted(name_in_team(view, team, person) for person in set(people))
     return summarise_names(names, _MAX_LISTED_NAMES)

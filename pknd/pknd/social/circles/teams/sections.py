@@ -10,7 +10,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.teams.changes import READER, Add, Follows, Remove
 from pkn_protocol.teams.sections import followed_team, people_due_for_removal, people_to_remove
-from pkn_protocol.teams.team import AnyCircle, Team, readers_of
+from pkn_protocol.teams.team import AnyCircle, LogCircle, readers_of
 from pknd.social.circles.teams.team_upkeep import is_out_of_sync, may_auto_update, save_sync_time
 from pknd.social.circles.teams.team_writer import TeamWriter
 from pknd.social.trust.view import is_participant
@@ -41,7 +41,7 @@ def write_section(
     )
 
 
-def managed_sections(db: Connection, me: AuthorId, team: str | None = None) -> list[Team]:
+def managed_sections(db: Connection, me: AuthorId, team: str | None = None) -> list[LogCircle]:
     """List the sections that the user is an admin of. If `team` is given, list only sections of that team."""
     return [
         section
@@ -53,7 +53,7 @@ def managed_sections(db: Connection, me: AuthorId, team: str | None = None) -> l
     ]
 
 
-def sections_to_demote_in(db: Connection, me: AuthorId, team: str, person: AuthorId) -> list[Team]:
+def sections_to_demote_in(db: Connection, me: AuthorId, team: str, person: AuthorId) -> list[LogCircle]:
     """List the sections of a team in which the user can demote `person`: those where both are admins."""
     return [section for section in managed_sections(db, me, team) if person in section.admins]
 
@@ -67,7 +67,7 @@ def automatic_removals(db: Connection, env: Environment) -> dict[str, frozenset[
         if team is None or not (people := people_to_remove(me, section, team)):
             continue
         # A machine that is behind may lack the person's return to the team.
-        is_current = not (is_out_of_sync(db, env, team) if isinstance(team, Team) else team.has_changes)
+        is_current = not (is_out_of_sync(db, env, team) if isinstance(team, LogCircle) else team.has_changes)
         if is_current and may_auto_update(db, env, section):
             removals[section.id] = people
     return removals

@@ -21,7 +21,7 @@ from pkn_protocol.teams.disputes import (
     must_notify_members,
 )
 from pkn_protocol.teams.log import MAX_CHANGES, ORIGINAL, ChangeLog, root_begun_by
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import LogCircle
 from pkn_protocol.values import value_class
 from pknd.social.circles.single_owner.rosters import MAX_CIRCLES
 from pknd.social.circles.teams.sections import read_stale_members
@@ -158,7 +158,7 @@ def ingest_pull_reply(
     ):
         return PullResult()
     # A person who is out of the team must not come into its section by their own answer.
-    if peer.author != me and peer.author in read_stale_members(db, Team(log, {})):
+    if peer.author != me and peer.author in read_stale_members(db, LogCircle(log, {})):
         return PullResult()
     new_changes = log.changes[len(stored_log.changes) :]
     # Another device of the user sends only the root that the user chose. Its founder may be unknown here.
@@ -194,7 +194,7 @@ def ingest_pull_reply(
     )
 
 
-def people_to_notify(db: sqlite3.Connection, env: Environment, team: Team) -> tuple[bool, set[AuthorId]]:
+def people_to_notify(db: sqlite3.Connection, env: Environment, team: LogCircle) -> tuple[bool, set[AuthorId]]:
     """Find the people whom this machine must still inform after the user was removed from a team.
 
     Return (is_disputed, people). `is_disputed` is True if the user was removed in a recent conflict between
@@ -234,7 +234,7 @@ def _judge_changes(
     return judge_changes(log, changes, peer.author, peer.device, is_witness=is_known)
 
 
-def is_informed_peer(db: sqlite3.Connection, env: Environment, team: Team, peer: AuthorId) -> bool:
+def is_informed_peer(db: sqlite3.Connection, env: Environment, team: LogCircle, peer: AuthorId) -> bool:
     """Tell whether a sync with this peer proves that a circle's member list is up to date."""
     seats = [seat for seat, _ in team.log.seats(peer)]
     # A peer whom this machine has just admitted knows only what we sent, and so proves nothing.

@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
 from pkn_protocol.records.rosters import NamedCircle
 from pkn_protocol.teams.changes import Change, Key, OldEpoch, epoch_key, read_change, secret_hash
 from pkn_protocol.teams.log import ORIGINAL, ChangeLog
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle, LogCircle
 from pknd.storage.store.settings import CONTINUATION_ROOT
 from pknd.storage.store.social.circles import add_epoch, rostered_circles, rosters
 
@@ -25,10 +25,10 @@ class _TeamSnapshot(NamedTuple):
     row_count: int
     rowid: int
     stamp: int
-    team: Team
+    team: LogCircle
 
 
-def team_of(db: sqlite3.Connection, circle: str) -> Team | None:
+def team_of(db: sqlite3.Connection, circle: str) -> LogCircle | None:
     """Read a team from the change log that the user follows, or return None if the circle has no log."""
     # Another device's choice may come before the changes.
     root = CONTINUATION_ROOT.of(circle).get(db)
@@ -47,7 +47,7 @@ def chosen_log_roots(db: sqlite3.Connection) -> dict[str, bytes]:
     return {circle: root for circle, root in CONTINUATION_ROOT.members(db).items() if root}
 
 
-def continuations(db: sqlite3.Connection) -> list[Team]:
+def continuations(db: sqlite3.Connection) -> list[LogCircle]:
     """Read the continuations of all circles, followed or not, in the order of arrival.
 
     A continuation is a team's new beginning under another admin, with a change log of its own.
@@ -60,7 +60,7 @@ def continuations(db: sqlite3.Connection) -> list[Team]:
     ]
 
 
-def team_from_root(db: sqlite3.Connection, circle: str, root: bytes) -> Team | None:
+def team_from_root(db: sqlite3.Connection, circle: str, root: bytes) -> LogCircle | None:
     """Read a team from the change log that begins at `root`. Decode only rows that are not yet cached."""
     first_row = db.execute(
         "SELECT stamp FROM circle_change WHERE circle = ? AND root = ? ORDER BY rowid LIMIT 1", (circle, root)
@@ -68,7 +68,7 @@ def team_from_root(db: sqlite3.Connection, circle: str, root: bytes) -> Team | N
     if first_row is None:
         return None
     snapshots = _recent_snapshots(first_row[0])
-    empty = _TeamSnapshot(0, 0, 0, Team(ChangeLog(circle, root), {}))
+    empty = _TeamSnapshot(0, 0, 0, LogCircle(ChangeLog(circle, root), {}))
     base = next((snapshot for snapshot in tuple(snapshots) if _is_snapshot_valid(db, snapshot)), empty)
     rows = db.execute(
         "SELECT rowid, stamp, id, block FROM circle_change"
@@ -84,7 +84,7 @@ def team_from_root(db: sqlite3.Connection, circle: str, root: bytes) -> Team | N
     log = base.team.log.extended(new_changes) if new_changes else base.team.log
     if not log.changes:
         return None
-    team = Team(log, _stored_epochs(db, log))
+    team = LogCircle(log, _stored_epochs(db, log))
     if not rows and team == base.team:
         return base.team
     rowid, stamp = rows[-1][:2] if rows else (base.rowid, base.stamp)
@@ -92,7 +92,7 @@ def team_from_root(db: sqlite3.Connection, circle: str, root: bytes) -> Team | N
     return team
 
 
-def teams(db: sqlite3.Connection) -> dict[str, Team]:
+def teams(db: sqlite3.Connection) -> dict[str, LogCircle]:
     """Read all circles that have a change log, by `audience`."""
     circles = db.execute("SELECT DISTINCT circle FROM circle_change").fetchall()
     return {circle: team for (circle,) in circles if (team := team_of(db, circle)) is not None}
@@ -166,7 +166,7 @@ def add_secret(db: sqlite3.Connection, log: ChangeLog, change: Cid, secret: byte
     return True
 
 
-def secret_of(db: sqlite3.Connection, team: Team, tag: bytes) -> bytes:
+def secret_of(db: sqlite3.Connection, team: LogCircle, tag: bytes) -> bytes:
     """Read the secret of the team's key that has this `tag`. The tag must be in `team.epochs`."""
     change = team.epochs[tag]
     if isinstance(team.log[change].act, Key):

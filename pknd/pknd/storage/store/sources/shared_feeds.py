@@ -5,7 +5,7 @@ device shows the item that it had first. The other item is a duplicate, is liste
 expires unseen.
 
 The duplicate is not deleted, since that could destroy a comment on it that has not arrived yet. If the
-user has worked on both items, `pknd.transfer.feeds.twins` merges them.
+user has worked on both items, `pknd.feeds.twins` merges them.
 """
 
 from __future__ import annotations

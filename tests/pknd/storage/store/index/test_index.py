@@ -16,7 +16,7 @@ from pkn_protocol.search.documents import terms_of, text_score
 from pkn_protocol.search.query import parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import Sketch, encode_sketch, length_code, length_of_code, make_sketch
-from pknd.finding.search.matching.views.statistics import statistics_of
+from pknd.search.matching.views.statistics import statistics_of
 from pknd.storage.store.index import index, recent, runs
 from pknd.storage.store.index.index import IndexReader, NewDocument, add_documents, remove_document
 from pknd.storage.store.index.postings import classes_of, documents_of

@@ -16,7 +16,7 @@ from pkn_protocol.search.documents import text_score
 from pkn_protocol.search.query import Query, Term, parse_query
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.finding.search.matching.views.statistics import statistics_of
+from pknd.search.matching.views.statistics import statistics_of
 from pknd.storage.store.index import recent
 from pknd.storage.store.index.postings import IndexedTerms, name_key
 from pknd.storage.store.index.scores import RankedMatches

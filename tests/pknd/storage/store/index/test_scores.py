@@ -14,7 +14,7 @@ from pkn_protocol.search.documents import best_class
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics, bm25
 from pkn_protocol.text.sketch import length_code, length_of_code
-from pknd.finding.search.matching.views.statistics import statistics_of
+from pknd.search.matching.views.statistics import statistics_of
 from pknd.storage.store.engine.database import open_database
 from pknd.storage.store.index import posting_lists, recent, scores
 from pknd.storage.store.index.index import IndexReader, remove_document

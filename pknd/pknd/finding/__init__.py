@@ -1,4 +1,0 @@
-"""The finding subsystem: search, cached copies of remote items, news, and forwarded questions.
-
-A newcomer should start with `search/service.py`.
-"""

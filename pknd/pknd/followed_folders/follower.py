@@ -1,0 +1,804 @@
+"""Automatic publishing of one folder: notice changes, wait until the files stop changing, and import them."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sqlite3
+from collections.abc import AsyncGenerator, Callable, Collection, Container, Mapping, Sequence
+from contextlib import aclosing
+from dataclasses import replace
+from functools import partial
+from math import inf
+from pathlib import Path
+
+from cachetools import FIFOCache
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.folders import AWAY, PAUSED, SCANNED, STARTING, WATCHED
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.steps import Notice, NoticeCode
+from pkn_protocol.control.work import (
+    FailedFile,
+    FileNote,
+    GoneFile,
+    ImportRequest,
+    ImportSummary,
+    PlannedFile,
+    Progress,
+)
+from pkn_protocol.values import value_class
+from pkn_system import system
+from pknd.base import log
+from pknd.base.descriptors import is_shortage
+from pknd.base.errors import DomainError
+from pknd.base.failures import known_cause
+from pknd.base.tasks import run_with_restarts
+from pknd.base.threads import threadsafe_callback
+from pknd.base.wakeup import Wakeup
+from pknd.followed_folders.attachments import find_waiting_attachments, is_note, may_be_attachment
+from pknd.followed_folders.debouncing import ChangeDebouncer, FileState
+from pknd.followed_folders.deleted_files import record_deleted_files
+from pknd.followed_folders.disappearances import Disappearances
+from pknd.followed_folders.events import FolderWatcher
+from pknd.followed_folders.left_out import LeftOutRecorder
+from pknd.followed_folders.missing import MissingFiles, check_missing_files
+from pknd.followed_folders.moves import MoveTracker
+from pknd.followed_folders.own_thread import run_in_own_thread
+from pknd.followed_folders.scan import (
+    UNREADABLE_STATE,
+    FolderScan,
+    has_same_stamp,
+    read_file_states,
+    scan_folder,
+    scan_notes,
+)
+from pknd.followed_folders.unseen_warnings import UnseenWarnings
+from pknd.formats.capture.files.folder import FoundFile, unreadable_file
+from pknd.formats.capture.files.reading import format_path
+from pknd.formats.media.facts import COVERED_PICTURE_PREFIX
+from pknd.importing.file_selection import SelectedFiles, waiting_folders
+from pknd.importing.import_files import Importer
+from pknd.importing.kept_back.merge_conflicts import CONFLICT_IN_CODE_NOTICE
+from pknd.importing.scan import describe_failure
+from pknd.items.publishing.consent import Consent
+from pknd.items.remarks.note_warnings import SENT_COPY_PREFIX
+from pknd.items.sources.erased_words import CHECK_FILE_HINT, ERASED_NOTICE
+from pknd.storage.environment import Environment
+from pknd.storage.store.settings import FOLDER_NARROWINGS, FOLDER_WARNINGS
+from pknd.storage.store.sources.folders import FollowedFolder, add_stamps, forget_stamps, known_stamps
+from pknd.storage.store.sources.kept_back import hash_path
+from pknd.storage.store.sources.source_files import Source, source_at
+
+WATCHED_SCAN_INTERVAL_S = 600.0
+"""Time between two scans of a watched folder. Scans are still needed, since an event may get lost."""
+UNWATCHED_SCAN_INTERVAL_S = 30.0
+"""Time between two scans of a folder without reliable events."""
+UNAVAILABLE_SCAN_INTERVAL_S = 2.0
+"""Time between two scans of a folder that is unavailable, for example on an unplugged drive."""
+MIN_RETRY_DELAY_S, MAX_RETRY_DELAY_S = 10.0, 600.0
+"""Bounds of the delay before the import of a failed file is tried again.
+
+Retries need a timer, because no file system event reports that a locked file was released.
+"""
+_ACCESS_DENIED_NOTICE = Notice(
+    "pkn is not allowed to read the folder; its pages stay", code=NoticeCode.FOLDER_DENIED
+)
+IDLE_SCAN_TIME_FRACTION, BUSY_SCAN_TIME_FRACTION = 1 / 200, 1 / 50
+"""Limits on the fraction of time that is spent on scans.
+
+The first applies while nothing changes, and the second while files change constantly.
+"""
+_MIN_FILES_FOR_PARTIAL_SCANS = 500
+"""Size of a folder from which a changed note is looked at alone. A smaller one is scanned in milliseconds."""
+_MAX_FILE_NOTES = 200
+_ERASED_WORDS_NOTICE = Notice(
+    f"its change was not published: {ERASED_NOTICE}; {CHECK_FILE_HINT}", code=ERASED_NOTICE.code
+)
+_WATCH_LIMIT_MESSAGE = "the system watches no more folders (on Linux: sysctl fs.inotify.max_user_watches)"
+
+
+@value_class
+class _KeptBackFile:
+    """A file that is not shared until the user approves."""
+
+    stamp: bytes
+    reason: str
+    source: Source | None
+    """The item and version that had been published from this path when the file was kept back, if any."""
+
+
+class FolderFollower:
+    """Publisher of the changes in one followed folder.
+
+    `run` works until it is cancelled. The public attributes give the folder's status, for reports to the
+    user.
+    """
+
+    def __init__(self, env: Environment, importer: Importer, folder: FollowedFolder) -> None:
+        self.folder = folder
+        self.state = STARTING
+        self.state_note = ""
+        self.away_since = 0
+        """The time at which the folder last became unavailable, in ms since 1970."""
+        self.is_moved = False
+        """Whether the unavailable folder seems to have been renamed, rather than unplugged."""
+        self.missing = MissingFiles()
+        self._recorded_gone_files: tuple[GoneFile, ...] | None = None
+        self.skipped_files: list[FoundFile] = []
+        self.file_notes: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
+        self.picture_warnings: FIFOCache[str, str] = FIFOCache(_MAX_FILE_NOTES)
+        """Warnings of covered pictures in shared files. No other note on a file takes their place."""
+        self.unreported_picture_paths: set[str] = set()
+        """The files whose warning of a covered picture the user has not been shown yet."""
+        self.unreported_notes: dict[str, Notice] = {}
+        """Notices of credentials and of items that a new rule covers, which the user has not seen yet."""
+        self.unasked_warnings = UnseenWarnings(
+            env.store, FOLDER_WARNINGS.of(hash_path(folder.path)), NoticeCode.SHARED_UNASKED
+        )
+        """Warnings of passwords and hidden content that went out."""
+        self.narrowing_warnings = UnseenWarnings(
+            env.store, FOLDER_NARROWINGS.of(hash_path(folder.path)), NoticeCode.NARROWED
+        )
+        """Warnings of notes that one of their lines keeps from the folder's readers."""
+        self.changed_sent_paths: set[str] = set()
+        """The changed files whose notes went with answers. A report names the copies that still exist."""
+        self.newly_ignored: set[Path] = set()
+        """Files and folders that are ignored now, but that an earlier release imported."""
+        self.reported_paths: tuple[Path, ...] = ()
+        """Files that are ignored now but still shared, and that the user has been told about.
+
+        They stay in the folder's report until the daemon stops.
+        """
+        self._env = env
+        self._importer = importer
+        self._debouncer = ChangeDebouncer(folder.quiet_seconds)
+        self._failed: dict[str, tuple[bytes, float, str]] = {}
+        """Files whose import failed, by path: (hash of the file's state, time of the failure, error)."""
+        self._kept_back_files: dict[str, _KeptBackFile] = {}
+        self._left_out_recorder = LeftOutRecorder(env, str(folder.path))
+        self._move_tracker = MoveTracker(env.store.files)
+        self._disappearances = Disappearances(env, folder)
+        self._problem_paths: set[str] = set()
+        self._last_new_problem_at = 0.0
+        self._late_paths: set[str] = set()
+        """Waiting files that have not failed, but may be published after a note that links to them."""
+        self._stamps_of_notes_to_relink: set[bytes] = set()
+        """State hashes of the notes that were published while other files had failed or were late.
+
+        These notes may lack their links to those files.
+        """
+        self._known_stamps: set[bytes] = set()
+        self._watcher: FolderWatcher | None = None
+        self._watched_folders: frozenset[str] = frozenset()
+        self._wakeup = Wakeup()
+        self._notify_change: Callable[[], None] = self._wakeup.set
+        self._last_scan = FolderScan()
+        self._scanned_at = 0.0
+        self._whole_scan_due_at = -inf
+        """Until then, a change of notes alone needs no scan of the other files."""
+        self._first_event_at: float | None = None
+        """Time of the first event since the last scan."""
+        self._needs_rescan = True
+
+    @property
+    def waiting_count(self) -> int:
+        """The number of changed files that are not published yet."""
+        return len(self._debouncer)
+
+    @property
+    def failed_files(self) -> list[FailedFile]:
+        """Files that could not be imported."""
+        return [describe_failure(file.path, file.problem) for file in self.skipped_files if file.cause] + [
+            FailedFile(format_path(Path(path)), error)
+            for path, (_, _, error) in self._failed.items()
+            if not NoticeCode.ERASED_WORDS.matches(error) and error != CONFLICT_IN_CODE_NOTICE
+        ]
+
+    async def list_kept_back(self) -> list[FileNote]:
+        """List the files and folders that wait for the user's approval."""
+        kept_back = dict(self._kept_back_files)
+
+        def find_republished(db: sqlite3.Connection) -> list[str]:
+            return [path for path, file in kept_back.items() if source_at(db, Path(path)) != file.source]
+
+        # A command that names the file changes nothing in the folder.
+        for path in await self._env.store.read(find_republished) if kept_back else ():
+            self._kept_back_files.pop(path, None)
+            self._request_whole_scan()
+        files = [
+            FileNote(format_path(Path(path)), file.reason)
+            for path, file in sorted(self._kept_back_files.items())
+        ]
+        files += [
+            FileNote(format_path(Path(path)), error)
+            for path, (_, _, error) in sorted(self._failed.items())
+            if error == CONFLICT_IN_CODE_NOTICE
+        ]
+        return files + waiting_folders(self.skipped_files)
+
+    async def share_kept_back(
+        self, names: Collection[str], consent: Consent
+    ) -> AsyncGenerator[Progress | ImportSummary, None]:
+        """Publish files and folders that waited for the user's approval.
+
+        `names` are their paths, as `list_kept_back` gives them. Files with a merge conflict count too.
+        """
+        kept_back_paths = [
+            *map(Path, self._kept_back_files),
+            *(file.path for file in self.skipped_files if file.is_kept_back),
+            *self._list_conflicted_paths(),
+        ]
+        approved_paths = [path for path in kept_back_paths if format_path(path) in names]
+        scan_result = await run_in_own_thread(
+            partial(scan_folder, self._env.store, self.folder, frozenset(), allowed=approved_paths)
+        )
+        if scan_result is None:
+            raise DomainError(ErrorCode.CONFLICT, "the folder is missing or empty", "bring it back first")
+        for name in map(str, approved_paths):
+            waiting = self._kept_back_files.get(name)
+            if (
+                waiting
+                and (NoticeCode.UNSHOWN.matches(waiting.reason) or NoticeCode.GUESS.matches(waiting.reason))
+                and scan_result.stamps.get(name, waiting.stamp) != waiting.stamp
+            ):
+                problem = f"{format_path(Path(name))} has changed since it was checked, so nothing was shared"
+                raise DomainError(ErrorCode.CONFLICT, problem, "try again when it has rested")
+        allowed_set = set(approved_paths)
+        files = [
+            file
+            for file in scan_result.changed.values()
+            if not allowed_set.isdisjoint((file.path, *file.path.parents))
+        ]
+        still_kept_back = [
+            file for file in self._list_kept_back_found_files() if file.path not in allowed_set
+        ]
+        selection = SelectedFiles(
+            files,
+            self.folder.default_audience,
+            keeps_audience=True,
+            renamed=self.missing.renamed,
+            left_out=[*scan_result.skipped_files, *still_kept_back],
+            allowed=approved_paths,
+            prose_paths=self._select_prose(approved_paths, consent),
+        )
+        request = ImportRequest((str(self.folder.path),), self.folder.audience, pages=self.folder.as_pages)
+        async with aclosing(self._importer.run(request, selection)) as steps:
+            async for step in steps:
+                if isinstance(step, ImportSummary):
+                    still_waiting = {file.path for file in step.kept_back}
+                    self._kept_back_files = {
+                        path: file
+                        for path, file in self._kept_back_files.items()
+                        if Path(path) not in allowed_set or format_path(Path(path)) in still_waiting
+                    }
+                    self.skipped_files = [file for file in self.skipped_files if file.path not in allowed_set]
+                    for path in approved_paths:
+                        self._failed.pop(str(path), None)
+                    self._relink_notes()
+                    self._request_whole_scan()
+                yield step
+
+    def _select_prose(self, approved_paths: Sequence[Path], consent: Consent) -> Container[Path]:
+        """Select the files whose guess is overruled: by the option, or by a question that has quoted it."""
+        if consent.reads_as_prose:
+            return approved_paths
+        quoted = (
+            path for path, file in self._kept_back_files.items() if NoticeCode.GUESS.matches(file.reason)
+        )
+        return set(map(Path, quoted)).intersection(approved_paths) if consent.can_ask else ()
+
+    async def record_kept_back(self, summary: ImportSummary, stamps: Mapping[str, bytes]) -> None:
+        """Remember the files that an import did not share because they need the user's approval.
+
+        `stamps` has a state hash for each file that the import read.
+        """
+        reasons = {file.path: file.note for file in summary.kept_back}
+        paths = [path for path in stamps if format_path(Path(path)) in reasons] if reasons else []
+
+        def read(db: sqlite3.Connection) -> dict[str, _KeptBackFile]:
+            return {
+                path: _KeptBackFile(stamps[path], reasons[format_path(Path(path))], source_at(db, Path(path)))
+                for path in paths
+            }
+
+        kept_back = await self._env.store.read(read) if paths else {}
+        self._kept_back_files = {
+            path: file for path, file in self._kept_back_files.items() if path not in stamps
+        } | kept_back
+
+    def _list_conflicted_paths(self) -> list[Path]:
+        return [
+            Path(path)
+            for path, (_, _, error) in self._failed.items()
+            if NoticeCode.MERGE_CONFLICT.matches(error)
+        ]
+
+    def _list_kept_back_found_files(self) -> list[FoundFile]:
+        """Convert the files that wait for approval to `FoundFile` objects, marked as skipped."""
+        root = self.folder.path
+        return [
+            FoundFile(Path(path), root, skip_reason=file.reason, is_kept_back=True)
+            for path, file in self._kept_back_files.items()
+        ]
+
+    async def run(self) -> None:
+        """Follow the folder."""
+        name = f"ignored files of {format_path(self.folder.path)}"
+        recorder_task = asyncio.ensure_future(run_with_restarts(name, self._left_out_recorder.run))
+        try:
+            await self._follow()
+        finally:
+            recorder_task.cancel()
+            await asyncio.wait([recorder_task])
+
+    async def _follow(self) -> None:
+        self._notify_change = threadsafe_callback(self._wakeup.set)
+        self._known_stamps = await self._env.store.read(partial(known_stamps, path=self.folder.path))
+        self._needs_rescan = True
+        try:
+            while True:
+                await self._wait_while_paused()
+                await self._scan_and_publish()
+                self._update_problems()
+                if await self._wakeup.wait(self._next_scan_time() - self._env.monotonic()):
+                    self._needs_rescan = True
+                    self._first_event_at = self._first_event_at or self._env.monotonic()
+        finally:
+            self._watch(frozenset())
+
+    def retry_failed(self) -> None:
+        """Retry the failed imports now, without waiting for their retry delay."""
+        if self._failed:
+            self._failed = {path: (stamp, -inf, error) for path, (stamp, _, error) in self._failed.items()}
+            self._request_whole_scan()
+
+    async def plan_import(self) -> tuple[PlannedFile, ...] | None:
+        """List the files that would be published now, with their audiences.
+
+        Return None if the folder is unavailable, for example on an unplugged drive.
+        """
+        known = await self._env.store.read(partial(known_stamps, path=self.folder.path))
+        scan_result = await run_in_own_thread(partial(scan_folder, self._env.store, self.folder, known))
+        if scan_result is None:
+            return None
+        selection = SelectedFiles(
+            list(scan_result.changed.values()),
+            self.folder.default_audience,
+            keeps_audience=True,
+            left_out=scan_result.skipped_files,
+        )
+        request = ImportRequest((str(self.folder.path),), self.folder.audience, dry_run=True)
+        return (await self._import(request, selection)).files
+
+    async def _wait_while_paused(self) -> None:
+        pause = self._env.store.pause
+        pause_key = f"folder {self.folder.path}"
+        if pause.is_blocked(pause_key):
+            self._watch(frozenset())
+            self.state = PAUSED
+            self.state_note = "it waits for your review"
+            await pause.wait(pause_key)
+            self.state = STARTING
+            self.state_note = ""
+            self._needs_rescan = True
+
+    async def _scan_and_publish(self) -> None:
+        """If a scan is due, scan the folder, and publish the files that have stopped changing.
+
+        If no scan is due, only refresh the states of the files that wait to be published.
+        """
+        now = self._env.monotonic()
+        if now >= self._next_scan_time():
+            # Even a settled file is checked again, since the user may have added a secret key to it.
+            await self._scan_folder(now)
+            if settled_files := self._debouncer.settled_files(now):
+                await self._publish(settled_files, now)
+        elif self._needs_rescan:
+            self._debouncer.update(
+                await run_in_own_thread(partial(read_file_states, self._debouncer.waiting_files)), now
+            )
+
+    def _update_problems(self) -> None:
+        """Update the sets of files that failed, are unreadable, or are late.
+
+        When a file recovers, retry all failed files, since they may have waited for it.
+        """
+        problems = {*self._failed, *(str(file.path) for file in self.skipped_files if file.cause)}
+        # A problem lasts until its file is published.
+        waiting_files = self._debouncer.waiting_files.items()
+        problems.update(
+            path for path, state in waiting_files if state is UNREADABLE_STATE or path in self._problem_paths
+        )
+        recovered_paths = self._problem_paths - problems
+        # The files of a folder that could not be listed have begun their rest anew.
+        if prefixes := tuple(folder + os.sep for folder in recovered_paths & self._last_scan.folders):
+            self._late_paths.update(path for path, _ in waiting_files if path.startswith(prefixes))
+        arrived_paths = {path for path in self._late_paths if path not in self._debouncer}
+        self._late_paths -= arrived_paths
+        if recovered_paths:
+            self.retry_failed()
+        if recovered_paths or arrived_paths:
+            self._relink_notes()
+        if problems - self._problem_paths:
+            self._last_new_problem_at = self._env.monotonic()
+        self._problem_paths = problems
+
+    def _relink_notes(self) -> None:
+        """Have the next scan take the notes that may lack links as changed."""
+        if self._stamps_of_notes_to_relink:
+            self._known_stamps -= self._stamps_of_notes_to_relink
+            self._stamps_of_notes_to_relink = set()
+            # Without this, the next scan would wait fifty times as long as the last one took.
+            self._request_whole_scan()
+
+    def _request_whole_scan(self) -> None:
+        self._whole_scan_due_at = -inf
+        self._wakeup.set()
+
+    def _retry_delay(self, tried_at: float) -> float:
+        """Return the seconds to wait before a retry.
+
+        The delay equals the time since the latest problem appeared, between a minimum and a maximum.
+        """
+        return min(max(tried_at - self._last_new_problem_at, MIN_RETRY_DELAY_S), MAX_RETRY_DELAY_S)
+
+    def _next_scan_time(self) -> float:
+        """Return the monotonic time of the next scan."""
+        times = [self._scanned_at + self._scan_interval()]
+        if self._needs_rescan:
+            times.append(self._scanned_at + self._last_scan.duration_s / BUSY_SCAN_TIME_FRACTION)
+        if self._first_event_at is not None:
+            times.append(self._first_event_at + max(self.folder.quiet_seconds, self._last_scan.duration_s))
+        if self._debouncer.next_due_time is not None:
+            times.append(self._debouncer.next_due_time)
+        if self._disappearances.due_time is not None and self.state != AWAY:
+            times.append(self._disappearances.due_time)
+        return min(times)
+
+    def _scan_interval(self) -> float:
+        if self.state == AWAY:
+            return UNAVAILABLE_SCAN_INTERVAL_S
+        min_interval = WATCHED_SCAN_INTERVAL_S if self.state == WATCHED else UNWATCHED_SCAN_INTERVAL_S
+        if self._problem_paths:
+            min_interval = min(min_interval, self._retry_delay(self._scanned_at))
+        return max(min_interval, self._last_scan.duration_s / IDLE_SCAN_TIME_FRACTION)
+
+    async def _scan_folder(self, now: float) -> None:
+        self._needs_rescan = False
+        first_event_at = self._first_event_at if self.state == WATCHED else None
+        self._first_event_at = None
+        if partial_scan := await self._scan_touched_notes(now):
+            self._scanned_at = self._env.monotonic()
+            await self._take_changes(partial_scan, now, first_event_at)
+            return
+        is_denied = await run_in_own_thread(partial(_is_folder_access_denied, self.folder.path))
+        run_scan = partial(
+            scan_folder,
+            self._env.store,
+            self.folder,
+            self._known_stamps,
+            rechecks_ignore_rules=not self._last_scan.folders,
+        )
+        scan_result = None if is_denied else await run_in_own_thread(run_scan)
+        self._scanned_at = self._env.monotonic()
+        if scan_result is None:
+            self.is_moved = not is_denied and await run_in_own_thread(
+                partial(_was_folder_renamed, self.folder)
+            )
+            self._mark_unavailable(
+                _ACCESS_DENIED_NOTICE if is_denied else "the folder is missing or empty; its pages stay"
+            )
+            return
+        await self._left_out_recorder.record_skipped(
+            scan_result.skipped_files, has_events=self.state != SCANNED
+        )
+        is_large = len(scan_result.stamps) >= _MIN_FILES_FOR_PARTIAL_SCANS
+        self._whole_scan_due_at = self._scanned_at + WATCHED_SCAN_INTERVAL_S if is_large else -inf
+        await self._take_changes(scan_result, now, first_event_at)
+        for path in self.file_notes.keys() - scan_result.stamps.keys():
+            del self.file_notes[path]
+        for path in self.picture_warnings.keys() - scan_result.stamps.keys():
+            del self.picture_warnings[path]
+        await self._forget_stale_stamps(scan_result)
+        # The other stamps would only take memory until the next scan.
+        scan_result.stamps = {path: scan_result.stamps[path] for path in scan_result.changed}
+        if (
+            frozenset(scan_result.folders) != self._watched_folders
+            or self._watcher is None
+            or self._watcher.is_broken
+        ):
+            await run_in_own_thread(partial(self._watch, frozenset(scan_result.folders)))
+
+    async def _scan_touched_notes(self, now: float) -> FolderScan | None:
+        """Look at the notes that events have named, unless the whole folder needs a scan."""
+        paths = self._watcher.take_changed_paths() if self._watcher else None
+        # A new note may be the renamed copy of a missing one.
+        has_open_matters = self.missing.paths or self._problem_paths or self._disappearances.due_time
+        if paths is None or has_open_matters or self.state != WATCHED or now >= self._whole_scan_due_at:
+            return None
+        earlier = replace(self._last_scan, known_stamps=self._known_stamps)
+        return await run_in_own_thread(partial(scan_notes, self._env.store, self.folder, earlier, paths))
+
+    async def _take_changes(self, scan_result: FolderScan, now: float, first_event_at: float | None) -> None:
+        """Let a scan's changed files begin or continue their rest, and find out where they came from."""
+        self._last_scan = scan_result
+        self.skipped_files = scan_result.skipped_files
+        self._kept_back_files = {
+            path: file for path, file in self._kept_back_files.items() if path in scan_result.changed
+        }
+        self.newly_ignored.update(file.path for file in scan_result.skipped_files if file.is_newly_skipped)
+        waiting = self._debouncer.waiting_files
+        changed = {path: waiting.get(path) for path in scan_result.changed if self._should_import(path, now)}
+        has_new_files = any(path not in self._debouncer for path in changed)
+        states = await run_in_own_thread(partial(read_file_states, changed))
+        self._debouncer.update(states, self._env.monotonic(), first_event_at)
+        if scan_result.focus is None:
+            check = partial(
+                check_missing_files, self._env, self.folder, scan_result, list(changed), self.missing
+            )
+            self.missing = await run_in_own_thread(partial(check, has_new_files=has_new_files))
+        for file, cause in self.missing.unreadable.items():
+            self._debouncer.discard(str(file))
+            self.skipped_files.append(unreadable_file(file, scan_result.changed.pop(str(file)).root, cause))
+        stamps = {path: scan_result.stamps[path] for path in scan_result.changed}
+        await self._left_out_recorder.record_kept_back_copies(stamps)
+        moves = partial(self._move_tracker.update, stamps=stamps, renamed=self.missing.renamed)
+        await run_in_own_thread(partial(self._env.store.read_blocking, moves))
+        await self._disappearances.update(scan_result, self.missing)
+        if self.missing.gone_files != self._recorded_gone_files:
+            await record_deleted_files(self._env, self.folder.path, self.missing.gone_files)
+            self._recorded_gone_files = self.missing.gone_files
+        for path in self._failed.keys() - scan_result.changed.keys():
+            del self._failed[path]
+
+    def _should_import(self, path: str, now: float) -> bool:
+        """Tell whether to import a changed file now.
+
+        A file that waits for approval is skipped until it changes. A file whose import failed is skipped
+        until it changes, or until its retry delay has passed.
+        """
+        if (
+            kept_back_file := self._kept_back_files.get(path)
+        ) is not None and kept_back_file.stamp == self._last_scan.stamps.get(path):
+            return False
+        last_failure = self._failed.get(path)
+        if last_failure is None or last_failure[0] != self._last_scan.stamps.get(path):
+            return True
+        return last_failure[1] + self._retry_delay(last_failure[1]) <= now
+
+    async def _publish(self, settled: Mapping[str, FileState], now: float) -> None:
+        """Import the files that have stopped changing. Each file gets one new version."""
+        paths = await self._select_publishable_paths(settled, now)
+        if not paths:
+            return
+        empty_paths = {path for path in paths if not settled[path].size}
+        # Failed notes come along, since they decide who sees their pictures.
+        if bool(self._failed) and await run_in_own_thread(lambda: any(map(may_be_attachment, paths))):
+            paths += [path for path in self._failed if is_note(path) and path not in self._debouncer]
+        stamps = {path: self._last_scan.stamps[path] for path in paths}
+        postponed_paths: set[str] = set()
+
+        def find_postponed() -> set[str]:
+            changed = [path for path in paths if not has_same_stamp(Path(path), stamps[path])]
+            postponed_paths.update(changed, find_waiting_attachments(paths, changed))
+            postponed_paths.update(self._move_tracker.find_dependent_files(postponed_paths))
+            return postponed_paths
+
+        selection = SelectedFiles(
+            [self._last_scan.changed[path] for path in paths if path not in empty_paths],
+            self.folder.default_audience,
+            keeps_audience=True,
+            renamed=self.missing.renamed,
+            maybe_renamed=self.missing.doubted,
+            postponed_paths=find_postponed,
+            left_out=[
+                *self.skipped_files,
+                *(file for file in self._list_kept_back_found_files() if str(file.path) not in stamps),
+            ],
+            moves=self._move_tracker.old_paths,
+            later_files=[file.path for path, file in self._last_scan.changed.items() if path not in stamps],
+            vacated=self._disappearances.vacated,
+        )
+        await self._report_empty_files(sorted(empty_paths))
+        error_by_path: dict[str, str] = {}
+        if selection.files:
+            for file in selection.files:
+                self.file_notes.pop(format_path(file.path), None)
+                self.picture_warnings.pop(format_path(file.path), None)
+                self.unreported_notes.pop(format_path(file.path), None)
+            request = ImportRequest(
+                (str(self.folder.path),), self.folder.audience, pages=self.folder.as_pages
+            )
+            try:
+                summary = await self._import(request, selection)
+            except DomainError as error:
+                log.event("folder.not_imported", LogLevel.WARNING, path=self.folder.path, error=error)
+                error_by_path = dict.fromkeys((format_path(Path(path)) for path in paths), error.line())
+            else:
+                error_by_path = {file.path: file.error for file in summary.failed}
+                # Such a file is tried again, so its note is back after a restart.
+                error_by_path |= dict.fromkeys(files_with_erased_words(summary), _ERASED_WORDS_NOTICE)
+                error_by_path |= {file.path: file.note for file in list_held_changes(summary)}
+                self._record_file_notes(summary)
+                await self.unasked_warnings.add(summary.notes)
+                await self.narrowing_warnings.add(summary.notes)
+                await self.record_kept_back(
+                    summary, {path: stamps[path] for path in paths if path not in postponed_paths}
+                )
+        handled_paths = await run_in_own_thread(
+            lambda: [
+                path
+                for path in paths
+                if path not in postponed_paths and has_same_stamp(Path(path), stamps[path])
+            ]
+        )
+        for path in handled_paths:
+            self._debouncer.discard(path)
+            if (error_text := error_by_path.get(format_path(Path(path)))) is not None:
+                self._failed[path] = stamps[path], now, error_text
+                continue
+            self._failed.pop(path, None)
+            if path not in self._kept_back_files:
+                self._known_stamps.add(stamps[path])
+        self._late_paths |= postponed_paths
+        has_problems = self._problem_paths or self._failed or any(file.cause for file in self.skipped_files)
+        has_problems = has_problems or bool(self._kept_back_files)
+        if has_problems or any(path in self._debouncer for path in self._late_paths):
+            self._stamps_of_notes_to_relink = self._known_stamps & self._stamps_of_notes_to_relink.union(
+                stamps[path] for path in handled_paths if is_note(path)
+            )
+        # A note that may lack links is looked at again after a restart too, as is one still to be named.
+        done_stamps = [
+            stamps[path]
+            for path in handled_paths
+            if stamps[path] in self._known_stamps
+            and stamps[path] not in self._stamps_of_notes_to_relink
+            and not NoticeCode.NEW_RULE.matches(self.unreported_notes.get(format_path(Path(path))))
+        ]
+        await self._env.store.write(partial(add_stamps, path=self.folder.path, stamps=done_stamps))
+        self._needs_rescan = True
+
+    async def _select_publishable_paths(self, settled: Mapping[str, FileState], now: float) -> list[str]:
+        """Select the files that can be published now. An attachment waits for a note that may show it."""
+        waiting = [path for path in self._debouncer.waiting_files if path not in settled]
+        deferred = await run_in_own_thread(partial(find_waiting_attachments, settled, waiting))
+        deferred |= self._move_tracker.find_dependent_files([*waiting, *deferred]).intersection(settled)
+        for path in deferred:
+            self._debouncer.defer(path, now + self.folder.quiet_seconds)
+        self._late_paths |= deferred
+        return [path for path in settled if path not in deferred and path in self._last_scan.changed]
+
+    async def _import(self, request: ImportRequest, selection: SelectedFiles) -> ImportSummary:
+        async with aclosing(self._importer.run(request, selection)) as steps:
+            async for step in steps:
+                if isinstance(step, ImportSummary):
+                    return step
+        raise RuntimeError("the import had no summary")
+
+    async def _report_empty_files(self, paths: Sequence[str]) -> None:
+        """Add a notice for each published file that is empty now.
+
+        A failing drive or program may have emptied the file.
+        """
+        for path in paths:
+            if await self._env.store.read(partial(source_at, path=Path(path))) is not None:
+                self.file_notes[format_path(Path(path))] = (
+                    "it is empty now, and its published version stays as it was"
+                )
+
+    def _record_file_notes(self, summary: ImportSummary) -> None:
+        """Keep an import's messages about single files, for reports."""
+        for file_note in summary.unconfirmed:
+            self.file_notes[file_note.path] = (
+                f"the team already has it from {file_note.note}, so it is there twice now"
+            )
+        erased_notes = [FileNote(path, _ERASED_WORDS_NOTICE) for path in files_with_erased_words(summary)]
+        other_notes = []
+        for file_note in summary.notes:
+            note = file_note.note
+            if NoticeCode.CREDENTIAL_IN_CHANGE.matches(note):
+                continue  # It counts as a failure.
+            if isinstance(note, Notice) and note.code in (NoticeCode.CREDENTIAL, NoticeCode.NEW_RULE):
+                self.unreported_notes[file_note.path] = note
+            if file_note.note.startswith(COVERED_PICTURE_PREFIX):
+                self.picture_warnings[file_note.path] = file_note.note
+                self.unreported_picture_paths.add(file_note.path)
+            elif file_note.note.startswith(SENT_COPY_PREFIX):
+                self.changed_sent_paths.add(file_note.path)
+            else:
+                other_notes.append(file_note)
+        for file_note in (*other_notes, *summary.cautions, *summary.skipped, *erased_notes):
+            self.file_notes.pop(file_note.path, None)
+            self.file_notes[file_note.path] = file_note.note
+
+    async def _forget_stale_stamps(self, scan_result: FolderScan) -> None:
+        """Forget the state hashes that no file has any more.
+
+        A file then counts as changed when it is restored from a backup, or gets a former name back.
+        """
+        stale_stamps = self._known_stamps - set(scan_result.stamps.values())
+        # A file that is no longer ignored has to be checked, even if it is unchanged.
+        stale_stamps |= self._known_stamps.intersection(
+            scan_result.stamps.get(str(file.path)) for file in scan_result.skipped_files
+        )
+        if stale_stamps:
+            self._known_stamps -= stale_stamps
+            await self._env.store.write(partial(forget_stamps, path=self.folder.path, stamps=stale_stamps))
+
+    def _mark_unavailable(self, reason: str) -> None:
+        if self.state != AWAY:
+            self.away_since = self._env.now()
+            log.event("folder.away", path=self.folder.path)
+        self.state = AWAY
+        self.state_note = reason
+        self._debouncer.update({}, 0.0)
+        self._left_out_recorder.stop_watching()
+        self._watch(frozenset())
+
+    def _watch(self, folders: frozenset[str]) -> None:
+        """Watch these folders instead of the previous ones. Blocking."""
+        if self._watcher is not None:
+            self._watcher.close()
+        self._watcher = None
+        self._watched_folders = folders
+        if not folders:
+            return
+        volume_kind = system.remote_volume_type(self.folder.path)
+        try:
+            self._watcher = FolderWatcher(folders, str(self.folder.path), self._notify_change)
+        except FileNotFoundError:
+            # It was removed after the scan.
+            self._notify_change()
+        except Exception as error:
+            if self.state != SCANNED:
+                log.event("folder.not_watched", LogLevel.WARNING, path=self.folder.path, error=str(error))
+            self.state = SCANNED
+            self.state_note = _explain_watch_failure(error)
+        else:
+            self.state = WATCHED if volume_kind is None else SCANNED
+            self.state_note = (
+                "" if volume_kind is None else f"a {volume_kind} volume does not tell of all changes"
+            )
+            # Something may have changed before the watch began.
+            self._notify_change()
+
+
+def files_with_erased_words(summary: ImportSummary) -> list[str]:
+    """List the files that an import skipped because they may contain text that was erased in pkn.
+
+    They wait until the user has checked them.
+    """
+    return [skipped.path for skipped in summary.skipped if NoticeCode.ERASED_WORDS.matches(skipped.note)]
+
+
+def list_held_changes(summary: ImportSummary) -> list[FileNote]:
+    """List the shared files whose changes an import did not publish, because they hold a key or token."""
+    return [file for file in summary.credentials if NoticeCode.CREDENTIAL_IN_CHANGE.matches(file.note)]
+
+
+def _explain_watch_failure(error: Exception) -> str:
+    if cause := known_cause(error):
+        return cause.message
+    return _WATCH_LIMIT_MESSAGE if isinstance(error, OSError) else f"the system watches no folders: {error}"
+
+
+def _was_folder_renamed(folder: FollowedFolder) -> bool:
+    """Tell whether a missing folder was renamed, rather than unplugged with its drive.
+
+    After a renaming the parent folder still has other entries. On an unplugged drive those are gone too.
+    """
+    try:
+        return not folder.is_mount and not folder.path.exists() and any(folder.path.parent.iterdir())
+    except OSError:
+        return False
+
+
+def _is_folder_access_denied(folder: Path) -> bool:
+    try:
+        os.scandir(folder).close()
+    except OSError as error:
+        if is_shortage(error):
+            raise  # The scan would take the folder for empty.
+        return isinstance(error, PermissionError)
+    return False

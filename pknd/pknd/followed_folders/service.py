@@ -1,0 +1,432 @@
+"""Operations of the control API on followed folders."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sqlite3
+from collections.abc import AsyncGenerator
+from contextlib import aclosing, suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.alerts import AlertKind
+from pkn_protocol.amounts import summarise_names
+from pkn_protocol.control import folders as shapes
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.folders import (
+    DEFAULT_REST_S,
+    MAX_FOLDERS,
+    MAX_REST_S,
+    FollowedFolders,
+    FollowRequest,
+    ShareKeptRequest,
+)
+from pkn_protocol.control.review import ReviewEntry
+from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
+from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, LeftItem, Progress
+from pkn_protocol.records.ids import parse_cid
+from pknd.base.errors import DomainError
+from pknd.base.tasks import run_with_restarts
+from pknd.followed_folders.follower import FolderFollower, files_with_erased_words, list_held_changes
+from pknd.followed_folders.own_thread import run_in_own_thread
+from pknd.followed_folders.scan import scan_folder
+from pknd.formats.capture.files.folder import mailbox_import_error
+from pknd.formats.capture.files.reading import format_path
+from pknd.importing.file_selection import SelectedFiles, ignored_files
+from pknd.importing.folder_choices import FolderChoices
+from pknd.importing.import_files import Importer
+from pknd.importing.kept_back.newly_private import mark_newly_private
+from pknd.importing.reporting.left_behind import (
+    LEFT_OUT_AUDIENCE,
+    find_still_shared,
+    find_unreported_attachments,
+    mark_reported,
+    report_overshared_items,
+    with_overshared_items,
+)
+from pknd.importing.reporting.sent_copies import sent_copy_notes
+from pknd.importing.round_trip.unpacked_exports import SHARED_EARLY_NOTICE
+from pknd.importing.structure.folder_planning import needs_folder_name_consent
+from pknd.items.publishing.consent import current_consent
+from pknd.items.sources.canonical_paths import canonical_path
+from pknd.items.versions.editors import lets_readers_edit
+from pknd.social.trust.audiences import audience_label, find_audience, widens_audience
+from pknd.social.trust.own_sets import ensure_set_stored
+from pknd.storage.config.file import ConfigFile
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.sources.folders import (
+    FollowedFolder,
+    follow_folder,
+    followed_folders,
+    set_folder_audience,
+    unfollow_folder,
+)
+from pknd.storage.store.sources.source_files import audience_of_source, source_at, source_paths_below
+
+
+class FollowedFolderService:
+    """Service for all followed folders. `run` follows them, and restarts a follower that fails."""
+
+    def __init__(self, env: Environment, importer: Importer, config: ConfigFile) -> None:
+        self._env = env
+        self._importer = importer
+        self._config = config
+        self._followers: dict[Path, FolderFollower] = {}
+        self._tasks: dict[Path, asyncio.Task[None]] = {}
+
+    async def run(self) -> None:
+        """Follow all folders until cancelled."""
+        for folder in await self._env.store.read(followed_folders):
+            self._start_follower(FolderFollower(self._env, self._importer, folder))
+        people_changed = self._env.store.changes.wakeup(Topic.PEOPLE)
+        blocked_sections = set(self._importer.people.stale_members)
+        try:
+            while True:
+                await people_changed.wait()
+                # A section takes no files while it waits for a removal.
+                sections_blocked_before = blocked_sections
+                blocked_sections = set(self._importer.people.stale_members)
+                for follower in (
+                    self._followers.values() if sections_blocked_before - blocked_sections else ()
+                ):
+                    follower.retry_failed()
+        finally:
+            for path in list(self._tasks):
+                await self._stop_follower(path)
+
+    async def list_folders(self) -> FollowedFolders:
+        """Describe the followed folders."""
+        return FollowedFolders(
+            tuple([await self._describe_folder(follower) for follower in list(self._followers.values())])
+        )
+
+    async def follow(self, request: FollowRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
+        """Import a folder and follow it from then on."""
+        folder = await self._folder_from_request(request)
+        if refusal := await run_in_own_thread(partial(mailbox_import_error, folder.path)):
+            raise refusal
+        scan_result = await run_in_own_thread(partial(scan_folder, self._env.store, folder, frozenset()))
+        if scan_result is None:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST,
+                f"{format_path(folder.path)} is not a folder that can be read",
+                "check the path",
+            )
+        summary = None
+        selection = SelectedFiles(
+            [*scan_result.changed.values(), *scan_result.skipped_files], folder.default_audience
+        )
+        import_request = ImportRequest(
+            (str(folder.path),),
+            # A choice is about new files only.
+            request.audience if request.choice else folder.audience,
+            widen=request.widen,
+            pages=folder.as_pages,
+            folder=request.folder,
+            folder_names=request.folder_names,
+            continues=request.continues,
+            choice=request.choice,
+            unshown=request.unshown,
+            own_place=request.own_place,
+        )
+        async with aclosing(self._importer.run(import_request, selection)) as steps:
+            async for step in steps:
+                if isinstance(step, ImportSummary):
+                    summary = step
+                else:
+                    yield step
+        if summary is None:
+            raise RuntimeError("the import had no summary")
+        failed = {file.path for file in summary.failed}.union(files_with_erased_words(summary))
+        failed.update(file.path for file in (*summary.kept_back, *list_held_changes(summary)))
+        stamps = [
+            scan_result.stamps[path]
+            for path, file in scan_result.changed.items()
+            if format_path(file.path) not in failed
+        ]
+        # Only the import finds the choice of a renamed folder.
+        if folder.audience is None and folder.path not in self._followers:
+            folder = replace(folder, audience=await self._find_chosen_audience(folder.path))
+        await self._env.store.write(
+            partial(ensure_set_stored, view=self._importer.people, audience=folder.audience)
+        )
+        await self._env.store.write(partial(follow_folder, folder=folder, stamps=stamps))
+        await self._stop_follower(folder.path)
+        await self._env.store.pause.allow(f"folder {folder.path}")
+        follower = FolderFollower(self._env, self._importer, folder)
+        await follower.record_kept_back(summary, scan_result.stamps)
+        self._start_follower(follower)
+        yield await report_overshared_items(
+            self._env.store, summary, import_request.paths, self._importer.people
+        )
+
+    def share_kept(self, request: ShareKeptRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
+        """Publish the files that waited for the user's approval, and that the user has now approved."""
+        follower = self._find_follower(request.path)
+        return follower.share_kept_back(frozenset(request.files), current_consent())
+
+    async def set_audience(self, folder: Path, audience: str) -> None:
+        """Give the later files of a followed folder another audience. Those below it get no more readers."""
+        for path, follower in list(self._followers.items()):
+            is_widened = widens_audience(follower.folder.audience or audience, audience)
+            if path == folder or (path.is_relative_to(folder) and not is_widened):
+                await self._env.store.write(partial(set_folder_audience, path=path, audience=audience))
+                follower.folder = replace(follower.folder, audience=audience)
+
+    async def list_alerts(self) -> list[Alert]:
+        alerts = [
+            AlertKind.FOLDER_DENIED.fault(
+                f"pkn is not allowed to read the followed folder {format_path(path)}"
+            )
+            for path, follower in self._followers.items()
+            if NoticeCode.FOLDER_DENIED.matches(follower.state_note)
+        ]
+        for path, follower in list(self._followers.items()):
+            if follower.state == shapes.AWAY and not NoticeCode.FOLDER_DENIED.matches(follower.state_note):
+                text = (
+                    f"the followed folder {format_path(path)} is missing or empty, so no changes come from it"
+                )
+                kind = AlertKind.FOLDER_AWAY
+                make_alert = kind.fault if follower.is_moved else kind.note
+                alerts.append(make_alert(text, since=follower.away_since))
+            if cause := next((file.cause for file in follower.skipped_files if file.cause), None):
+                text = (
+                    f"a followed folder waits for {format_path(cause.filename or path)}, which cannot be read"
+                )
+                alerts.append(AlertKind.FOLDER_UNREAD.fault(text))
+            if kept_back := await follower.list_kept_back():
+                and_more_text = f" and {len(kept_back) - 1} more" if len(kept_back) > 1 else ""
+                text = f"a followed folder keeps back {kept_back[0].path}{and_more_text} until you say yes"
+                if NoticeCode.GUESS.matches(kept_back[0].note):
+                    text += f": {kept_back[0].note}"
+                alerts.append(AlertKind.FOLDER_KEPT_BACK.fault(text))
+            if conflicted_paths := [
+                file.path for file in follower.failed_files if NoticeCode.MERGE_CONFLICT.matches(file.error)
+            ]:
+                text = f"a followed folder waits for the merge conflict in {conflicted_paths[0]}"
+                alerts.append(AlertKind.FOLDER_CONFLICT.fault(text))
+            if await self._find_unreported_items(follower):
+                text = f"some files in {format_path(path)} are left out now, but were shared earlier"
+                alerts.append(AlertKind.FOLDER_LEFT_OUT.fault(text))
+            if early_paths := await self._find_shared_early(follower):
+                text = f"{early_paths[0]} was shared before pkn could tell that it belongs to an export"
+                alerts.append(AlertKind.FOLDER_EXPORT_SHARED.fault(text))
+            if covered_paths := follower.unreported_picture_paths.intersection(follower.picture_warnings):
+                text = f"{min(covered_paths)} was shared, and shows a picture that a shape may have covered"
+                alerts.append(AlertKind.FOLDER_COVERED_PICTURE.fault(text))
+            if warnings := await follower.unasked_warnings.list_lines():
+                alerts.append(AlertKind.FOLDER_UNASKED.note(summarise_names(warnings, 3)))
+            if warnings := await follower.narrowing_warnings.list_lines():
+                alerts.append(AlertKind.FOLDER_NARROWED.note(summarise_names(warnings, 3)))
+            notes = [
+                (file.path, file.error)
+                for file in follower.failed_files
+                if NoticeCode.CREDENTIAL_IN_CHANGE.matches(file.error)
+            ]
+            if path_and_note := min((*notes, *follower.unreported_notes.items()), default=None):
+                is_still_shared = NoticeCode.NEW_RULE.matches(path_and_note[1])
+                kind = AlertKind.FOLDER_NEW_RULE if is_still_shared else AlertKind.FOLDER_CREDENTIAL
+                alerts.append(kind.fault(": ".join(path_and_note)))
+        return alerts
+
+    async def _find_shared_early(self, follower: FolderFollower) -> list[str]:
+        """List the files of exports that went out too early, and whose items the user has not retracted."""
+        paths = {path for path, note in follower.file_notes.items() if note == SHARED_EARLY_NOTICE}
+        if not paths:
+            return []
+        roots = [str(follower.folder.path)]
+        summary = await self._env.store.read(
+            lambda db: with_overshared_items(db, ImportSummary(0, 0, (), {}), roots, self._importer.people)
+        )
+        return [left_item.path for left_item in summary.left if left_item.path in paths]
+
+    async def _find_unreported_items(self, follower: FolderFollower) -> list[LeftItem]:
+        """Find the items that are still shared, although their files are ignored or have fewer readers now.
+
+        Items that the user has already been told about are omitted.
+        """
+        paths = list(follower.newly_ignored)
+        people = self._importer.people
+        return await self._env.store.read(
+            lambda db: [
+                *find_still_shared(db, paths, people, only_unreported=True),
+                *find_unreported_attachments(db, follower.folder.path, people),
+            ]
+        )
+
+    async def list_for_review(self) -> list[ReviewEntry]:
+        """Describe each folder with the files that it would publish now."""
+        entries = []
+        for follower in list(self._followers.values()):
+            path = format_path(follower.folder.path)
+            audience = audience_label(
+                self._importer.people, follower.folder.audience or follower.folder.default_audience
+            )
+            try:
+                files = await follower.plan_import()
+                note = "; it is away, so its files cannot be listed" if files is None else ""
+                if files:
+                    note = "; look for files that you deleted in pkn since, which may be listed as new"
+            except DomainError as error:
+                files = None
+                note = f"; its files cannot be listed: {error.message}"
+            entries.append(ReviewEntry("folder", path, f"{path}, to {audience}{note}", files or ()))
+        return entries
+
+    async def unfollow(self, path: str) -> shapes.FollowedFolder:
+        """Stop following a folder; its items stay."""
+        follower = self._find_follower(path)
+        folder_path = follower.folder.path
+        description = await self._describe_folder(follower)
+        await self._env.store.write(partial(unfollow_folder, path=folder_path))
+        await self._stop_follower(folder_path)
+        return description
+
+    async def _folder_from_request(self, request: FollowRequest) -> FollowedFolder:
+        """Validate a request, and complete it with the folder's current settings or the defaults."""
+        path = await run_in_own_thread(lambda: canonical_path(Path(request.path)))
+        for other in self._followers:
+            if other != path and (path.is_relative_to(other) or other.is_relative_to(path)):
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"{format_path(other)} is followed, and one folder is inside the other",
+                    NextStep(Step.UNFOLLOW, {"folder": str(other)}),
+                )
+        if path not in self._followers and len(self._followers) >= MAX_FOLDERS:
+            raise DomainError(
+                ErrorCode.TOO_MANY,
+                f"you already follow {MAX_FOLDERS} folders, the maximum",
+                NextStep(Step.LIST_FOLDERS),
+            )
+        if request.rest_s is not None and not 0 <= request.rest_s <= MAX_REST_S:
+            raise DomainError(ErrorCode.BAD_REQUEST, f"a file can rest for 0 to {MAX_REST_S:.0f} seconds")
+        default = self._config.config.default_audience
+        follower = self._followers.get(path)
+        current = FollowedFolder(path, None, default, DEFAULT_REST_S) if follower is None else follower.folder
+        audience = request.audience or request.choice
+        if follower is None and audience is None:
+            audience = await self._find_chosen_audience(path)
+        return replace(
+            current,
+            audience=current.audience if audience is None else find_audience(self._importer.people, audience),
+            asks_about_unshown=current.asks_about_unshown or request.unshown is not None,
+            default_audience=current.default_audience
+            if widens_audience(current.default_audience, default)
+            else default,
+            quiet_seconds=current.quiet_seconds if request.rest_s is None else request.rest_s,
+            as_pages=current.as_pages if request.pages is None else request.pages,
+            is_mount=await run_in_own_thread(lambda: os.path.ismount(path)),
+        )
+
+    async def _find_chosen_audience(self, path: Path) -> str | None:
+        choice = await self._env.store.read(lambda db: FolderChoices(db).find(path))
+        return None if choice is None else choice.audience
+
+    def _find_follower(self, path: str) -> FolderFollower:
+        # A folder that is away cannot be resolved, so the path is also tried as it was given.
+        followed_path = next(
+            (folder for folder in (canonical_path(Path(path)), Path(path)) if folder in self._followers), None
+        )
+        if followed_path is None:
+            raise DomainError(
+                ErrorCode.NO_SUCH_FOLDER,
+                f"{format_path(Path(path))} is not followed",
+                NextStep(Step.LIST_FOLDERS),
+            )
+        return self._followers[followed_path]
+
+    def _start_follower(self, follower: FolderFollower) -> None:
+        folder = follower.folder
+        self._followers[folder.path] = follower
+        follow_coroutine = run_with_restarts(f"folder {format_path(folder.path)}", follower.run)
+        self._tasks[folder.path] = asyncio.ensure_future(follow_coroutine)
+
+    async def _stop_follower(self, path: Path) -> None:
+        self._followers.pop(path, None)
+        if (task := self._tasks.pop(path, None)) is not None:
+            task.cancel()
+            with suppress(asyncio.CancelledError):
+                await task
+
+    async def _mark_notes_reported(self, follower: FolderFollower) -> None:
+        steps = [note.next_step for note in follower.unreported_notes.values()]
+        follower.unreported_notes.clear()
+        if items := [str(step.facts["item"]) for step in steps if step is not None]:
+            await self._env.store.write(lambda db: mark_newly_private(db, items, ()))
+
+    async def _describe_folder(self, follower: FolderFollower) -> shapes.FollowedFolder:
+        folder = follower.folder
+        ignored = ignored_files(follower.skipped_files)
+        people = self._importer.people
+        empty_summary = ImportSummary(0, 0, (), {}, ignored=ignored)
+        gone = follower.missing.gone_files
+        if unreported_items := await self._find_unreported_items(follower):
+            await self._env.store.write(partial(mark_reported, items=unreported_items))
+            follower.reported_paths += tuple(
+                Path(left_item.path) for left_item in unreported_items if left_item.now == LEFT_OUT_AUDIENCE
+            )
+
+        def read(db: sqlite3.Connection) -> tuple[int, ImportSummary]:
+            # The trash changes no file, so the follower does not notice it.
+            untrashed = tuple(file for file in gone if not state_of(db, parse_cid(file.id)).is_trashed)
+            left = tuple(find_still_shared(db, follower.reported_paths, people))
+            summary = with_overshared_items(
+                db, replace(empty_summary, gone=untrashed, left=left), [str(folder.path)], people
+            )
+            return len(source_paths_below(db, folder.path)), summary
+
+        def is_resolved(db: sqlite3.Connection, note: FileNote) -> bool:
+            """Tell whether the user has followed a notice's advice to share a file.
+
+            Sharing changes nothing on disk, so the folder's follower does not notice it.
+            """
+            step = note.note.next_step if isinstance(note.note, Notice) else None
+            sharing_steps = (Step.SHARE_ITEM, Step.IMPORT_FOR, Step.SHARE_AS_PROSE, Step.IMPORT_AS_PROSE)
+            if step is None or step.step not in sharing_steps:
+                return False
+            source = source_at(db, Path(note.path))
+            audience = None if source is None else audience_of_source(db, source)
+            return audience is not None and audience_label(people, audience) == step.facts["audience"]
+
+        changed_sent_paths = sorted(follower.changed_sent_paths)
+
+        def name_sent_copies(db: sqlite3.Connection) -> list[FileNote]:
+            sources = ((path, source_at(db, Path(path))) for path in changed_sent_paths)
+            changed_items = {path: source.item for path, source in sources if source}
+            gone_items = {file.path: parse_cid(file.id) for file in gone}
+            return sent_copy_notes(db, people, changed_items | gone_items)
+
+        unasked = await follower.unasked_warnings.take()
+        narrowed = await follower.narrowing_warnings.take()
+        paths_and_notes = (
+            *follower.picture_warnings.items(),
+            *(narrowed | dict(follower.file_notes) | unasked | follower.unreported_notes).items(),
+        )
+        notes = [FileNote(path, note) for path, note in paths_and_notes]
+        follower.unreported_picture_paths.clear()
+        await self._mark_notes_reported(follower)
+        notes = [*await self._env.store.read(name_sent_copies), *notes]
+        file_count, summary = await self._env.store.read(read)
+        return shapes.FollowedFolder(
+            format_path(folder.path),
+            audience_label(people, folder.audience or folder.default_audience),
+            folder.quiet_seconds,
+            follower.state,
+            follower.state_note,
+            file_count,
+            follower.waiting_count,
+            summary.gone,
+            summary.left,
+            tuple(follower.failed_files),
+            await self._env.store.read(lambda db: tuple(note for note in notes if not is_resolved(db, note))),
+            ignored,
+            unasked=await self._env.store.read(partial(needs_folder_name_consent, folder=folder.path)),
+            pages=folder.as_pages,
+            readers_edit=lets_readers_edit(folder.audience or folder.default_audience, people),
+            kept_back=tuple(await follower.list_kept_back()),
+        )

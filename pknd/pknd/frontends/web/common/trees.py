@@ -1,0 +1,164 @@
+"""The path through a folder tree to the current view, with the names and addresses that templates need."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Mapping
+from functools import lru_cache
+from typing import Any, NamedTuple
+from urllib.parse import parse_qsl, quote, urlencode
+
+from pkn_protocol.control.collections import TreeRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.records.ids import cid_text, did_key
+from pkn_protocol.records.paths import TOP, names_in, path_problem, typed_path
+from pknd.base.errors import DomainError
+from pknd.frontends.web.context import KnownPeople, WebContext, form_field
+from pknd.items.reading.collections import Branch
+from pknd.storage.store.records.folders.trees import Child, Folder, FolderEntry
+
+SIDEBAR_ROWS = 50
+"""The most items and subfolders that the sidebar shows of one folder. The folder's own view has all."""
+_MAX_LISTED_FOLDER_ENTRIES = 1000
+
+
+class TreeRoot(NamedTuple):
+    """The root of a folder tree, which belongs to a `circle` (a team) or to another person (`author`).
+
+    If both fields are None, the tree is the user's own.
+    """
+
+    circle: str | None = None
+    author: str | None = None
+
+    @property
+    def query(self) -> str:
+        return _root_query(self)
+
+    @property
+    def questions_address(self) -> str:
+        return f"/folder/questions?{self.query}"
+
+    def address(self, path: str = TOP) -> str:
+        # Paths stand in the query, where no browser shortens them.
+        if path != TOP:
+            return f"/folder?{self.query}{'&' if any(self) else ''}path={quote(path)}"
+        if self.circle is not None:
+            return "/circle?name=" + self.query.partition("=")[2]
+        return "/mine" if self.author is None else f"/people/{self.author}"
+
+
+@lru_cache(maxsize=256)
+def _root_query(root: TreeRoot) -> str:
+    return urlencode({name: value for name, value in root._asdict().items() if value})
+
+
+class TreeView:
+    """An open folder and the folders above it, for templates."""
+
+    row_limit = SIDEBAR_ROWS
+
+    def __init__(self, branch: Branch, known_people: KnownPeople) -> None:
+        self.levels = branch.levels
+        self.circle = branch.circle
+        self._known_people = known_people
+        self.folder = branch.levels[-1]
+        self.is_writable = not branch.is_read_only
+        if branch.circle is not None:
+            self.name = branch.circle
+            self.root = TreeRoot(branch.circle)
+            self.query = TreeRoot(branch.circle).query
+        else:
+            owner = known_people.speaker_by_id(branch.author or "", "somebody", claimed=False)
+            self.name = "My notes" if owner.own else owner.name
+            self.query = TreeRoot(author=owner.id).query
+            self.root = TreeRoot(author=None if owner.own else owner.id)
+            self.is_writable = owner.own
+
+    def address(self, path: str = TOP) -> str:
+        return self.root.address(path)
+
+    def new_page_address(self, title: str = "") -> str:
+        values = {"to": self.circle, "folder": self.folder.path[1:], "title": title, "draft": "new"}
+        return "/write?" + urlencode({name: value for name, value in values.items() if value})
+
+    def new_question_address(self) -> str:
+        return f"{self.new_page_address()}&kind=question&onward=1"
+
+    def is_front_page(self, item: str) -> bool:
+        return any(entry.is_front and cid_text(entry.item) == item for entry in self.folder.entries[:1])
+
+    @staticmethod
+    def is_folder(child: Child) -> bool:
+        return isinstance(child, Folder)
+
+    @staticmethod
+    def key_of(child: Child) -> str:
+        """Return the id by which a move request names an item or a folder."""
+        return child.path + "/" if isinstance(child, Folder) else cid_text(child.item)
+
+    def owner_name(self, entry: FolderEntry) -> str:
+        return self._known_people.speaker_by_id(did_key(entry.owner), "somebody", claimed=False).name
+
+
+def expand_destination(form: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the Move form's fields, with its destination (`place`) split into an audience and a path.
+
+    The audience goes into the field `to`. If an item is moved, the path goes into the field `folder`. If a
+    folder is moved, the path goes into `parent`. Only a folder's form has the field `name`.
+    """
+    if not (destination := dict(parse_qsl(form_field(form, "place")))):
+        return dict(form)
+    path = typed_path(f"{destination.get('path', '')}/{form_field(form, 'new')}")
+    return {**form, "to": destination.get("to", ""), "parent" if "name" in form else "folder": path}
+
+
+async def resolve_typed_folder(context: WebContext, circle: str | None, typed_folder: str) -> str:
+    """Convert a folder path that the user typed into the real path of that folder in a team.
+
+    The user may type the folders' titles as the tree shows them, in any letter case.
+
+    Raises:
+        DomainError: the path begins with the name of a restricted section. The tree shows sections like
+            folders, but a section has fewer readers than a folder would.
+    """
+    collections = context.items.collections
+    path = typed_path(typed_folder)
+    if circle is None or circle not in collections.circle_names() or path == TOP or path_problem(path):
+        return typed_folder
+    resolved = TOP
+    for name in names_in(path):
+        [level] = await collections.list_folders(
+            [TreeRequest(circle, folder=resolved, limit=_MAX_LISTED_FOLDER_ENTRIES)]
+        )
+        subfolders = [child for child in level.children if isinstance(child, Folder)] if level else []
+        resolved = posixpath.join(resolved, name)
+        if all(folder.path != resolved for folder in subfolders):
+            matches = [
+                folder.path
+                for folder in subfolders
+                if name.casefold() in (folder.label.casefold(), posixpath.basename(folder.path).casefold())
+            ]
+            if not matches and posixpath.dirname(resolved) == TOP:
+                _refuse_restricted_section_name(context, circle, name)
+            resolved = matches[0] if len(matches) == 1 else resolved
+    return resolved
+
+
+def _refuse_restricted_section_name(context: WebContext, team: str, name: str) -> None:
+    sections = next(
+        (candidate.sections for candidate in context.items.collections.teams() if candidate.name == team), ()
+    )
+    if name.casefold() in map(str.casefold, sections):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f"“{name}” is a restricted section, but everyone in {team} could read a folder of that name",
+            "choose the section itself or another folder, or first make this one with “New folder”",
+        )
+
+
+async def load_item_tree(context: WebContext, item: ItemDetail, known_people: KnownPeople) -> TreeView | None:
+    """Load the folders from a tree's root down to an item. Return None if the item is in no tree."""
+    branch = await context.items.collections.branch_of(item.id, limit=SIDEBAR_ROWS)
+    return None if branch is None else TreeView(branch, known_people)

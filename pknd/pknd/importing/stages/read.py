@@ -1,0 +1,154 @@
+"""First stage of an import: finding the files, and reading their fields, audiences and links.
+
+All files are read before anything is written, for two reasons. Links can be resolved only once the names of
+all files are known. And a picture gets the readers of the notes that embed it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import AsyncGenerator, Sequence
+from contextlib import aclosing
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.work import (
+    Progress,
+)
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.files.folder import FoundFile, unreadable_file
+from pknd.formats.capture.files.reading import format_path
+from pknd.importing.file_scanner import FileScanner
+from pknd.importing.file_selection import walk_request
+from pknd.importing.job import ImportJob
+from pknd.importing.scan import ImportScan, ScannedFile, begin_scan
+from pknd.social.trust.own_circles import PRIVATE
+
+_FILES_PER_READ = 128
+MAX_FILES = 1_000_000
+
+
+@value_class
+class FoundFiles:
+    """The files that an import reads, and the files and folders that it leaves out."""
+
+    paths: Sequence[Path]
+    left_out: Sequence[FoundFile]
+
+
+@value_class
+class ReadFiles:
+    """Result of reading all files."""
+
+    found: FoundFiles
+    scan: ImportScan
+    scanner: FileScanner
+    left_out: Sequence[FoundFile]
+    """All that is left out, including what the scan of a followed folder has left out."""
+
+
+def find_files(job: ImportJob) -> FoundFiles:
+    """Walk the folders of an import. Blocking."""
+    found_files = list(walk_request(job.request) if job.selection is None else job.selection.files)
+    if len(found_files) > MAX_FILES:
+        raise DomainError(ErrorCode.TOO_LARGE, f"{len(found_files)} files; at most {MAX_FILES} at once")
+    paths = [file.path for file in found_files if file.problem is None and file.skip_reason is None]
+    left_out = [file for file in found_files if file.problem is not None or file.skip_reason is not None]
+    left_out += [
+        unreadable_file(path, path.parent, error) for path, error in job.converted.unreadable_paths.items()
+    ]
+    return FoundFiles(paths, left_out)
+
+
+async def read_files(job: ImportJob, found: FoundFiles) -> AsyncGenerator[Progress | ReadFiles, None]:
+    """Read the files. Yield progress, and the result last. The processes for analysis start meanwhile."""
+    block_files = job.env.store.files
+    converted = job.converted
+    conversions = converted.conversions
+    scan, scanner = await job.env.store.read(partial(_begin, job=job))
+    paths = await asyncio.to_thread(
+        conversions.without_wiki_internals, found.paths, set(job.named_paths), converted.omissions
+    )
+    if job.request.pages:
+        await asyncio.to_thread(conversions.name_unconverted, paths, converted.omissions)
+    convertible_paths = await job.read_store(
+        lambda db: [path for path in converted.convertible_files(paths) if scan.may_convert(db, path)]
+    )
+    conversion_steps = conversions.convert(
+        job.env,
+        job.publisher.media,
+        job.cache.texts,
+        convertible_paths,
+        converted.omissions,
+        wants_pages=job.request.pages,
+    )
+    async with aclosing(conversion_steps):
+        async for progress in conversion_steps:
+            yield progress
+    paths += conversions.attachment_paths
+    for offset in range(0, len(paths), _FILES_PER_READ):
+        chunk = paths[offset : offset + _FILES_PER_READ]
+        read_count = offset + len(chunk)
+        await job.read_store(partial(scanner.read, files=block_files, paths=chunk))
+        if not job.request.dry_run:
+            await asyncio.to_thread(job.cache.pool.scale_for, scanner.new_chars * len(paths) // read_count)
+        yield Progress(read_count, None, format_path(chunk[-1]))
+    left_out = [*found.left_out, *(job.selection.left_out if job.selection else ())]
+    if scan.keeps_audience:
+        await job.read_store(partial(scanner.read_parts_shared_early, files=block_files, left_out=left_out))
+    yield ReadFiles(replace(found, paths=paths), scan, scanner, left_out)
+
+
+async def read_documents(job: ImportJob, scan: ImportScan) -> AsyncGenerator[Progress, None]:
+    """Read the documents that other people would get, for their credentials and unshown parts."""
+
+    def may_go_out(scanned: ScannedFile) -> bool:
+        audience = scan.verdict(scanned.number).audience
+        # A private upload may be shared later, when its file is gone.
+        is_shared = audience != PRIVATE or scan.is_upload
+        return is_shared and (scanned.is_changed or audience != scanned.old_audience)
+
+    documents = await asyncio.to_thread(
+        lambda: [scanned for scanned in scan.files.values() if scanned.is_document and may_go_out(scanned)]
+    )
+    for read_count, scanned in enumerate(documents, 1):
+        scan.put(await asyncio.to_thread(_read_document, job, scan, scanned))
+        yield Progress(read_count, None, format_path(scanned.file.path))
+
+
+def _read_document(job: ImportJob, scan: ImportScan, scanned: ScannedFile) -> ScannedFile:
+    try:
+        parsed = scan.parsed_content(scanned.number)
+    except DomainError as error:
+        # The file is not read again, so it cannot go out unchecked.
+        return replace(scanned, document_warnings=(error.line(),))
+    scan.content_cache.put(scanned.number, parsed)
+    document = job.cache.documents.complete(scanned.file.path, scanned.file.digest, parsed, keep=True)
+    return replace(
+        scanned,
+        findings=scan.list_findings(
+            scan.path(scanned.number), document, is_exported=bool(scanned.export_match)
+        ),
+        document_warnings=tuple(text for text in document.warnings if text not in scanned.notices),
+        asides=document.asides,
+    )
+
+
+def _begin(db: sqlite3.Connection, job: ImportJob) -> tuple[ImportScan, FileScanner]:
+    scan = begin_scan(
+        db,
+        job.roots,
+        people=job.people,
+        request=job.request,
+        default_audience=job.default_audience,
+        converted=job.converted,
+        parse_cache=job.cache.texts,
+        now=job.env.now(),
+        keeps_audience=job.selection is not None and job.selection.keeps_audience,
+        is_followed=job.is_followed,
+    )
+    return scan, FileScanner(db, job, scan)

@@ -1,0 +1,293 @@
+"""Last stage of an import: the summary of what was done, or in a dry run of what would be done."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.amounts import summarise_names
+from pkn_protocol.control.steps import Notice, NoticeCode
+from pkn_protocol.control.work import (
+    FailedFile,
+    FileNote,
+    ImportSummary,
+    PlannedFile,
+)
+from pkn_protocol.records.ids import parse_cid
+from pknd.formats.capture.files.folder import FoundFile
+from pknd.formats.capture.files.reading import format_path
+from pknd.formats.hidden_content import describe_asides, hidden_content_warning
+from pknd.importing.file_selection import ignored_files, waiting_folders
+from pknd.importing.job import ImportJob
+from pknd.importing.kept_back.guessed_notes import narrowing_notes
+from pknd.importing.reporting.account import build_import_report
+from pknd.importing.reporting.left_behind import (
+    describe_left_item,
+    describe_old_items,
+)
+from pknd.importing.reporting.missing_files import find_missing_files
+from pknd.importing.reporting.sent_copies import sent_copy_notes
+from pknd.importing.reporting.unmarked_notes import warn_of_unmarked_notes
+from pknd.importing.reporting.withheld import (
+    narrow_audience_notes,
+)
+from pknd.importing.scan import ImportScan, describe_failure
+from pknd.importing.stages.apply import AppliedImport
+from pknd.importing.stages.decide import Action, ImportPlan
+from pknd.importing.stages.match import MatchedFiles
+from pknd.importing.stages.read import ReadFiles
+from pknd.importing.structure.folder_planning import is_in_imported_folder
+from pknd.importing.structure.relinking import dead_link_notes
+from pknd.items.sources.erased_words import ERASED_NOTICE
+from pknd.items.sources.planning import FilePlan
+from pknd.items.versions.editors import lets_readers_edit
+from pknd.social.circles.members.offered_teams import list_offered_teams
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.ties import describe_blocked_readers
+from pknd.social.trust.view import PeopleView
+
+_MAX_NAMED_UNSHOWN = 20
+
+
+def preview(read: ReadFiles, plan: ImportPlan) -> AppliedImport:
+    """Return the result that applying a plan would have."""
+    scan = read.scan
+    to_write = plan.select_plans(Action.PUBLISH)
+    notes = [
+        FileNote(format_path(scan.converted.conversions.path_on_disk(scan.path(number))), warning)
+        for number, file_plan in to_write.items()
+        if file_plan.audience != PRIVATE
+        for warning in scan.files[number].document_warnings
+    ]
+    return AppliedImport(to_write, plan.replaced, notes)
+
+
+def report(
+    job: ImportJob, read: ReadFiles, matched: MatchedFiles, plan: ImportPlan, applied: AppliedImport
+) -> ImportSummary:
+    """Build the summary of an import. Blocking."""
+    people = job.people
+    scan = read.scan
+    store = job.env.store
+    left_out = read.found.left_out
+    imported = applied.published
+    unchanged = plan.select_plans(Action.KEEP)
+    folder_plan = plan.folder_plan
+    missing_files, empty_folder_notes = find_missing_files(
+        job.env,
+        job.converted.without_exports(job.roots) if job.selection is None else (),
+        [*read.found.paths, *(file.path for file in left_out)],
+        plan.old_paths,
+    )
+    gone_items = {file.path: parse_cid(file.id) for file in missing_files}
+    waiting = plan.list_notes(Action.WAIT)
+    credentials = _list_credentials(imported, waiting)
+    notes = (
+        *credentials,
+        *narrowing_notes(job, scan, imported if scan.keeps_audience else {**unchanged, **imported}),
+        *_describe_asides(scan, imported),
+        *folder_plan.notes,
+        *_scan_notices(scan, imported),
+        *plan.withheld,
+        *scan.notes,
+        *matched.kept_back_check.shared_by_script,
+        *narrow_audience_notes(scan, {**unchanged, **imported}, people),
+        *(note for note in applied.notes if not _repeats_page_warning(note, plan.picture_warnings)),
+        *empty_folder_notes,
+        *store.read_blocking(lambda db: sent_copy_notes(db, people, gone_items)),
+        *store.read_blocking(lambda db: list(dead_link_notes(db, people, scan, imported))),
+    )
+    audiences = {file.audience for file in imported.values()}
+    keeps_metadata = job.request.keep_metadata or job.publisher.keep_metadata
+    return ImportSummary(
+        imported=len(imported),
+        unchanged=len(unchanged),
+        failed=(*_describe_walk_failures(left_out), *scan.failed, *applied.failed),
+        by_audience=dict(Counter(audience_label(people, file.audience) for file in imported.values())),
+        dry_run=job.request.dry_run,
+        skipped=tuple(plan.list_notes(Action.SKIP)),
+        notes=_with_one_unshown_warning(job, scan, plan, notes),
+        left=tuple(
+            describe_left_item(left_item, people, moves=number in applied.redirected)
+            for number, left_item in describe_old_items(imported).items()
+        ),
+        linked=applied.relinked_count,
+        gone=tuple(missing_files),
+        files=_describe_planned_files(imported, people) if job.request.dry_run else (),
+        folders=tuple(sorted(folder_plan.shared_folders)),
+        moved=len(folder_plan.moves),
+        unasked=tuple(folder_plan.awaiting_consent),
+        doubled=tuple(folder_plan.name_clashes),
+        ignored=ignored_files(left_out),
+        withheld=tuple(note.path for note in plan.withheld),
+        with_place=0 if keeps_metadata else _count_shared_geotagged_files(scan, imported),
+        continued=tuple(plan.continued.values()),
+        unconfirmed=tuple(plan.unconfirmed),
+        cautions=_list_cautions(scan, plan, imported),
+        account=store.read_blocking(
+            lambda db: build_import_report(db, scan, {**unchanged, **imported}, people)
+        ),
+        kept_back=(*(note for note in waiting if not _names_credential(note)), *waiting_folders(left_out)),
+        unshown=tuple(plan.unshown.values()),
+        places={format_path(folder): place for folder, place in folder_plan.places.items()},
+        credentials=credentials,
+        editing_audiences=tuple(
+            audience_label(people, name) for name in sorted(audiences) if lets_readers_edit(name, people)
+        ),
+        unchosen=_find_unchosen_folders(job, scan, plan) if job.request.dry_run else (),
+        has_unchosen_files=job.request.dry_run and _are_all_files_unchosen(job, scan, plan),
+        offered_teams=list_offered_teams(people),
+        blocked_readers=tuple(
+            clause
+            for name in sorted(audiences)
+            for clause in describe_blocked_readers(people, name, people.me)
+        ),
+    )
+
+
+def _names_credential(note: FileNote) -> bool:
+    return NoticeCode.CREDENTIAL_IN_CHANGE.matches(note.note)
+
+
+def _list_credentials(imported: Mapping[int, FilePlan], waiting: Sequence[FileNote]) -> tuple[FileNote, ...]:
+    private_files = (
+        FileNote(
+            format_path(plan.file.path),
+            Notice(f"{plan.reason}, so it stays private", code=NoticeCode.CREDENTIAL),
+        )
+        for plan in imported.values()
+        if NoticeCode.CREDENTIAL.matches(plan.reason) and plan.audience == PRIVATE
+    )
+    return (*filter(_names_credential, waiting), *private_files)
+
+
+def _list_cautions(
+    scan: ImportScan, plan: ImportPlan, imported: Mapping[int, FilePlan]
+) -> tuple[FileNote, ...]:
+    to_write = plan.select_plans(Action.PUBLISH).values()
+    all_plans = (*to_write, *plan.select_plans(Action.KEEP).values())
+    shared_files = (scan.path(number) for number, file in imported.items() if file.audience != PRIVATE)
+    return (
+        *warn_of_unmarked_notes(() if scan.keeps_audience else shared_files),
+        *plan.picture_warnings,
+        *(FileNote(format_path(file.file.path), ERASED_NOTICE) for file in to_write if file.is_erased),
+        *(FileNote(format_path(file.file.path), file.caution) for file in all_plans if file.caution),
+    )
+
+
+def _repeats_page_warning(note: FileNote, cautions: Sequence[FileNote]) -> bool:
+    """Tell whether a warning about a page's attached original document repeats a warning about the page."""
+    return any(
+        note.note == caution.note and Path(note.path).name == Path(caution.path).name for caution in cautions
+    )
+
+
+def _describe_walk_failures(found_files: Sequence[FoundFile]) -> list[FailedFile]:
+    return [describe_failure(file.path, file.problem) for file in found_files if file.problem is not None]
+
+
+def _scan_notices(scan: ImportScan, plans: Mapping[int, FilePlan]) -> list[FileNote]:
+    return [
+        FileNote(format_path(plan.file.path), note)
+        for number, plan in plans.items()
+        for note in scan.files[number].notices
+    ]
+
+
+def _describe_asides(scan: ImportScan, plans: Mapping[int, FilePlan]) -> list[FileNote]:
+    """Say in one line which shared documents have speaker's notes or comments."""
+    conversions = scan.converted.conversions
+    files = []
+    for number, plan in plans.items():
+        if not (asides := scan.files[number].asides) or plan.audience == PRIVATE:
+            continue
+        path = scan.path(number)
+        if conversions.is_in_mail(path):
+            files.append((conversions.shown_path(path), asides))
+        elif path not in conversions.attachment_paths:  # A converted document is named by its page.
+            files.append((plan.file.path, asides))
+    names = [(path.name if index else "this file", asides) for index, (path, asides) in enumerate(files)]
+    return [FileNote(format_path(files[0][0]), text) for text in describe_asides(names)]
+
+
+def _with_one_unshown_warning(
+    job: ImportJob, scan: ImportScan, plan: ImportPlan, notes: Sequence[FileNote]
+) -> tuple[FileNote, ...]:
+    """Replace the warnings about single files' unshown data by one about all that go out without a yes."""
+    # By name, since the original of a converted page has another path.
+    single_warnings = {
+        (
+            scanned.file.path.name,
+            hidden_content_warning([found.kind for found in scanned.findings if found.kind]),
+        )
+        for scanned in scan.files.values()
+        if scanned.findings
+        and (scanned.number in plan.unshown or scan.verdict(scanned.number).shown_by is None)
+    }
+    if single_warnings:
+        notes = [note for note in notes if (Path(note.path).name, note.note) not in single_warnings]
+    unasked = [file for file in plan.unshown.values() if file.shared and not file.agreed]
+    if not unasked:
+        return tuple(notes)
+    first, *others = unasked
+    warning = f"the file still holds {first.holds}; pkn cannot show all of it, but each reader gets all"
+    if first.has_password:
+        warning = f"the file holds {first.holds}, and each reader gets that"
+    if others:
+        names = [f"{Path(job.converted.display_path(file.path)).name} ({file.holds})" for file in others]
+        warning += f"; the same goes for {summarise_names(names, _MAX_NAMED_UNSHOWN)}"
+    note = FileNote(first.path, Notice(warning, code=NoticeCode.SHARED_UNASKED))
+    # A followed folder keeps the last note on each file, and a terminal shows the first few.
+    return (*notes, note) if scan.keeps_audience else (note, *notes)
+
+
+def _find_unchosen_folders(job: ImportJob, scan: ImportScan, plan: ImportPlan) -> tuple[str, ...]:
+    """List the folders that are imported for the first time, while nothing says who may read them."""
+    if job.request.audience or job.has_own_default or job.selection or scan.choices is None:
+        return ()
+    files = [scan.files[number] for number in plan.decisions]
+    folders = []
+    for folder in filter(Path.is_dir, job.converted.without_exports(job.roots)):
+        is_known = job.env.store.read_blocking(partial(is_in_imported_folder, folder=folder))
+        if is_known or scan.choices.find(folder) is not None:
+            continue
+        # A moved folder, or one from another computer, has its items already.
+        prefix = os.path.join(folder, "")  # noqa: PTH118
+        has_item = [file.source is not None for file in files if str(file.file.path).startswith(prefix)]
+        if 2 * sum(has_item) <= len(has_item):
+            folders.append(format_path(folder))
+    # No choice is stored for a zip, so it is asked about whenever it brings new files.
+    new_paths = [scan.path(file.number) for file in files if file.source is None and not file.export_match]
+    for export in job.converted.exports:
+        is_unchosen = export.format.is_zipped_folder and job.request.choice is None
+        if is_unchosen and any(path.is_relative_to(export.output.folder) for path in new_paths):
+            folders.append(format_path(export.file))
+    return tuple(folders)
+
+
+def _are_all_files_unchosen(job: ImportJob, scan: ImportScan, plan: ImportPlan) -> bool:
+    """Tell whether an import names only new files, and nothing says who may read them."""
+    if job.request.audience or job.has_own_default or job.selection or any(map(Path.is_dir, job.roots)):
+        return False
+    return not any(
+        scan.files[number].source
+        or scan.files[number].rules.stated_in_file
+        or scan.chosen_audience(scan.path(number))
+        for number in plan.decisions
+    )
+
+
+def _count_shared_geotagged_files(scan: ImportScan, plans: Mapping[int, FilePlan]) -> int:
+    """Count the shared pictures and videos that may reveal where they were taken."""
+    return sum(scan.files[number].has_location and plan.audience != PRIVATE for number, plan in plans.items())
+
+
+def _describe_planned_files(plans: Mapping[int, FilePlan], people: PeopleView) -> tuple[PlannedFile, ...]:
+    return tuple(
+        PlannedFile(format_path(plan.file.path), audience_label(people, plan.audience), plan.reason)
+        for plan in plans.values()
+    )

@@ -1,0 +1,209 @@
+"""Link targets of imported files, and relinking.
+
+Relinking gives an unchanged file a new version if a file that it links to was imported later.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import sqlite3
+from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+
+from pkn_protocol import amounts
+from pkn_protocol.control.work import DEAD_LINKS, FileNote
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.targets import ITSELF, NOWHERE
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.files.reading import format_path
+from pknd.formats.capture.parsed_content import ParsedContent
+from pknd.importing.scan import ImportScan
+from pknd.items.links.tables import (
+    Targets,
+)
+from pknd.items.links.titles import LinkOrigin, TitleResolver, is_file_link
+from pknd.items.links.warnings import link_warnings
+from pknd.items.publishing.origins import ContentOrigin
+from pknd.items.publishing.publisher import Publisher
+from pknd.items.publishing.version_drafts import UnsignedVersion
+from pknd.items.sources.planning import FilePlan, draft_with_links, lacks_links, plan_file
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.sources.source_files import source_at
+
+_MAX_LISTED_LINKS = 5
+_NON_FILE_LINK = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|\d{1,3}\]\])")
+"""Matches URLs with a scheme, and citations such as [[1]]."""
+_BATCH_FILES = 100
+_BATCH_BYTES = 32 * 1024 * 1024
+"""Limit on the total size of the files that are in memory at once."""
+
+
+@value_class
+class RelinkProgress:
+    """Progress after one batch of unchanged files was checked for missing links."""
+
+    checked: int
+    """The number of files checked so far, in all batches."""
+    relinked: int
+    """The number of files in this batch that got a new version."""
+    failed: tuple[tuple[Path, DomainError], ...] = ()
+    """The files in this batch whose links could not be written, each with the error."""
+
+
+def link_targets(
+    scan: ImportScan, number: int, handle_for: Callable[[int], bytes] = lambda _: NOWHERE
+) -> Targets:
+    """Map each link in a file to the id of its target.
+
+    For a target file that is not an item yet, `handle_for` supplies a placeholder id.
+    """
+
+    def target_id(target: int | Cid | None) -> bytes:
+        if not isinstance(target, int):
+            return target or NOWHERE
+        return ITSELF if target == number else scan.items.get(target) or handle_for(target)
+
+    return {href: target_id(target) for href, target in scan.files[number].targets}
+
+
+def may_lack_links(
+    db: sqlite3.Connection, scan: ImportScan, number: int, plan: FilePlan, people: PeopleView
+) -> bool:
+    """Tell whether an unchanged file may need a new version for its links.
+
+    That is so if its published version lacks a link, or if it links to a file that is not an item yet.
+    """
+    links = scan.files[number].links
+    has_unpublished_target = any(isinstance(link, int) and link not in scan.items for link in links)
+    return has_unpublished_target or (
+        bool(links) and lacks_links(db, plan, link_targets(scan, number), people)
+    )
+
+
+def dead_link_notes(
+    db: sqlite3.Connection, people: PeopleView, scan: ImportScan, plans: Mapping[int, FilePlan]
+) -> Iterator[FileNote]:
+    """Yield warnings about links that readers cannot follow.
+
+    Such a link leads to no item, or to an item outside the import that has fewer readers.
+    """
+    for number, plan in plans.items():
+        scanned = scan.files[number]
+        dead = [href for href, target in scanned.targets if target is None and not _NON_FILE_LINK.match(href)]
+        if wiki_links := [href for href in dead if href.startswith("[[") and not is_file_link(href)]:
+            titles = TitleResolver(db, LinkOrigin(people.me, plan.audience), include_friends=True)
+            item_by_wiki_link = {href: match.item for href in wiki_links if (match := titles.find(href))}
+            dead = [href for href in dead if href not in item_by_wiki_link]
+            for warning in link_warnings(db, people, titles.origin, item_by_wiki_link.values(), ()):
+                yield FileNote(format_path(scanned.file.path), warning)
+        if dead and not scanned.is_attachment:
+            dead_links_text = ", ".join(f'"{href}"' for href in dead[:_MAX_LISTED_LINKS]) + (
+                ", …" if dead[_MAX_LISTED_LINKS:] else ""
+            )
+            count = amounts.count(len(dead), "link leads", "links lead")
+            yield FileNote(format_path(scanned.file.path), f"{count} {DEAD_LINKS} {dead_links_text}")
+
+
+async def relink(
+    env: Environment, publisher: Publisher, scan: ImportScan, numbers: Sequence[int]
+) -> AsyncGenerator[RelinkProgress, None]:
+    """Write new versions that add the missing links of unchanged files.
+
+    A failure for one file does not stop the others. Only links are at stake, since all these files are items
+    already.
+    """
+    checked_count = 0
+    for batch in split_into_batches(scan, numbers):
+        drafts = await asyncio.to_thread(_draft_link_updates, env, publisher.people, scan, batch)
+        failed_files = await _publish_drafts(publisher, drafts)
+        checked_count += len(batch)
+        yield RelinkProgress(
+            checked_count,
+            len(drafts) - len(failed_files),
+            tuple((scan.files[number].file.path, error) for number, error in failed_files),
+        )
+
+
+def split_into_batches(scan: ImportScan, numbers: Sequence[int]) -> Iterator[Sequence[int]]:
+    """Split file numbers into batches that fit into memory, since each file is read completely."""
+    batch: list[int] = []
+    size = 0
+    for number in numbers:
+        file_size = scan.files[number].size
+        if batch and (len(batch) >= _BATCH_FILES or size + file_size > _BATCH_BYTES):
+            yield batch
+            batch = []
+            size = 0
+        batch.append(number)
+        size += file_size
+    if batch:
+        yield batch
+
+
+async def _publish_drafts(
+    publisher: Publisher, drafts: Sequence[tuple[int, UnsignedVersion]]
+) -> list[tuple[int, DomainError]]:
+    """Publish drafts all at once, or one by one if that fails. Return (file number, error) for failures."""
+    if not drafts:
+        return []
+    drafts = [(number, draft.with_origin(ContentOrigin.PLANNED)) for number, draft in drafts]
+    try:
+        await publisher.publish([draft for _, draft in drafts])
+    except DomainError:
+        failed_files = []
+        for number, draft in drafts:
+            try:
+                await publisher.publish([draft])
+            except DomainError as error:
+                failed_files.append((number, error))
+        return failed_files
+    return []
+
+
+def _draft_link_updates(
+    env: Environment, people: PeopleView, scan: ImportScan, batch: Sequence[int]
+) -> list[tuple[int, UnsignedVersion]]:
+    def find_outdated(db: sqlite3.Connection) -> list[tuple[int, FilePlan]]:
+        plans = ((number, _replan_file(db, env.store.files, scan, number, people)) for number in batch)
+        return [
+            (number, plan)
+            for number, plan in plans
+            if plan is not None and lacks_links(db, plan, link_targets(scan, number), people)
+        ]
+
+    # Files are read while no snapshot of the database is held.
+    parsed = [
+        (number, plan, _read_content_if_unchanged(scan, number))
+        for number, plan in env.store.read_blocking(find_outdated)
+    ]
+
+    def build_drafts(db: sqlite3.Connection) -> list[tuple[int, UnsignedVersion]]:
+        return [
+            (number, draft)
+            for number, plan, content in parsed
+            if content is not None
+            and (draft := draft_with_links(db, plan, content, link_targets(scan, number), people)) is not None
+        ]
+
+    return env.store.read_blocking(build_drafts)
+
+
+def _replan_file(
+    db: sqlite3.Connection, files: BlockFiles, scan: ImportScan, number: int, people: PeopleView
+) -> FilePlan | None:
+    file = scan.files[number].file
+    rules = scan.verdict(number).rules
+    source = source_at(db, file.path)
+    return None if source is None else plan_file(db, files, file, rules, source, None, people)
+
+
+def _read_content_if_unchanged(scan: ImportScan, number: int) -> ParsedContent | None:
+    """Return a file's content, or None if it is unreadable or has changed since the scan."""
+    try:
+        return scan.parsed_content(number)
+    except (DomainError, OSError):
+        return None

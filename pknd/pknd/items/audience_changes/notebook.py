@@ -1,0 +1,54 @@
+"""Service that changes the audience of the user's notes from `trusted` to `private`.
+
+It is used before an invitation, which would otherwise let the new friend read those notes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator
+
+from pkn_protocol.amounts import count
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.people import Readable
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.work import Progress
+from pkn_protocol.records.ids import cid_text
+from pknd.base.errors import DomainError
+from pknd.items.audience_changes.service import AudienceChanger
+from pknd.social.people.service import People
+from pknd.social.trust.own_circles import PRIVATE, TRUSTED
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.lookup import ItemFilter, list_items
+
+
+class TrustedNotes:
+    """Service that makes private all the items which the user has shared with trusted people."""
+
+    def __init__(self, env: Environment, people: People, audience_changer: AudienceChanger) -> None:
+        self._env = env
+        self._people = people
+        self._audience_changer = audience_changer
+
+    async def make_private(self) -> AsyncGenerator[Progress | Readable, None]:
+        """Make all the user's `trusted` items private. Raise DomainError at the end if any are left."""
+        trusted_filter = ItemFilter(author=self._env.keys.author, audience=TRUSTED, now=self._env.now())
+        total = (await self._people.summarise_readable()).items
+        problem = ""
+        versions = await self._env.store.read(lambda db: list_items(db, trusted_filter, limit=total))
+        # A note takes its pictures along. The oldest goes first, so that lists keep their order.
+        versions.sort(key=lambda version: (version.record.kind == "file", version.record.time))
+        for done_count, version in enumerate(versions):
+            yield Progress(done_count, total)
+            try:
+                await self._audience_changer.change(
+                    cid_text(version.record.item_id), ReadersRequest(PRIVATE, confirmed=True)
+                )
+            except DomainError as error:
+                problem = problem or f" ({error.message})"
+        if (remaining := await self._people.summarise_readable()).items:
+            titles = ", ".join(map(repr, remaining.newest))
+            message = f"people you trust can still read {count(remaining.items, 'note')}: {titles}{problem}"
+            raise DomainError(
+                ErrorCode.CONFLICT, message, "delete these or change their readers, then try again"
+            )
+        yield remaining

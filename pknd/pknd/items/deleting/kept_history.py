@@ -1,0 +1,119 @@
+"""Private notes that save an item's old versions and comments before the item is deleted."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.rules import is_move_notice
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.suggestions import patch_of
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
+from pknd.formats.capture.syntax.code_quotes import as_markdown_comment, quote_as_code
+from pknd.formats.capture.syntax.comments import MARKDOWN, comments_in
+from pknd.items.contents.hidden_comments import syntax_of
+from pknd.items.publishing.version_drafts import UnsignedVersion
+from pknd.items.remarks.own_text import own_comment_text
+from pknd.items.sources.carry_over import parse_stored_text
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.items.item_names import items_with_title
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.items.version_list import version_numbers
+from pknd.storage.store.records.lookup import StoredRecord, stored_versions
+
+
+def old_versions_and_comments(
+    db: sqlite3.Connection, item: Cid, now: int
+) -> tuple[list[StoredRecord], list[StoredRecord]]:
+    """List the old versions of an item, and the comments on it."""
+    heads = state_of(db, item).heads
+    old_versions = [
+        version
+        for version in stored_versions(db, item)
+        if version.shown and version.record.id not in heads and not is_move_notice(version.record)
+    ]
+    return old_versions, list(remarks_on(db, item, now=now).comments)
+
+
+def history_drafts(
+    db: sqlite3.Connection, files: BlockFiles, item: Cid, new_record: Record, people: PeopleView, now: int
+) -> list[UnsignedVersion]:
+    """Draft private notes that save the versions and comments of an item that `new_record` replaces."""
+    old_versions, comments = old_versions_and_comments(db, item, now)
+    if not (old_versions or comments):
+        return []
+    sections = [
+        comment_section(comment.record, comment.record.body.text, people.name(comment.record.author)[0])
+        + _hidden_passages(db, comment.record, people)
+        for comment in comments
+        if isinstance(comment.record.body, Comment)
+    ]
+    all_versions = stored_versions(db, item)
+    numbers_by_version = version_numbers(all_versions, item, state_of(db, item).late_versions)
+    for version in all_versions:
+        if version.shown and not is_move_notice(version.record):
+            parsed = parse_stored_text(db, files, version.record)
+            text = "(no text on this computer)" if parsed is None else parsed.text or ""
+            sections.append(
+                _format_section(
+                    f"Version {numbers_by_version[version.record.id]}",
+                    version.record,
+                    quote_as_code(text, syntax_of(version.record)),
+                    people.name(version.record.author)[0],
+                )
+            )
+    intro = f"The history of [this item](pkn:{cid_text(new_record.item_id)}) before its readers changed.\n"
+    texts = [intro]
+    for section in sections:
+        if texts[-1] != intro and len(texts[-1]) + len(section) > MAX_ANALYSED_BYTES:
+            texts.append(intro)
+        texts[-1] += section
+    title = f"History of {body_of(new_record).title}"
+    # An interrupted change may have written some.
+    saved_texts = {
+        note_content.text
+        for note in items_with_title(db, title)
+        if note.record.audience == PRIVATE and (note_content := parse_stored_text(db, files, note.record))
+    }
+    parsed_texts = (replace(capture_markdown(text, fallback_title=title), title=title) for text in texts)
+    return [
+        UnsignedVersion(parsed_text, PRIVATE, is_rescued=True)
+        for parsed_text in parsed_texts
+        if parsed_text.text not in saved_texts
+    ]
+
+
+def comment_section(comment: Record, text: str, name: str) -> str:
+    """Format a comment as a section of a Markdown note, with the whole diff if it is a suggestion."""
+    # The text of a suggestion describes only its first changes.
+    diff = f"\n\n{patch.diff}" if (patch := patch_of(comment)) else ""
+    # Only a private comment is stored with its hidden comments.
+    syntax = MARKDOWN if comment.audience == PRIVATE else None
+    return _format_section("Comment", comment, quote_as_code(text + diff, syntax), name)
+
+
+def _hidden_passages(db: sqlite3.Connection, comment: Record, people: PeopleView) -> str:
+    """Format the hidden comments that are stored apart from the user's comment, so that they stay hidden."""
+    if comment.author != people.me or not isinstance(comment.body, Comment):
+        return ""
+    quoted = comments_in(comment.body.text, MARKDOWN)
+    passages = comments_in(own_comment_text(db, comment), MARKDOWN)
+    return "".join(f"\n{as_markdown_comment(passage)}\n" for passage in passages if passage not in quoted)
+
+
+def _format_section(heading: str, record: Record, code: str, name: str) -> str:
+    """Format one old version or comment as a section of a Markdown note.
+
+    It is quoted as code, so that its links and tags do not count as the user's.
+    """
+    day = datetime.fromtimestamp(record.time / 1000, UTC).date()
+    name = re.sub(r"[^\w .-]", "", name)
+    return f"\n## {heading} by {name}, {day}\n\n{code}\n"

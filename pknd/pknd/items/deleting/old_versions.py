@@ -1,0 +1,269 @@
+"""Deletion of the old versions of the user's items."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from functools import partial
+
+from pkn_protocol.alerts import AlertKind
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.pages import Dropped, DropPlan
+from pkn_protocol.control.references import split_version
+from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.rules import name_hashes_of
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.limits import MAX_FORMER_NAMES
+from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.records.targets import split_former_names
+from pknd.base.errors import DomainError
+from pknd.formats.capture.parsed_content import MAX_ANALYSED_BYTES
+from pknd.formats.capture.syntax.comments import SYNTAXES_WITH_COMMENTS, comment_spans
+from pknd.items.contents.hidden_comments import syntax_of
+from pknd.items.deleting.losses import deletable_versions
+from pknd.items.deleting.plans import DeletionOutcome, Erasure, prepare_rewrite
+from pknd.items.deleting.service import DeletionService
+from pknd.items.publishing.preconditions import retry_on_conflict
+from pknd.items.publishing.publisher import Publisher
+from pknd.items.references import check_exact_title, find_item, find_record, is_old_id
+from pknd.items.remarks.note_warnings import warn_of_note_copies
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.reading import read_text
+from pknd.storage.store.records.discussion.remarks import remarks_on
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import (
+    ITEM_KIND_LIST,
+    StoredRecord,
+    earlier_notices,
+    get_by_rowid,
+    stored_versions,
+)
+
+_MAX_ALERTS = 20
+_BATCH_SIZE = 500
+_COPIES_REMAIN_WARNING = "saved copies and backups stay"
+
+
+def shared_comments_alert(item: Cid, title: str) -> Alert:
+    return AlertKind.HIDDEN_COMMENTS.fault(
+        f"{title!r} was shared with its hidden comments", item=cid_text(item)
+    )
+
+
+class OldVersions:
+    """Service that deletes the user's old versions, and warns of versions with leaked hidden comments."""
+
+    def __init__(self, env: Environment, publisher: Publisher, deleting: DeletionService) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._deletion_service = deleting
+
+    async def drop(self, ref: str) -> Dropped:
+        """Delete the user's old versions of an item, on this machine and on the readers' machines.
+
+        Raises DomainError if the user wrote no version, or if concurrent versions need merging first.
+        """
+        return await retry_on_conflict(partial(self._drop, ref))
+
+    async def _drop(self, ref: str) -> Dropped:
+        store = self._env.store
+        if split_version(ref)[1] is not None:
+            raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name it without the @")
+        await store.read(partial(check_exact_title, ref=ref))
+        if await store.read(partial(is_old_id, ref=ref)):
+            # There is no undo, so an old id means the old item.
+            notice = await store.read(partial(find_record, ref=ref, follow=False))
+            old_versions, signature_warnings = await self._delete_pre_move_versions(notice)
+            await store.erase_traces()
+            is_shared = bool(old_versions) and notice.record.audience != PRIVATE
+            quote_warnings = await store.read(partial(self._warn_of_quotes, items=[notice]))
+            return Dropped(
+                cid_text(notice.record.item_id),
+                len(old_versions),
+                (_COPIES_REMAIN_WARNING, *quote_warnings, *signature_warnings)
+                if is_shared
+                else signature_warnings,
+            )
+        plan, head, foreign_versions = await store.read(partial(self._plan_drop, ref=ref))
+        item = cid_text(plan.state.item)
+        old_versions = plan.dropped
+        signature_warnings = plan.warnings
+        lost_note_warnings = await store.read(partial(self._warn_of_lost_notes, plan=plan))
+        files = (
+            (await self._deletion_service.erase(plan))[1]
+            if old_versions or plan.draft_survivor is not None
+            else []
+        )
+        attachment_warnings = [f"the attachment {file.title!r} {file.note}" for file in files]
+        move_notices = await store.read(lambda db: earlier_notices(db, head.record.item_id))
+        for notice in move_notices:
+            versions_before_move, warnings = await self._delete_pre_move_versions(notice)
+            old_versions = old_versions + versions_before_move
+            signature_warnings = signature_warnings + warnings
+        await store.erase_traces()
+        notes = [_COPIES_REMAIN_WARNING] if old_versions and head.record.audience != PRIVATE else []
+        if names := sorted(
+            {self._publisher.people.label(version.record.author) for version in foreign_versions}
+        ):
+            notes.append(f"the versions by {', '.join(names)} stay: each author drops their own")
+        notes += await store.read(partial(self._warn_of_quotes, items=[head, *move_notices]))
+        return Dropped(
+            item,
+            len(old_versions),
+            (*dict.fromkeys(signature_warnings), *notes, *attachment_warnings, *lost_note_warnings),
+        )
+
+    async def preview_drop(self, ref: str) -> DropPlan:
+        """Warn of the notes that would be deleted along with the old versions of a question.
+
+        These are notes that people sent as answers to the question. For a note, name its sent copies.
+        """
+        return await self._env.store.read(
+            lambda db: DropPlan(self._warn_of_lost_notes(db, self._plan_drop(db, ref)[0]))
+        )
+
+    def _warn_of_lost_notes(self, db: sqlite3.Connection, plan: Erasure) -> tuple[str, ...]:
+        return tuple(warn_of_note_copies(db, self._publisher.people, plan.state.item, plan.dropped))
+
+    def _warn_of_quotes(self, db: sqlite3.Connection, items: list[StoredRecord]) -> list[str]:
+        """Warn that suggestions and comments still quote lines of the deleted versions."""
+        authors_by_template = defaultdict[str, set[str]](set)
+        for version in items:
+            for comment in remarks_on(db, version.record.item_id, now=self._env.now()).comments:
+                if isinstance(body := comment.record.body, Comment) and (
+                    body.patch is not None or body.quote
+                ):
+                    template = (
+                        "the changes sent by {} quote" if body.quote is None else "comments by {} may quote"
+                    )
+                    authors_by_template[template].add(self._publisher.people.label(comment.record.author))
+        return [
+            f"{template.format(', '.join(sorted(authors)))} old lines: each writer deletes their own"
+            for template, authors in authors_by_template.items()
+        ]
+
+    async def _delete_pre_move_versions(
+        self, notice: StoredRecord
+    ) -> tuple[tuple[Record, ...], tuple[str, ...]]:
+        """Delete the user's versions that remain under an item's old id after an audience change.
+
+        `notice` is the "This has moved" version that points to the new id. The notice is kept. Return the
+        deleted versions, and warnings about signatures.
+        """
+        item = notice.record.item_id
+        me = self._env.keys.author
+        all_versions, state = await self._env.store.read(
+            lambda db: (stored_versions(db, item), state_of(db, item))
+        )
+        own_versions = [
+            version.record
+            for version in reversed(all_versions)
+            if version.record.author == me and version != notice
+        ]
+        versions_to_delete, warnings = await self._env.store.read(
+            lambda db: deletable_versions(db, state, self._publisher.people, own_versions)
+        )
+        if versions_to_delete:
+            await self._deletion_service.eraser.write(
+                Erasure(state, DeletionOutcome.TAKEN_BACK, versions_to_delete, survivor_id=notice.record.id)
+            )
+        return versions_to_delete, warnings
+
+    async def alerts(self) -> list[Alert]:
+        """Warn about items that an older pkn release shared with their hidden `<!-- -->` comments left in."""
+        store = self._env.store
+        titles_by_item = dict[Cid, str]()
+        query = "SELECT rowid FROM record WHERE author = ? AND audience IS NOT ? AND kind IN "
+        query += f"({ITEM_KIND_LIST})"
+        rows = await store.read(
+            lambda db: [row for (row,) in db.execute(query, (self._env.keys.author, PRIVATE))]
+        )
+        for start in range(0, len(rows), _BATCH_SIZE):
+            titles_by_item |= await store.read(
+                partial(self._find_leaked_comments, rows=rows[start : start + _BATCH_SIZE])
+            )
+        alerts = [
+            shared_comments_alert(item, title) for item, title in list(titles_by_item.items())[:_MAX_ALERTS]
+        ]
+        if more := len(titles_by_item) - len(alerts):
+            alerts.append(
+                AlertKind.HIDDEN_COMMENTS.note(
+                    f"{more} more texts were shared with hidden comments", advice=""
+                )
+            )
+        return alerts
+
+    def _plan_drop(
+        self, db: sqlite3.Connection, ref: str
+    ) -> tuple[Erasure, StoredRecord, list[StoredRecord]]:
+        """Plan to delete the user's old versions of the item `ref`.
+
+        Return (the plan, the current version, the versions by other authors).
+        """
+        item = find_item(db, ref).record.item_id
+        view = self._publisher.people
+        all_versions = stored_versions(db, item)
+        state = state_of(db, item)
+        foreign_versions = [version for version in all_versions if version.record.author != view.me]
+        if len(foreign_versions) == len(all_versions):
+            raise DomainError(
+                ErrorCode.NOT_YOURS, "you wrote no version of it", "ask its author to drop them"
+            )
+        if len(state.heads) != 1:
+            next_step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item)})
+            raise DomainError(ErrorCode.CONFLICT, f"it has {len(state.heads)} current versions", next_step)
+        if state.readable_versions != state.heads:
+            raise DomainError(ErrorCode.UNREACHABLE, "its newest text has not arrived", "try again later")
+        head = next(version for version in all_versions if version.record.id == state.main_head)
+        body = body_of(head.record)
+        is_own = head.record.author == view.me
+        own_versions = [
+            version.record for version in reversed(all_versions) if version.record.author == view.me
+        ]
+        old_versions, warnings = deletable_versions(
+            db, state, view, [version for version in own_versions if version.id != head.record.id]
+        )
+        head_keeps_former_names = set(state.name_hashes[:MAX_FORMER_NAMES]) <= {
+            *name_hashes_of(body),
+            *split_former_names(body.formerly),
+        }
+        # Readers who do not see the author of the current version would be left without a text.
+        if (
+            self._leaks_hidden_comments(db, head) or (old_versions and not head_keeps_former_names)
+            if is_own
+            else old_versions
+        ):
+            old_versions, warnings = deletable_versions(db, state, view, own_versions)
+            version = prepare_rewrite(db, state, view, EditRequest())
+            return (
+                Erasure(state, DeletionOutcome.TAKEN_BACK, old_versions, version, warnings=warnings),
+                head,
+                foreign_versions,
+            )
+        return (
+            Erasure(
+                state, DeletionOutcome.TAKEN_BACK, old_versions, survivor_id=head.record.id, warnings=warnings
+            ),
+            head,
+            foreign_versions,
+        )
+
+    def _find_leaked_comments(self, db: sqlite3.Connection, rows: list[int]) -> dict[Cid, str]:
+        return {
+            version.record.item_id: version.record.body.title
+            for row in rows
+            if (version := get_by_rowid(db, row)) is not None
+            and isinstance(version.record.body, Item)
+            and self._leaks_hidden_comments(db, version)
+        }
+
+    def _leaks_hidden_comments(self, db: sqlite3.Connection, version: StoredRecord) -> bool:
+        syntax = syntax_of(version.record)
+        if syntax not in SYNTAXES_WITH_COMMENTS or version.record.audience == PRIVATE:
+            return False
+        text = read_text(db, self._env.store.files, version.record, max_bytes=MAX_ANALYSED_BYTES)
+        return bool(comment_spans(text or "", syntax))

@@ -1,0 +1,185 @@
+"""Background task that publishes the merged text of concurrent edits as a new version, called a join.
+
+Normally each reader's machine merges the edits itself. That needs the version on which both edits are based.
+A team member who cannot decrypt old versions lacks that version, and so needs the join (SPEC, Pages,
+Merging).
+"""
+
+from __future__ import annotations
+
+import math
+import sqlite3
+from collections.abc import Mapping, Sequence
+from functools import partial
+
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.text.ancestry import versions_in_plan
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.items.editing.restating import draft_current_text
+from pknd.items.publishing.origins import ContentOrigin
+from pknd.items.publishing.preconditions import WriteConflict
+from pknd.items.publishing.publisher import Publisher
+from pknd.items.versions.editors import may_edit
+from pknd.items.versions.item_text import load_versions
+from pknd.network.sync.service import Sync
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.contents.reading import MAX_SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.items.states import state_of
+
+TURN_SECONDS = 5.0
+"""Time that each author waits for the previous author to publish a merged version.
+
+The authors of concurrent versions take turns, so that usually only one of them publishes the merge.
+"""
+_DEBOUNCE_SECONDS = 0.5
+_SYNC_CATCH_UP_TIMEOUT_SECONDS = 30.0
+_RETRY_SECONDS = 600.0
+_TRIGGER_TOPICS = (Topic.CIRCLE_RECORDS, Topic.REMOVALS, Topic.PEOPLE)
+
+_ReadableEpochs = Mapping[str, set[frozenset[bytes]]]
+"""For each circle, what its members without access to the full history can decrypt.
+
+Each inner set has the epochs (periods of one circle key) that one such member can decrypt.
+"""
+
+
+class JoinPublisher:
+    """Background loop that publishes merged texts for members who cannot read the old versions."""
+
+    def __init__(self, env: Environment, publisher: Publisher) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._publish_time_by_heads: dict[tuple[Cid, ...], float] = {}
+        """For each set of concurrent versions, the time at which this device publishes their merge.
+
+        The deadline is dropped if a peer publishes the merge first.
+        """
+
+    async def run(self, sync: Sync) -> None:
+        store = self._env.store
+        changes = store.changes
+        people_changes, record_changes, commit_wakeup = (
+            changes.wakeup(*topics) for topics in ([Topic.PEOPLE], _TRIGGER_TOPICS, [Topic.COMMITS])
+        )
+        seen_change_count = -1
+        items = list[Cid]()
+        while True:
+            if not self._find_readable_epochs():
+                await people_changes.wait()
+                continue
+            await store.pause.wait()
+            # A join, or the trash, may be among the records that are on their way.
+            await sync.wait_until_caught_up(seconds=_SYNC_CATCH_UP_TIMEOUT_SECONDS)
+            count = changes.count(*_TRIGGER_TOPICS)
+            readable_epochs = self._find_readable_epochs()
+            if count != seen_change_count:
+                seen_change_count = count
+                items = await store.read(partial(self._find_forked_items, circles=list(readable_epochs)))
+            states = await store.read(partial(_read_states, items=items))
+            await self._publish_due_merges(states, readable_epochs)
+            delay = min(self._publish_time_by_heads.values(), default=math.inf) - self._env.monotonic()
+            # No topic signals the arrival of a text.
+            wakeup = commit_wakeup if any(state.text_merge.awaited for state in states) else record_changes
+            await wakeup.wait(None if delay == math.inf else max(delay, 0), debounce=_DEBOUNCE_SECONDS)
+
+    def _find_readable_epochs(self) -> _ReadableEpochs:
+        epoch_sets_by_circle = {
+            name: {
+                frozenset(circle.readable_by(member))
+                for member in circle.people
+                if not circle.has_past(member)
+            }
+            for name, circle in self._publisher.people.circles.items()
+        }
+        return {name: epoch_sets for name, epoch_sets in epoch_sets_by_circle.items() if epoch_sets}
+
+    def _find_forked_items(self, db: sqlite3.Connection, circles: Sequence[str]) -> list[Cid]:
+        """List the circles' items that have several concurrent versions, at least one of them by the user."""
+        query = (
+            "SELECT item FROM item_state WHERE circle = ? AND live AND NOT attached AND state IS NOT NULL AND"
+            " (SELECT count(*) > 1 AND max(author = ?) FROM record WHERE item = item_state.item AND head)"
+        )
+        return [
+            Cid(item) for circle in circles for (item,) in db.execute(query, (circle, self._env.keys.author))
+        ]
+
+    async def _publish_due_merges(
+        self, states: Sequence[ItemState], readable_epochs: _ReadableEpochs
+    ) -> None:
+        store = self._env.store
+        deadlines = {}
+        for state in states:
+            queue_position = await store.read(
+                partial(self._queue_position, state=state, readable_epochs=readable_epochs)
+            )
+            if queue_position is None:
+                continue
+            heads = state.text_merge.merged
+            now = self._env.monotonic()
+            deadline = self._publish_time_by_heads.get(heads, now + queue_position * TURN_SECONDS)
+            if deadline > now:
+                deadlines[heads] = deadline
+            elif not await self._publish_merged_text(state):
+                deadlines[heads] = now + _RETRY_SECONDS
+        self._publish_time_by_heads = deadlines
+
+    def _queue_position(
+        self, db: sqlite3.Connection, state: ItemState, readable_epochs: _ReadableEpochs
+    ) -> int | None:
+        """Return this machine's position in the queue of authors who may publish an item's merged text.
+
+        At position 0 the machine publishes at once. Return None if no member needs the merged version, or if
+        the user may not publish that version.
+        """
+        merged_version_ids = state.text_merge.merged
+        own_keys = self._env.keys
+        if len(merged_version_ids) < 2 or state.is_trashed or not set(merged_version_ids) <= set(state.heads):
+            return None
+        heads = load_versions(db, merged_version_ids)
+        needed_versions = load_versions(db, versions_in_plan(state.text_merge.plan))
+        authors = list(dict.fromkeys(head.record.author for head in heads))
+        if own_keys.author not in authors or not may_edit(state, self._publisher.people):
+            return None
+        # A member who can read no head must not get the past through a join.
+        if not any(
+            any(head.scope in epochs for head in heads)
+            and not all(version.scope in epochs for version in needed_versions)
+            for epochs in readable_epochs.get(state.circle or "", ())
+        ):
+            return None
+        # Equal texts, such as two joins, merge without their bases. So joins do not trigger more joins.
+        if (
+            len(
+                {
+                    read_text(db, self._env.store.files, head.record, max_bytes=MAX_SHOWN_TEXT_BYTES)
+                    for head in heads
+                }
+            )
+            == 1
+        ):
+            return None
+        own_head_record = next(head.record for head in heads if head.record.author == own_keys.author)
+        return authors.index(own_keys.author) + (0 if own_head_record.by == own_keys.device else len(authors))
+
+    async def _publish_merged_text(self, state: ItemState) -> bool:
+        """Publish an item's merged text as a new version. Return False if the caller should retry later."""
+        store = self._env.store
+        me = self._env.keys.author
+        if (draft := await store.read(lambda db: draft_current_text(db, store.files, state, me))) is None:
+            return False
+        try:
+            await self._publisher.publish([draft.with_origin(ContentOrigin.MERGED).with_fields(joined=True)])
+        except WriteConflict:
+            pass  # The change of the item causes another turn.
+        except DomainError as error:
+            log.event("join.not_written", LogLevel.WARNING, item=cid_text(state.item), error=error.code)
+            return False
+        return True
+
+
+def _read_states(db: sqlite3.Connection, items: Sequence[Cid]) -> list[ItemState]:
+    return [state_of(db, item) for item in items]

@@ -1,0 +1,92 @@
+"""The list of the items in the trash."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+
+from pkn_protocol.control.summaries import Contributor, ItemList
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.paths import TOP, trail
+from pkn_protocol.records.places import read_placement
+from pknd.items.reading.summaries import SourceDevices, summary_of
+from pknd.items.versions.history import identify_person
+from pknd.social.trust.audiences import find_circle, match_circles
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.folders.folder_settings import OWN_TREE, folder_setting_of
+from pknd.storage.store.records.folders.trees import AFTER_FRONT_PAGES, Folder
+from pknd.storage.store.records.items.places import FRONT_PAGE_NAMES, folder_key
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import COLUMNS, get_record, stored_from_row
+
+
+def who_trashed(state: ItemState, view: PeopleView) -> Contributor | None:
+    """Return the person who moved an item to the trash, or None if the item is not in the trash."""
+    person = state.trash.author if state.is_trashed else None
+    return None if person is None else Contributor(*identify_person(view, person), own=person == view.me)
+
+
+def trash_condition(view: PeopleView, circle: str | None) -> tuple[str, list[object]]:
+    """Build an SQL condition on the table `item_state` that selects a circle's trashed items.
+
+    Return the condition and its parameter values. If `circle` is None, the condition selects the trashed
+    items of all circles, also of those that the user is no longer in, and the user's own trashed items.
+    """
+    if circle is not None:
+        return "trashed IS NOT NULL AND circle = ?", [circle]
+    return "trashed IS NOT NULL AND (circle IS NOT NULL OR owner = ?)", [view.me]
+
+
+def find_trash(view: PeopleView, name: str | None) -> str | None:
+    """Return the id of the circle whose trash the user names. A former member keeps their copies of it."""
+    if name is None:
+        return None
+    is_former = match_circles(view.left_circles, view, name) and not match_circles(view.circles, view, name)
+    return find_circle(view, name, view.left_circles if is_former else view.circles).id
+
+
+def trashed_folder_of(db: sqlite3.Connection, state: ItemState) -> Folder:
+    """Return the path and title of the folder that an item was trashed with.
+
+    A folder without a title of its own gets the title of its front page, which is looked up in the trash.
+    """
+    trash_record = get_record(db, Cid(state.trash.id))
+    ancestors = trail(state.path or TOP)
+    depth = (read_placement(trash_record.record).below if trash_record else 0) or 0
+    path = ancestors[max(len(ancestors) - 1 - depth, 0)]
+    front_page_titles = db.execute(
+        "SELECT title FROM item_state WHERE circle IS ? AND folder = ? AND position < ?"
+        " AND batch = (SELECT batch FROM item_state WHERE item = ?) ORDER BY position",
+        (state.circle, folder_key(path), AFTER_FRONT_PAGES, state.item),
+    )
+    title = next((title for (title,) in front_page_titles if title.casefold() not in FRONT_PAGE_NAMES), "")
+    return Folder(path, folder_setting_of(db, state.circle or OWN_TREE, path).title or title)
+
+
+def list_trash(
+    db: sqlite3.Connection,
+    circle: str | None,
+    view: PeopleView,
+    holders: SourceDevices,
+    *,
+    limit: int,
+    before: tuple[int, int] | None,
+    with_folders: bool,
+) -> ItemList:
+    """List the trashed items, the latest first. `before` is the previous page's cursor."""
+    condition, values = trash_condition(view, circle)
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM item_state CROSS JOIN record ON record.rowid = item_state.record"  # noqa: S608
+        f" WHERE {condition} AND (? OR batch IS NULL)"
+        " AND (trashed, record.rowid) < (?, ?) ORDER BY trashed DESC, record.rowid DESC LIMIT ?",
+        (*values, with_folders, *(before or (2**62, 0)), limit + 1),
+    ).fetchall()
+    items = []
+    cursor = None
+    for stored in map(stored_from_row, rows[:limit]):
+        state = state_of(db, stored.record.item_id)
+        summary = summary_of(db, stored, view, holders)
+        items.append(replace(summary, trashed=state.trash.time, trashed_by=who_trashed(state, view)))
+        cursor = f"{state.trash.time}.{stored.rowid}"
+    return ItemList(tuple(items), cursor if rows[limit:] else None)

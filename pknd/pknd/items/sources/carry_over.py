@@ -1,0 +1,174 @@
+"""Preservation of the metadata that the user set in pkn, when a changed file is published again.
+
+This covers title, kind, language, date and tags. A value written in the file itself wins.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import product
+from pathlib import Path
+
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.records.hidden import inserted
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.search.believed import is_text
+from pkn_protocol.text.languages import guess_language
+from pkn_protocol.text.sketch import item_text
+from pknd.base.errors import DomainError
+from pknd.formats.capture.files.reading import capture_text
+from pknd.formats.capture.parsed_content import REFERENCE_ABOVE_BYTES, ParsedContent, first_line
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.items.contents.hidden_comments import insertions_of
+from pknd.items.publishing.drafts import analysed_part
+from pknd.items.sources.files import digest_of_file
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.reading import read_payload
+
+_TITLED_MEDIA_TYPES = ("text/markdown", "text/html")
+"""Media types that can state a title. Other texts are titled by their first line or their file name."""
+_LEGACY_HEADING_PATTERN = re.compile(
+    r"^#{1,6}[ \t]++(.+?)(?<![ \t])[ \t]*+(?:(?<!#)#++)?[ \t]*+$", re.MULTILINE
+)
+"""The pattern by which earlier releases found a title. It also matches a heading inside a code block."""
+_MAX_HASHED_BYTES = 4 * 1024 * 1024
+"""Most bytes that `_reconstruct_old_file` hashes, summed over its guesses at a file's old metadata."""
+
+
+def carry_over_metadata(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    parsed: ParsedContent,
+    path: Path,
+    *,
+    file_version: Record,
+    newest: Record,
+    digest: bytes,
+    default_lang: str,
+) -> ParsedContent:
+    """Add the metadata that the user set in pkn, such as an edited title, to a parsed file.
+
+    `file_version` is the version last published from the file, and `digest` is the file's hash at that time.
+    """
+    item = file_version.body
+    newest_item = newest.body
+    if not isinstance(item, Item) or not isinstance(newest_item, Item):
+        return parsed
+    old_text = parse_stored_text(db, files, file_version)
+    if old_text is None:
+        # Such a file has no metadata of its own, so its name is its title.
+        name = parsed.title if parsed.url is not None else item.name
+        old_text = old_file = replace(parsed, title=name or parsed.title, tags=(), dated=None, lang=None)
+    else:
+        old_file = _reconstruct_old_file(old_text, file_version, item, path, digest) or old_text
+        if newest is file_version and _has_same_metadata(old_file, file_version, item):
+            return parsed
+    is_retitled = _collapse_whitespace(old_file.title) != newest_item.title
+    has_new_own_title = parsed.media_type in _TITLED_MEDIA_TYPES and parsed.title != old_text.title
+    # A wiki's page may have its title from its name.
+    has_new_own_title = has_new_own_title and bool(parsed.stated_title or parsed.title != old_file.title)
+    kind = Kind(newest.kind)
+    removed_tags = set(item.tags) - set(newest_item.tags)
+    added_tags = tuple(tag for tag in newest_item.tags if tag not in old_file.tags)
+    return replace(
+        parsed,
+        title=newest_item.title if is_retitled and not has_new_own_title else parsed.title,
+        is_title_given=False if has_new_own_title else None,
+        kind=kind if kind is not old_file.kind and parsed.kind is old_text.kind else parsed.kind,
+        tags=tuple(dict.fromkeys((*(tag for tag in parsed.tags if tag not in removed_tags), *added_tags))),
+        lang=parsed.lang
+        or (_chosen_language(old_text, newest_item, default_lang) if old_file.lang is None else None),
+        dated=newest.dated if parsed.dated is None and newest.dated != old_file.dated else parsed.dated,
+    )
+
+
+def parse_stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> ParsedContent | None:
+    """Load the stored text of a version, and parse it like a file without front matter."""
+    item = record.body
+    payload = item.payload if isinstance(item, Item) else None
+    if (
+        not isinstance(item, Item)
+        or payload is None
+        or payload.size > REFERENCE_ABOVE_BYTES
+        or not is_text(payload)
+    ):
+        return None
+    try:
+        data = inserted(read_payload(db, files, payload), insertions_of(db, record))
+        return replace(capture_text(Path(item.name or ""), data, len(data)), data=data)
+    except (DomainError, LookupError, ValueError, OriginalChanged):
+        return None
+
+
+def _reconstruct_old_file(
+    old_text: ParsedContent, file_version: Record, item: Item, path: Path, digest: bytes
+) -> ParsedContent | None:
+    """Rebuild a file as it was when the user last published it."""
+    # Guess the file's metadata until the hash matches.
+    max_guesses = max(16, _MAX_HASHED_BYTES // (len(old_text.data or b"") + 1024))
+    for number, guess in enumerate(_guess_old_metadata(old_text, file_version, item)):
+        if number >= max_guesses:
+            return None
+        if digest_of_file(path, guess) == digest:
+            return guess
+    return None
+
+
+def _guess_old_metadata(old_text: ParsedContent, file_version: Record, item: Item) -> Iterator[ParsedContent]:
+    """Yield guesses at the metadata that a file had when it was last published. The best guess is first."""
+    media_type = old_text.media_type if item.payload is None else item.payload.type
+    text = old_text.text or ""
+    heading = _LEGACY_HEADING_PATTERN.search(text)
+    titles = (
+        item.title,
+        old_text.title,
+        Path(item.name or "").stem,
+        heading[1].strip() if heading else first_line(text),
+    )
+    tag_guesses = [item.tags[:tag_count] for tag_count in range(len(item.tags), -1, -1)]
+    for kind, dated, title, lang, tags in product(
+        dict.fromkeys((Kind(file_version.kind), old_text.kind)),
+        dict.fromkeys((file_version.dated, old_text.dated, None)),
+        dict.fromkeys(titles),
+        dict.fromkeys((None, item.lang)),
+        tag_guesses,
+    ):
+        yield replace(
+            old_text,
+            kind=kind,
+            title=title,
+            media_type=media_type,
+            tags=tags,
+            lang=lang,
+            dated=dated,
+            url=item.url,
+        )
+
+
+def _has_same_metadata(old_file: ParsedContent, file_version: Record, item: Item) -> bool:
+    """Tell whether a published version and a parsed file have the same title, kind, tags and date."""
+    return (_collapse_whitespace(old_file.title), old_file.kind, old_file.tags, old_file.dated) == (
+        item.title,
+        file_version.kind,
+        item.tags,
+        file_version.dated,
+    )
+
+
+def _collapse_whitespace(title: str) -> str:
+    return " ".join(title.split())
+
+
+def _chosen_language(old_text: ParsedContent, item: Item, default_lang: str) -> str | None:
+    """Return the language that the user chose for a version. A detected language does not count."""
+    if old_text.text is None or item.lang is None:
+        return item.lang
+    detected_language = guess_language(
+        item_text(item.title, analysed_part(without_comments(old_text.text, old_text.syntax)), item.url),
+        default_lang,
+    )
+    return None if detected_language == item.lang else item.lang

@@ -1,0 +1,169 @@
+"""Duplicate items, made when two of the user's machines imported the same file before they synced."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections import defaultdict
+from collections.abc import AsyncGenerator, Iterator
+from dataclasses import replace
+from functools import partial
+
+from pkn_protocol.control.devices import Duplicate, Duplicates, DuplicatesRequest
+from pkn_protocol.control.work import Progress
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.files.reading import capture_file, format_path
+from pknd.items.publishing.preconditions import Precondition, same_heads, same_remarks
+from pknd.items.publishing.publisher import Publisher
+from pknd.items.publishing.write_checks import retraction_draft
+from pknd.items.sources.existing_items import has_content
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.items.links import LINKS_TO_ITEM
+from pknd.storage.store.records.items.states import state_of
+from pknd.storage.store.records.lookup import decode_stored, get_record
+from pknd.storage.store.sources.source_files import Source, all_sources, put_sources
+
+
+@value_class
+class _DuplicatePair:
+    """Versions of two items that may be duplicates. `local` was published from a file on this machine."""
+
+    source: Source
+    local: Record
+    other: Record
+    preconditions: tuple[Precondition, ...]
+
+
+class DuplicateItems:
+    """Service that finds duplicate items and retracts (deletes everywhere) the spare copies.
+
+    The service never acts by itself, only when the user asks. The reason is that somebody's comment on the
+    spare copy may not have arrived yet.
+    """
+
+    def __init__(self, env: Environment, publisher: Publisher) -> None:
+        self._env = env
+        self._publisher = publisher
+
+    async def find_duplicates(
+        self, request: DuplicatesRequest
+    ) -> AsyncGenerator[Progress | Duplicates, None]:
+        """List duplicate items. Delete this machine's spare copies if the request asks for that."""
+        store = self._env.store
+        candidates = await store.read(lambda db: list(self._find_candidates(db)))
+        confirmed = []
+        paired_items: set[Cid] = set()
+        for done_count, pair in enumerate(candidates):
+            yield Progress(done_count, len(candidates), format_path(pair.source.path))
+            items = {pair.source.item, pair.other.item_id}
+            if paired_items.isdisjoint(items) and await asyncio.to_thread(_both_items_match_file, pair):
+                paired_items |= items
+                confirmed.append(pair)
+        reasons = await store.read(lambda db: _reasons_to_keep(db, confirmed))
+        to_retract = [
+            pair for pair, reason in zip(confirmed, reasons, strict=True) if request.retract and not reason
+        ]
+        for done_count, pair in enumerate(to_retract):
+            yield Progress(done_count, len(to_retract), format_path(pair.source.path))
+            await self._retract(pair)
+        yield Duplicates(
+            tuple(
+                Duplicate(
+                    format_path(pair.source.path),
+                    cid_text(pair.source.item),
+                    cid_text(pair.other.item_id),
+                    reason,
+                )
+                for pair, reason in zip(confirmed, reasons, strict=True)
+            ),
+            len(to_retract),
+        )
+
+    async def _retract(self, pair: _DuplicatePair) -> None:
+        relink_source = partial(
+            put_sources, sources=[replace(pair.source, item=pair.other.item_id, record=pair.other.id)]
+        )
+        await self._publisher.commit(
+            [
+                retraction_draft(
+                    pair.local.audience, pair.source.item, *pair.preconditions, in_transaction=relink_source
+                )
+            ]
+        )
+
+    def _find_candidates(self, db: sqlite3.Connection) -> Iterator[_DuplicatePair]:
+        versions_by_key: dict[object, list[Record]] = defaultdict(list)
+        for (block,) in db.execute(
+            "SELECT block FROM record JOIN payload ON payload.record = record.rowid"
+            " WHERE author = ? AND shown AND item NOT IN (SELECT item FROM source) ORDER BY head DESC, time",
+            (self._env.keys.author,),
+        ):
+            versions_by_key[_match_key(record := decode_stored(block))].append(record)
+        for source in reversed(all_sources(db)):
+            if (stored := get_record(db, source.record)) is not None:
+                for other in versions_by_key[_match_key(stored.record)]:
+                    head_checks = (same_heads(state_of(db, item)) for item in (source.item, other.item_id))
+                    yield _DuplicatePair(
+                        source, stored.record, other, (*head_checks, same_remarks(db, source.item))
+                    )
+
+
+def _match_key(record: Record) -> object:
+    """Return a key that is equal for versions that may have been imported from the same file."""
+    item = record.body
+    if not isinstance(item, Item) or item.payload is None:
+        return record.id
+    return record.kind, record.audience, record.expires, item.name, item.title, item.tags, item.payload.size
+
+
+def _both_items_match_file(pair: _DuplicatePair) -> bool:
+    try:
+        parsed = capture_file(pair.source.path)
+    except (DomainError, OSError):
+        return False
+    return has_content(pair.local, parsed) and has_content(pair.other, parsed)
+
+
+def _reasons_to_keep(db: sqlite3.Connection, pairs: list[_DuplicatePair]) -> list[str | None]:
+    reasons = {pair.source.item: _reason_to_keep(db, pair) for pair in pairs}
+    query = f"SELECT item FROM record WHERE {LINKS_TO_ITEM} AND head"  # noqa: S608
+    backlinks = {item: [other for (other,) in db.execute(query, (item,))] for item in reasons}
+    # A copy that stays keeps the copies that it links to.
+    while linked_items := [
+        item
+        for item, reason in reasons.items()
+        if not reason and any(reasons.get(linking_item, True) for linking_item in backlinks[item])
+    ]:
+        reasons |= dict.fromkeys(linked_items, "another text links to it")
+    return [reasons[pair.source.item] for pair in pairs]
+
+
+def _reason_to_keep(db: sqlite3.Connection, pair: _DuplicatePair) -> str | None:
+    local_first, other_first, other_version = (
+        get_record(db, cid) for cid in (pair.source.item, pair.other.item_id, pair.other.id)
+    )
+    if (
+        local_first is None
+        or other_first is None
+        or other_version is None
+        or not is_complete(db, other_version.rowid)
+    ):
+        return "the other copy has not arrived whole"
+    # Both machines choose the same copy, even while they are not connected.
+    if (local_first.record.time, local_first.record.id) < (other_first.record.time, other_first.record.id):
+        return "the spare one is on the other computer"
+    rows = db.execute(
+        "SELECT block FROM record WHERE item = ? AND id <> ? AND kind <> 'hidden'",
+        (local_first.record.id, pair.local.id),
+    )
+    # An import may write a second version that only adds links.
+    for record in [decode_stored(block) for (block,) in rows]:
+        if _match_key(record) != _match_key(pair.local) or not _both_items_match_file(
+            replace(pair, other=record)
+        ):
+            return "it has edits or remarks"
+    return None

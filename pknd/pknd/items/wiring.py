@@ -1,0 +1,217 @@
+"""Startup code that creates and connects the daemon's services for writing and reading items."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+
+from pknd.base.tasks import Loop
+from pknd.base.version import VERSION
+from pknd.formats.http_client.client import HttpClient
+from pknd.formats.http_client.routes import RouteChooser
+from pknd.formats.media.reader import MediaReader
+from pknd.items.assistants.drafts import AssistantDrafts
+from pknd.items.assistants.notes import AssistantNotes
+from pknd.items.assistants.reading import AssistantReader
+from pknd.items.audience_changes.missed_notices import MissedNotices
+from pknd.items.audience_changes.notebook import TrustedNotes
+from pknd.items.audience_changes.repeats import RepeatedAudienceChanges
+from pknd.items.audience_changes.service import AudienceChanger
+from pknd.items.contents.broken_libraries import BrokenLibraries
+from pknd.items.contents.previews import Media
+from pknd.items.deleting.kept_words import ErasedWorkSaver
+from pknd.items.deleting.postponed import PostponedNarrowing
+from pknd.items.drafts.service import Drafts
+from pknd.items.drafts.sweeping import DraftSweeper
+from pknd.items.editing.joins import JoinPublisher
+from pknd.items.editing.service import EditingService
+from pknd.items.legacy.misread import MisreadItemAlerts
+from pknd.items.legacy.shared_mails import SharedMailsAlert
+from pknd.items.legacy.web_pages import convert_web_pages
+from pknd.items.live.colleagues import Colleagues
+from pknd.items.live.service import LiveEditing
+from pknd.items.publishing.publisher import Publisher
+from pknd.items.publishing.web_pages import WebPageFetcher
+from pknd.items.reading.collections import Collections
+from pknd.items.reading.shelf import Shelf
+from pknd.items.reading.summaries import online_source_devices
+from pknd.items.recognition.corrections import Corrections
+from pknd.items.recognition.retracting import retract_dropped_parts
+from pknd.items.recognition.service import RecognitionService
+from pknd.items.recognition.unlinked import track_unlinked_files
+from pknd.items.remarks.quotes import QuoteService
+from pknd.items.remarks.relay import RemarkRelay
+from pknd.items.remarks.service import RemarkService
+from pknd.items.service import Items
+from pknd.items.sign_offs.service import SignOffService
+from pknd.items.sources.duplicates import DuplicateItems
+from pknd.items.templates import Templates
+from pknd.network.reach.holders import reach_device
+from pknd.network.wiring import NetworkServices
+from pknd.social.people.identity import Identity
+from pknd.social.people.writing_loops import writing_loop
+from pknd.social.wiring import SocialServices
+from pknd.storage.config.settings import Config
+from pknd.storage.wiring import StorageServices
+
+_QUOTE_FETCH_SECONDS = 5.0
+
+
+class ItemServices:
+    """Container of the library subsystem's services and background loops."""
+
+    def __init__(self, storage: StorageServices, social: SocialServices, network: NetworkServices) -> None:
+        self._env = storage.env
+        self._config = storage.config
+        self._people = social.people
+        self._network = network
+        self._create_readers(storage.routes)
+        self._create_publisher()
+        self._create_organising()
+        # Upward: this service of the social subsystem publishes the user's name.
+        self.identity = Identity(self._env, storage.home.keys, self.publisher, self._people)
+        self._create_items()
+        self._create_editing()
+        self._create_audience_changes()
+        self._create_assistant_services()
+        # Upward: a new name in the settings is published before the change is confirmed.
+        self._applied_name = storage.config.config.name
+        storage.config_changed.add(self._sync_profile_name)
+        self.loops = self._background_loops()
+
+    def _create_readers(self, routes: RouteChooser) -> None:
+        """Create the services that read media files and download web pages."""
+        self.media = Media(self._env.store, MediaReader())
+        self.broken_libraries = BrokenLibraries(self._env.store)
+        self.http = HttpClient(f"pkn/{VERSION}", routes, self._env.now)
+        self.web_page_fetcher = WebPageFetcher(self.http, self.media.reader)
+
+    def _create_publisher(self) -> None:
+        """Create the publisher, which signs and stores the user's records, and the relay of remarks."""
+        network = self._network
+        self.publisher = Publisher(
+            self._env,
+            self._config,
+            self._people,
+            self.media.reader,
+            announce=network.announce,
+            check_room=network.retention.check_free_space,
+        )
+        # Upward: `People` publishes vouches and announces keys, but the publisher itself needs `People`.
+        self._people.set_dependencies(self.publisher, online=network.channel.connected_authors)
+        self.remark_relay = RemarkRelay(self._env, self._people, network.announce)
+
+    def _create_organising(self) -> None:
+        """Create the services that list items and keep them in order: folders, favourites and duplicates."""
+        env = self._env
+        self.holders = partial(online_source_devices, self._network.channel, env.keys.device)
+        self.collections = Collections(env, self.publisher)
+        self.shelf = Shelf(env, self.publisher)
+        self.duplicates = DuplicateItems(env, self.publisher)
+
+    def _create_items(self) -> None:
+        """Create the services for items, the remarks on them, and the words in recordings and scans."""
+        env = self._env
+        clock_warning = self._network.clocks.warning
+        # Quotes need `items`, which needs the remarks. The lambda breaks this circle.
+        quotes = QuoteService(
+            lambda versions: self.service.show_versions(versions, timeout_s=_QUOTE_FETCH_SECONDS)
+        )
+        self.remarks = RemarkService(env, self._people, self.publisher, quotes, clock_warning)
+        self.service: Items = Items(
+            env,
+            self._config,
+            self._people,
+            self.publisher,
+            self.remarks,
+            self._network.fetcher,
+            self.media,
+            self.web_page_fetcher,
+            holders=self.holders,
+            clock_warning=clock_warning,
+        )
+        self.recognition = RecognitionService(env, self._config, self.publisher, self.service.contents)
+        self.corrections = Corrections(env.store, self.publisher)
+
+    def _create_editing(self) -> None:
+        """Create the services for work on pages: templates, edits, live editing, drafts and sign-offs."""
+        env = self._env
+        people = self._people
+        network = self._network
+        self.templates = Templates(env, self.service, self.shelf)
+        self.editing = EditingService(env, self._config, people, self.publisher, self.service)
+        reach_colleague = partial(reach_device, network.reach.meetings)
+        self._colleagues = Colleagues(env, people, network.channel, reach_colleague)
+        self.live = LiveEditing(env, people, self._colleagues, self.publisher, self.service)
+        self.drafts = Drafts(env, self.publisher, self.service, self.live)
+        self.sign_offs = SignOffService(env, self.publisher, self.service.contents, network.clocks.warning)
+
+    def _create_assistant_services(self) -> None:
+        """Create the services through which assistants read, keep notes and leave drafts."""
+        env = self._env
+        self.assistant_reader = AssistantReader(env.store, self._people, self.service, self.media)
+        self.assistant_notes = AssistantNotes(env.store, self.publisher)
+        self.assistant_drafts = AssistantDrafts(
+            env, self._people, self.service, self.remarks, self.drafts, self.assistant_reader
+        )
+
+    def _create_audience_changes(self) -> None:
+        """Create the services that give items other readers, or find items shared by mistake."""
+        env = self._env
+        self.audience_changer = AudienceChanger(env, self.publisher, self.service, self.service.deleting)
+        self.repeated_audience_changes = RepeatedAudienceChanges(env, self.audience_changer)
+        self.trusted_notes = TrustedNotes(env, self._people, self.audience_changer)
+        self.misread_items = MisreadItemAlerts(env, self._people)
+        self.shared_mails = SharedMailsAlert(env)
+        self.postponed_narrowing = PostponedNarrowing(env.store, self._people, self.service.retracting)
+
+    def _background_loops(self) -> dict[str, Loop]:
+        """Create the services that only run in the background, and return all loops by name."""
+        env = self._env
+        network = self._network
+        people = self._people
+        publisher = self.publisher
+        join_publisher = JoinPublisher(env, publisher)
+        missed_notices = MissedNotices(env, publisher, self.service.erasing)
+        erased_work_saver = ErasedWorkSaver(env, publisher, self.service.retracting)
+        draft_sweeper = DraftSweeper(env, publisher, self.service, self.live, self.drafts)
+        return {
+            "broken libraries": self.broken_libraries.run,
+            "pass on": writing_loop(people, self.remark_relay.run),
+            "edits": writing_loop(people, partial(self.editing.suggestions.run, network.sync)),
+            "audience changes": writing_loop(
+                people, partial(self.repeated_audience_changes.run, network.caught_up_with_devices)
+            ),
+            "misread": self.misread_items.run,
+            "shared mails": self.shared_mails.run,
+            "web pages": writing_loop(people, partial(convert_web_pages, env, publisher)),
+            "joins": writing_loop(people, partial(join_publisher.run, network.sync)),
+            "missed notices": writing_loop(
+                people, partial(missed_notices.run, network.sync.wait_until_caught_up)
+            ),
+            "kept words": writing_loop(people, partial(erased_work_saver.run, network.sync)),
+            "narrowing": writing_loop(people, self.postponed_narrowing.run),
+            "drafts": draft_sweeper.run,
+            "shared versions": writing_loop(people, self.live.run),
+            "writers": self._colleagues.run,
+            "recognition": writing_loop(people, self.recognition.run),
+            "unlinked files": partial(track_unlinked_files, env.store),
+            "dropped parts": writing_loop(people, partial(retract_dropped_parts, env.store, publisher)),
+            "shelf": self.shelf.run,
+        }
+
+    async def close(self) -> None:
+        """Close the services that have work in progress, and end the child processes."""
+        await self.live.close()
+        await self.shelf.close()
+        await self.remarks.quotes.close()
+        for service in (self.media, self.web_page_fetcher):
+            await asyncio.to_thread(service.close)
+
+    async def _sync_profile_name(self, config: Config) -> None:
+        """Publish the name if its setting has changed. A change of another setting publishes nothing."""
+        if config.name is not None:
+            if config.name != self._applied_name:
+                await self.identity.rename(config.name)
+            await self._people.refresh()
+        self._applied_name = config.name

@@ -1,0 +1,160 @@
+"""Imports respect what other programs hide, and say what they drop."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.items import PublishRequest
+from pknd.followed_folders.attachments import find_waiting_attachments
+from pknd.formats.capture.notes.markdown import capture_markdown
+from tests.support.folders import KALE, imported, items, write
+from tests.support.page import anna
+
+__all__ = ["anna"]
+DRAWING = "---\nexcalidraw-plugin: parsed\n---\n## Text Elements\n"
+ADDRESS = "https://example.org/k"
+
+
+def canvas(*files, text=""):
+    nodes = [{"type": "file", "file": file} for file in files]
+    return json.dumps({"nodes": [*nodes, {"type": "text", "text": text}]})
+
+
+def pictures(*names):
+    return {name: f"<svg><title>{name}</title></svg>" for name in names}
+
+
+def browser_export(folder, name, date, tags="", note="", address=ADDRESS):
+    entry = f'<DT><A HREF="{address}" ADD_DATE="{date}" TAGS="{tags}">Bowline</A><DD>{note}'
+    return write(folder, {name: f"<!DOCTYPE NETSCAPE-Bookmark-file-1>\n{entry}"}) / name
+
+
+async def bookmarks(person):
+    """Map the audience of each bookmark to its tags and the words of its note."""
+    found = {}
+    for summary in (await items(person))["Bowline"]:
+        item = await person.daemon.items.service.show(summary.id, fetch=False, timeout_s=0)
+        assert item.audience not in found
+        found[item.audience] = sorted((*item.tags, *(item.text or "").split()))
+    return found
+
+
+def names(files):
+    return {Path(file["path"]).name for file in files}
+
+
+@pytest.mark.slow
+async def test_what_only_private_notes_and_canvases_show_stays_back(anna, tmp_path):
+    private = pictures("knée.svg", "card.svg", "inner.svg", "plan.excalidraw.svg", "board.svg") | {
+        "plan.excalidraw.md": DRAWING + "a1: [[inner.svg]] [[kale]]",
+        "Plain name.md": DRAWING + "Plain",
+        "board.canvas": canvas("board.svg"),
+        "draft.md": "#private ![[Plain name]] ![[board.canvas]] ![[both.excalidraw]]",
+    }
+    shared = pictures("both.svg", "own.excalidraw.svg") | {
+        "kale.md": KALE + "![[both.excalidraw]]",
+        "both.excalidraw.md": DRAWING + "Both",
+        "own.excalidraw.md": DRAWING + "[[other.excalidraw]]",
+        "other.excalidraw.md": DRAWING + "[[own.excalidraw]]",
+        "open.canvas": canvas("both.svg", "open.canvas"),
+        "bread.md": "Only the journal shows this note.",
+    }
+    ignored = {
+        ".pknignore": "Journal/",
+        "Journal/a.canvas": canvas("knée.svg", "both.svg", "bread.md", text="![[card.svg]]"),
+        "Journal/monday.md": "![[plan.excalidraw]] ![[bread]]",
+    }
+    plan = await imported(anna, write(tmp_path / "vault", private | shared | ignored), dry_run=True)
+    assert names(file for file in plan["files"] if file["audience"] == "private") == set(private)
+    assert names(file for file in plan["files"] if file["audience"] == "trusted") == set(shared)
+
+
+@pytest.mark.slow
+async def test_a_canvas_that_waits_or_was_imported_earlier_keeps_its_pictures(anna, tmp_path):
+    files = {".pknignore": "a.canvas", "a.canvas": canvas("a.svg"), "_private/b.canvas": canvas("b.svg")}
+    vault = write(tmp_path / "vault", files | {"kale.md": KALE})
+    await imported(anna, vault)
+    write(vault, pictures("b.svg"))
+    assert (await imported(anna, vault / "b.svg"))["by_audience"] == {"private": 1}
+    write(vault, pictures("a.svg") | {".pknignore": ""})
+    summary = await imported(anna, vault, share_kept=False)
+    assert names(summary["kept_back"]) == {"a.canvas"} and summary["by_audience"] == {"private": 1}
+
+
+def test_a_drawing_waits_for_the_note_or_canvas_that_is_being_written(tmp_path):
+    files = {"a.md": "![[sketch]] ![[bread]]", "b.canvas": canvas("knee.png"), "sketch.md": DRAWING}
+    write(tmp_path, files | {"bread.md": KALE, "knee.png": "-"})
+    settled = [str(tmp_path / name) for name in ("sketch.md", "bread.md", "knee.png")]
+    waiting = find_waiting_attachments(settled, [str(tmp_path / "a.md"), str(tmp_path / "b.canvas")])
+    assert {Path(path).name for path in waiting} == {"sketch.md", "knee.png"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("settings", "note", "program"),
+    [
+        ({"logseq/config.edn": "{}"}, KALE, "Logseq"),
+        ({"logseq/config.edn": "{}"}, f"public:: true\n\n{KALE}", None),
+        ({"logseq/config.edn": "{:publishing/all-pages-public? true}"}, KALE, None),
+        ({"quartz.config.ts": "c = {filters: [Plugin.ExplicitPublish()]}"}, KALE, "Quartz"),
+        ({"quartz.config.yaml": "plugins:\n- source: a/explicit-publish\n  enabled: false"}, KALE, None),
+    ],
+)
+async def test_the_plan_says_that_unmarked_notes_are_shared(anna, tmp_path, settings, note, program):
+    plan = await imported(anna, write(tmp_path / "a", settings | {"content/kale.md": note}), dry_run=True)
+    assert [caution["note"].split()[0] for caution in plan["cautions"]] == ([program] if program else [])
+
+
+@pytest.mark.parametrize(
+    ("fields", "dropped"),
+    [
+        ("director: Kim\nyear: 1982\nrating:\ntags: [a]\naliases: [b]\npublish: true", ["director", "year"]),
+        ("created: 2024-03-05\npublished: 1982-01-01\nstatus: reading", ["published", "status"]),
+        ("title: A\nkind: book\nurl: /a/\nlang: en\ndraft: true", ["kind", "url"]),
+    ],
+)
+def test_dropped_properties_are_named(fields, dropped):
+    parsed = capture_markdown(f"---\n{fields}\n---\nkept:: here\n", fallback_title="A", is_typed=False)
+    assert [name for _, name in parsed.omissions] == dropped
+
+
+@pytest.mark.slow
+async def test_publishing_a_file_names_its_dropped_properties(anna, tmp_path):
+    film = write(tmp_path, {"film.md": "---\ndirector: Kim\ntags: [film]\n---\nGood."}) / "film.md"
+    published = await anna.daemon.items.service.publish(PublishRequest(path=str(film)))
+    assert "these properties were left out: director" in published.warnings
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_one_import", [False, True])
+async def test_two_browsers_are_merged(anna, tmp_path, is_one_import):
+    firefox = browser_export(tmp_path, "firefox.html", 1500000000, "knots", "mooring")
+    chrome = browser_export(tmp_path, "chrome.html", 1700000000, "boat", "sailing")
+    for paths in [(firefox, chrome)] if is_one_import else [(firefox,), (chrome,)]:
+        await imported(anna, *paths)
+    for path in (firefox, chrome, browser_export(tmp_path, "safari.html", 1800000000)):
+        assert (await imported(anna, path))["imported"] == 0
+    assert await bookmarks(anna) == {"trusted": ["boat", "knots", "mooring", "sailing"]}
+
+
+@pytest.mark.slow
+async def test_no_browsers_note_gains_readers(anna, tmp_path):
+    firefox = browser_export(tmp_path, "firefox.html", 1500000000, "knots", "mooring")
+    await imported(anna, firefox, audience="private")
+    await imported(anna, browser_export(tmp_path, "chrome.html", 1700000000, "boat"), audience="public")
+    summary = await imported(anna, firefox)
+    assert summary["account"]["omissions"][0]["names"] == ["Bowline"]
+    assert await bookmarks(anna) == {"private": ["knots", "mooring"], "public": ["boat"]}
+
+
+@pytest.mark.slow
+async def test_a_narrower_import_keeps_both_notes(anna, tmp_path):
+    await imported(anna, browser_export(tmp_path, "a.html", 1500000000, "knots", "mooring"))
+    await imported(anna, browser_export(tmp_path, "b.html", 1700000000, "boat", "sail"), audience="private")
+    assert await bookmarks(anna) == {
+        "trusted": ["knots", "mooring"],
+        "private": ["boat", "knots", "mooring", "sail"],
+    }

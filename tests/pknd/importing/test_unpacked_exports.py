@@ -1,0 +1,164 @@
+"""Exports of other programs that lie unpacked in a larger or followed folder."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from pkn_system import system
+from pknd.formats.capture.exports.layouts import ExportFolders
+from pknd.formats.capture.exports.notion_folders import NotionFolders
+from pknd.formats.capture.exports.unpacked import entries_by_name
+from tests.support.documents import zipped
+from tests.support.folders import KALE, imported, items, write
+from tests.support.following import following
+from tests.support.page import anna
+
+__all__ = ["anna"]
+
+STAFF, REVIEWS, KIM, TASKS, SWEEP, FIRE, NEWS = (sign * 32 for sign in "abcdef1")
+PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
+OPEN_STAFF = f"# Staff\n\n[Reviews](Staff%20{STAFF}/Reviews%20{REVIEWS}.csv)\n"
+NOTION = {
+    f"Staff {STAFF}.md": OPEN_STAFF + "\n#private\n",
+    f"Staff {STAFF}/Reviews {REVIEWS}.csv": "Name,Grade\nKim,Low\n",
+    f"Staff {STAFF}/Reviews {REVIEWS}/Kim {KIM}.md": "# Kim\n\nGrade: Low\n\nOften unpunctual.\n",
+    f"Tasks {TASKS}.csv": "Name,State\nFire Kim,Open\n",
+    f"Tasks {TASKS}_all.csv": "Name,State\nSweep,Done\nFire Kim,Open\n",
+    f"Tasks/Sweep {SWEEP}.md": "# Sweep\n\nState: Done\n\n![](broom.png)\n",
+    "Tasks/broom.png": PICTURE,
+    f"Tasks/Fire Kim {FIRE}.md": "# Fire Kim\n\nState: Open\n\n#private\n",
+    f"News {NEWS}.md": f"# News\n\nNext: [Fire Kim](Tasks/Fire%20Kim%20{FIRE}.md)\n",
+}
+CHAT = json.dumps({"name": "Kim", "type": "personal_chat", "id": 1, "messages": [{"date_unixtime": "1"}]})
+
+
+async def shared_titles(person) -> list[str]:
+    found = await items(person)
+    return sorted(title for title in found for item in found[title] if item.audience != "private")
+
+
+@pytest.mark.parametrize("folder", ["notion", pytest.param(".", marks=pytest.mark.slow)])
+async def test_notions_private_rows_and_their_titles_stay_private(anna, tmp_path, folder):
+    notes = write(tmp_path / "notes", {"kale.md": KALE, ".obsidian/app.json": "{}"})
+    write(notes / folder, NOTION)
+    await imported(anna, notes)
+    assert await shared_titles(anna) == ["Kale", "Sweep", "broom.png"]
+    assert (await imported(anna, notes))["imported"] == 0
+
+
+def test_a_table_in_notions_html_keeps_its_page_private(tmp_path):
+    page = '<html><body><h1 class="page-title">{}</h1><div class="page-body">{}</div></body></html>'.format
+    row = f'<td class="cell-title"><a href="Tasks/Fire%20Kim%20{FIRE}.html">Fire Kim</a></td>'
+    files = {
+        f"Tasks {TASKS}.html": page("Tasks", f"<table><tr>{row}</tr></table>"),
+        f"Tasks/Fire Kim {FIRE}.html": page("Fire Kim", "<p>Soon.</p>").replace(
+            "<div",
+            '<table><tr class="property-row"><th>Private</th><td>Yes</td></tr>'
+            '<tr class="property-row"><th>State</th><td>Open</td></tr></table><div',
+        ),
+        f"News {NEWS}.html": page("News", "<p>None.</p>"),
+    }
+    write(tmp_path, files)
+    folders = NotionFolders()
+    assert [bool(folders.find_privacy_reason(tmp_path / name, None)) for name in files] == [True, True, False]
+
+
+def test_a_row_waits_while_a_page_above_it_is_in_the_cloud(tmp_path):
+    write(tmp_path, NOTION)
+    (tmp_path / f"Staff {STAFF}.md").rename(tmp_path / f".Staff {STAFF}.md.icloud")
+    with pytest.raises(OSError, match="only in the cloud"):
+        NotionFolders().find_privacy_reason(tmp_path / f"Staff {STAFF}/Reviews {REVIEWS}/Kim {KIM}.md", None)
+
+
+@pytest.mark.slow
+async def test_a_followed_folder_names_the_files_that_went_out_before_their_export_was_known(tmp_path):
+    files = {"kale.md": KALE, "Chat/files/lease.txt": "The deposit is overdue.\n"}
+    async with following(tmp_path, files) as garden:
+        write(garden.folder / "notion", {**NOTION, f"Staff {STAFF}.md": OPEN_STAFF})
+        await garden.rests()
+        assert not (await garden.state()).left
+        write(garden.folder, {"Chat/result.json": CHAT, f"notion/Staff {STAFF}.md": OPEN_STAFF + "#private"})
+        await garden.rests()
+        left = (await garden.state()).left
+        names = {Path(item.path).name.partition(" ")[0] for item in left if item.too_wide}
+        assert names == {"lease.txt", "Staff", "Reviews", "Kim"}
+        folders = garden.one.daemon.import_export.folders
+        [alert] = await folders.list_alerts()
+        assert "before pkn could tell" in alert.text
+        for _ in left:
+            # A page takes its attached table along.
+            for item in (await garden.state()).left[:1]:
+                await garden.one.daemon.items.service.retract(item.id)
+        assert not await folders.list_alerts() and not (await garden.state()).left
+        assert await garden.shared() == {"Kale", "Sweep", "broom.png"}
+
+
+@pytest.mark.parametrize("placeholder", [".{}.icloud", "{}.nextcloud", "{}"])
+def test_an_export_whose_marker_is_in_the_cloud_waits(tmp_path, monkeypatch, placeholder):
+    files = {"Chat/files/lease.txt": "Overdue.", "own/kale.md": KALE, "own/kale.png": PICTURE}
+    markers = {f"Chat/{placeholder.format('result.json')}": "", f"own/{placeholder.format('data.json')}": ""}
+    write(tmp_path, files | markers)
+    if placeholder == "{}":
+        # Windows and macOS mark the file itself.
+        monkeypatch.setattr(system, "entry_mark", lambda entry: "cloud" if "json" in entry.name else None)
+    exports = ExportFolders([tmp_path])
+    with pytest.raises(OSError, match="only in the cloud"):
+        exports.find_export(str(tmp_path / "Chat/files/lease.txt"))
+    for name in entries_by_name(str(tmp_path / "own")):
+        assert exports.find_export(str(tmp_path / "own" / name)) is None
+
+
+async def test_an_export_that_is_partly_in_the_cloud_is_not_converted(anna, tmp_path):
+    export = write(tmp_path / "notion", NOTION)
+    (export / f"Staff {STAFF}.md").rename(export / f".Staff {STAFF}.md.icloud")
+    with pytest.raises(Exception, match="only in the cloud"):
+        await imported(anna, export)
+    assert not await items(anna)
+
+
+@pytest.mark.slow
+async def test_notions_pages_are_not_doubled_when_their_folder_is_followed_after_its_import(tmp_path):
+    async with following(tmp_path, {"kale.md": KALE}) as garden:
+        export = write(tmp_path / "notion", NOTION)
+        await imported(garden.one, export)
+        await garden.one.daemon.items.service.retract((await garden.items())["News"].item)
+        before = {title: len(found) for title, found in (await items(garden.one)).items()}
+        export.rename(garden.folder / "notion")
+        await garden.rests()
+        after = await items(garden.one)
+        assert {title: len(found) for title, found in after.items() if "Last" not in title} == before
+        assert any("from Notion's export" in note.note for note in (await garden.state()).notes)
+
+
+@pytest.mark.slow
+async def test_notions_zip_adds_only_new_pages_to_its_followed_folder(tmp_path):
+    files: dict[str, Any] = NOTION | {"Tasks/film.bin": bytes(range(256)) * 40_000}
+    files[f"Tasks/Sweep {SWEEP}.md"] += "\n[Film](film.bin)\n"
+    async with following(tmp_path, {f"notion/{name}": data for name, data in files.items()}) as garden:
+        before = await items(garden.one)
+        newer = files | {f"Plan {'2' * 32}.md": "# Plan\n\nPaint the shed.\n"}
+        summary = await imported(garden.one, write(tmp_path, {"a.zip": zipped(newer)}) / "a.zip")
+        assert (summary["imported"], summary["failed"]) == (1, [])
+        assert summary["skipped"] and all("unpacked folder" in file["note"] for file in summary["skipped"])
+        after = await items(garden.one)
+        assert after.pop("Plan") and after == before
+        change = {f"notion/Tasks/Sweep {SWEEP}.md": "# Sweep\n\nAgain.\n"}
+        write(garden.folder, change)
+        await garden.rests()
+        assert await garden.versions("Sweep") == 2
+
+
+@pytest.mark.slow
+async def test_a_public_notion_folder_is_known_after_it_has_moved(anna, tmp_path):
+    notes = write(
+        tmp_path / "notes", {"kale.md": KALE, f"notion/News {NEWS}.md": "# News\n\nAll our work.\n"}
+    )
+    await imported(anna, notes, audience="public")
+    shutil.move(notes / "notion", tmp_path / "moved")
+    await imported(anna, tmp_path / "moved", audience="public")
+    assert await shared_titles(anna) == ["Kale", "News"]
