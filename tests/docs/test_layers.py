@@ -16,6 +16,6 @@ def test_the_architecture_shows_the_layers_that_are_checked() -> None:
     [layers] = (one["layers"] for one in contracts if one.get("containers") == ["pknd"])
     page = (ROOT / "docs/architecture.md").read_text("utf-8")
     [picture] = re.findall(r"^```layers\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
-    shown = [re.split(r" {2,}", line)[0].split(" · ") for line in picture.splitlines()]
+    shown = [re.split(r" {2,}", line)[0].split(" | ") for line in picture.splitlines()]
     # The two at the top only start the daemon.
     assert shown == [layer.split(" | ") for layer in layers if layer not in ("__main__", "main")]
