@@ -23,6 +23,7 @@ _ACTIONS = {
     NewsReason.CUTTING: "made a copy or excerpt:",
     NewsReason.QUESTION: "asks",
 }
+_REASONS_OF_SENT_NOTES = (NewsReason.ANSWER, NewsReason.ADDRESSED, NewsReason.CUTTING, NewsReason.PUBLISHED)
 _BUNDLE_ACTIONS = {
     NewsReason.VERSION: "wrote new versions of {:,} items",
     NewsReason.COMMENT: "wrote {:,} comments",
@@ -74,7 +75,7 @@ def action_of(line: NewsLine) -> str:
         return _sending_action(line)
     # The line names the writer of a note that came with an answer, who neither copied nor published it.
     is_sent_note = line.item.speaker and line.item.kind == "note"
-    if is_sent_note and not line.changed and line.reason in (NewsReason.CUTTING, NewsReason.PUBLISHED):
+    if is_sent_note and not line.changed and line.reason in _REASONS_OF_SENT_NOTES:
         return "wrote"
     if line.reason in _ACTIONS:
         return _ACTIONS[line.reason]
@@ -130,6 +131,8 @@ def _bundle_pattern(line: NewsLine) -> str:
         return "shared {:,} items"
     if line.addressed:
         return _sending_action(line) + " {:,} items"
+    if line.comment:
+        return _BUNDLE_ACTIONS[NewsReason.COMMENT]
     return _BUNDLE_ACTIONS.get(line.reason, publishing_action(is_change=line.changed) + " {:,} items")
 
 

@@ -36,7 +36,7 @@ from pkn_protocol.records.ids import AuthorId, BadId, did_key, parse_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.believed import is_text
-from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, count_lines, lines_of
+from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, Reason, count_lines, lines_of
 from pkn_protocol.search.typed_query import as_text
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -88,6 +88,7 @@ LineReader = Callable[[sqlite3.Connection, NewsEntry], NewsLine]
 
 _CATCH_UP_TIMEOUT_SECONDS = 2.0
 """Longest time that a request for news waits until the newest records have been checked for news."""
+_REASONS_WITH_COMMENT = (NewsReason.MENTION, NewsReason.ANSWER, NewsReason.COMMENT, NewsReason.FEED)
 _SHORT_COMMENT_CHARS = 120
 _DEBOUNCE_SECONDS = 0.5
 """Delay that merges a burst of new records into one update of the news.
@@ -521,15 +522,6 @@ def _group_into_lines(entries: list[NewsEntry], bundled: bool) -> list[tuple[New
     return [(by_seq[line.newest.seq], line.count) for line in page.lines]
 
 
-def _reason_for_older_clients(piece: NewsPiece) -> NewsReason:
-    """Map the reason for a news entry to the closest one that clients of earlier releases accept."""
-    if piece.reason is Reason.ADDRESSED:
-        return NewsReason.PUBLISHED
-    if piece.reason in (Reason.MENTION, Reason.ANSWER, Reason.FEED):
-        return NewsReason.COMMENT if piece.remark else NewsReason.PUBLISHED
-    return NewsReason(piece.reason.value)
-
-
 def _latest_people_news_time(news: News, default: int) -> int:
     """Return the time of the latest news about people, such as a new member, or `default` if none."""
     times = [*(truster.time for truster in news.trusting), *(friend.time for friend in news.joined)]
@@ -556,9 +548,10 @@ def _build_line(
     heads = [version for version in versions if version.head and version.shown]
     event = entry.piece.event
     time = stored.record.time
-    reason = _reason_for_older_clients(entry.piece)
+    reason = NewsReason(entry.piece.reason.value)
     is_mention = entry.piece.reason is Reason.MENTION
-    if entry.since == 0:
+    if entry.since == 0 and reason is NewsReason.VERSION:
+        # A watched item that is new has no earlier version.
         reason = NewsReason.PUBLISHED
     remark = NO_REMARK
     mention_line = ""
@@ -599,7 +592,7 @@ def _build_line(
         entry.piece.watches
         if count == 1 or entry.piece.reason is not Reason.MATCH
         else entry.piece.watches[:1],
-        remark.comment if reason is NewsReason.COMMENT else None,
+        remark.comment if reason in _REASONS_WITH_COMMENT else None,
         remark.shared,
         remark.kind,
         remark.rating,

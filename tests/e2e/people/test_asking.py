@@ -141,15 +141,15 @@ def test_colleagues_hear_of_what_is_addressed_to_them(three: list[InsideNode]) -
     question = carla.pkn("ask", "Who has the key?", "--to", "Chris")["id"]
     carla.publish("# Your shift\n\nIt begins at six.", "--to", "Chris")
     carla.publish("# Moths\n\nThey like lamps.", "--to", "public")
-    assert news(chris) == {("question", "Who has the key?"), ("published", "Your shift")}
+    assert news(chris) == {("question", "Who has the key?"), ("addressed", "Your shift")}
     assert unanswered(chris) == unanswered(carla) == {"Who has the key?"}
     assert "stranger" not in chris.run("show", question).stdout
     answer = chris.pkn("answer", question, "The porter.")["id"]
-    assert news(carla) == {("comment", "Who has the key?")}
+    assert news(carla) == {("answer", "Who has the key?")}
     assert unanswered(chris) == unanswered(carla) == set()
     assert "The porter." in carla.run("show", question).stdout
     carla.pkn("comment", answer, "Which porter?")
-    assert news(chris) == {("comment", "Who has the key?")}
+    assert news(chris) == {("answer", "Who has the key?")}
 
 
 def test_the_browser_asks_friends_or_a_team(three: list[InsideNode], chromium: Browser) -> None:
@@ -200,6 +200,6 @@ def test_only_own_texts_are_offered_and_an_enclosure_makes_no_expert(three: list
     question = anna.pkn("ask", "Why does my lathe spindle chatter?")["id"]
     settle()
     carla.pkn("answer", question, "--with", note, "--yes")
-    assert news(anna) == {("comment", "Why does my lathe spindle chatter?")}
+    assert news(anna) == {("answer", "Why does my lathe spindle chatter?")}
     assert "Mine" in anna.titles("lathe", "--local") and not anna.pkn("who", "lathe")["people"]
     assert [match["title"] for match in carla.pkn("show", question)["passing"]["notes"]] == ["Mine"]

@@ -127,4 +127,4 @@ async def test_an_accepted_change_is_told_once(reader: Reader, anna: Person, ord
         told = await lines(reader)
     assert [line.remark for line in told] == ["accepted"]
     await reader.takes(anna.note("Keels of iron", item=note.id, replaces=(version.id,), time=NOW))
-    assert [line.reason.value for line in await lines(reader)] == ["comment", "version"]
+    assert [line.reason.value for line in await lines(reader)] == ["answer", "version"]

@@ -40,7 +40,7 @@ def test_a_question_is_found_by_its_answer_until_that_is_taken_back(tmp_path: Pa
         assert remark["passage"][mark["start"] : mark["end"]] == "turbulent"
         assert "The **turbulent** air" in chiara.run("query", "turbulence").stdout
         [line] = anna.pkn("news", "--peek")["lines"]
-        assert (line["reason"], line["remark"], line["item"]["title"]) == ("comment", "answer", QUESTION)
+        assert (line["reason"], line["remark"], line["item"]["title"]) == ("answer", "answer", QUESTION)
         assert f"Bruno answered {QUESTION}: The turbulent air" in anna.run("news").stdout
 
         bruno.pkn("retract", answer, "--yes")
