@@ -30,6 +30,7 @@ _LOADED_LATE = (
     "sqlite_utils.migrations",
     "pknd.storage.repair",
     "pknd.frontends.web.server",
+    "pknd.faces.web.server",
     "tomlkit",
 )
 
@@ -42,7 +43,8 @@ def _load(module: str, templates: Path) -> None:
     if module == "pknd":
         import_module("pknd.main").load_daemon()
         for name in _LOADED_LATE:
-            import_module(name)
+            with suppress(ModuleNotFoundError):  # Each release has one of the two web servers.
+                import_module(name)
         _beside("compiled_templates")["install"](templates)
         _beside("copied_schema")["install"](templates)
         if os.environ.get("PKN_JITTER") == "1" and "releases" not in Path(sys.prefix).parts:
